@@ -125,7 +125,7 @@
 //! 3. `run/explore/schedule.rs`, if the explorer is to use it.
 //! 4. `gui/event_text.rs` and `report/history.rs`, if their general text and effect do not fit.
 //! 5. The help texts in `cli/step_input.rs` and `cli/watch_command.rs`, and the table in
-//!    `broker-configs/scenario.md`.
+//!    `assets/manual/scenario.md`.
 //! 6. `tests/integration/faults.rs`: what it does to a live connection.
 //!
 //! # How to add a step to scripts
@@ -135,7 +135,7 @@
 //! 3. `conf/scenario/text.rs`: its text in reports.
 //! 4. `run/script.rs`: its [`system::Command`], in `to_command` and `to_step_action`. A new command also
 //!    needs `world/commands.rs`.
-//! 5. `cli/step_input.rs`: an example in the help text; `broker-configs/scenario.md`: its line in the table.
+//! 5. `cli/step_input.rs`: an example in the help text; `assets/manual/scenario.md`: its line in the table.
 //! 6. `run/explore/schedule.rs`, if the explorer is to use it.
 //!
 //! # How to add an option of mosquitto.conf
@@ -152,7 +152,7 @@
 //! 1. `program/NAME.rs`: a [`program::Kind`] with its keys, a function that reads them, and a type that implements
 //!    [`program::Program`]. What it shows is plain data: [`program::Shown`]. Windows, map, terminal and reports need no more.
 //! 2. `program/mod.rs`: `mod NAME`, and its place in [`program::KINDS`].
-//! 3. `broker-configs/scenario.md`: its keys, for users. A test compares them.
+//! 3. `assets/manual/scenario.md`: its keys, for users. A test compares them.
 //! 4. `tests/integration/scripts.rs` runs a scenario with it in both worlds.
 //!
 //! # How to add a role

@@ -208,7 +208,7 @@ mod tests {
             count += 1;
         }
         assert!(count > 12, "{count}");
-        let page = include_str!("../../broker-configs/scenario.md");
+        let page = include_str!("../../assets/manual/scenario.md");
         for word in crate::conf::scenario::STEP_ACTIONS.iter().chain(crate::cable::fault::NAMES) {
             assert!(HELP.contains(word) && page.contains(word), "{word}");
         }

@@ -433,8 +433,8 @@ fn the_connection_state_has_a_time_and_a_reason() {
 #[test]
 fn the_pages_for_users_have_each_kind_and_key() {
     let pages = [
-        include_str!("../../broker-configs/scenario.md"),
-        include_str!("../../broker-configs/sensors.md"),
+        include_str!("../../assets/manual/scenario.md"),
+        include_str!("../../assets/manual/sensors.md"),
     ];
     let words: BTreeSet<_> = pages
         .iter()

@@ -1,4 +1,4 @@
-//! Reads `lesson.md`: a lesson about the scenario in the same folder. `assets/lessons/README.md` describes it.
+//! Reads `lesson.md`: a lesson about the scenario in the same folder. `assets/manual/lessons.md` describes it.
 //!
 //! ````text
 //! # Title          an introduction

@@ -1,6 +1,6 @@
 //! `scenario.toml`: the boards of a scenario, their programs, the script and the expectations.
 //!
-//! `broker-configs/scenario.md` describes all keys.
+//! `assets/manual/scenario.md` describes all keys.
 //!
 //! This file has the types, and `read` reads and checks them. Names are strings here; `system` resolves
 //! them.

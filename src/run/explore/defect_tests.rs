@@ -10,7 +10,7 @@ use crate::defect::{Defect, plant};
 use crate::system::System;
 use crate::world::fixtures::builtin_system;
 
-/// A defect, and in which scenario it is found within how many seeds. `tests/README.md` has the
+/// A defect, and in which scenario it is found within how many seeds. `assets/manual/tests.md` has the
 /// same table.
 const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::AcksBeforeCommit, "dual-board", 4),
