@@ -1,20 +1,46 @@
 #!/usr/bin/env bash
-# Makes a Debian package and an archive of the program and its web page in target/package, and tries both.
-# It builds the program for a release, or takes the one that is given: assets/package.sh [PROGRAM]
+# Packs the program, its web page and its manual into target/package.
+#   assets/package.sh [PROGRAM]             a Debian package and an archive; it tries both
+#   assets/package.sh --windows [PROGRAM]   a zip file with twinboard.exe; it needs zip and MinGW
+# Without PROGRAM, it builds one for a release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=${CARGO_TARGET_DIR:-target}
+version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
+out=$target/package
+
+# Copies the README and all that it links to into a folder.
+copy_documents() {
+    mkdir -p "$1"
+    cp -r --parents README.md LICENSE-* broker-configs assets/{manual,lessons,services} assets/*.{png,gif,svg} "$1"
+}
+
+if [ "${1:-}" = --windows ]; then
+    if ! command -v zip >/dev/null || ! command -v x86_64-w64-mingw32-gcc >/dev/null; then
+        echo "zip or MinGW is missing. Run: sudo apt install zip gcc-mingw-w64-x86-64-posix" >&2
+        exit 1
+    fi
+    assets/web.sh
+    if [ $# -eq 1 ]; then assets/build-for.sh x86_64-pc-windows-gnu --profile dist --bin twinboard; fi
+    name=twinboard_${version}_windows
+    rm -rf "${out:?}/$name" "$out/$name.zip"
+    copy_documents "$out/$name"
+    cp -r "$target/page" "$out/$name"
+    x86_64-w64-mingw32-strip -o "$out/$name/twinboard.exe" "${2:-$target/x86_64-pc-windows-gnu/dist/twinboard.exe}"
+    (cd "$out/$name" && zip -qr "../$name.zip" .)
+    ls -l "$out/$name.zip"
+    exit
+fi
+
 # First, because it fails at once where Rust cannot build web pages.
 assets/web.sh
 if [ $# -eq 0 ]; then
     cargo build --profile dist --features jemalloc --locked
     set -- "$target/dist/twinboard"
 fi
-version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 architecture=$(dpkg --print-architecture)
 name=twinboard_${version}_$architecture
-out=$target/package
-rm -rf "$out"
+rm -rf "${out:?}"/{"$name",twinboard,from-package}
 root=$out/$name
 program=$root/usr/lib/twinboard
 install -D "$1" "$program/twinboard"
@@ -25,12 +51,13 @@ mkdir "$root/usr/bin"
 ln -s ../lib/twinboard/twinboard "$root/usr/bin/twinboard"
 install -D -m 644 assets/twinboard.desktop "$root/usr/share/applications/twinboard.desktop"
 install -D -m 644 assets/icon.png "$root/usr/share/icons/hicolor/128x128/apps/twinboard.png"
-install -D -m 644 README.md "$root/usr/share/doc/twinboard/README.md"
+copy_documents "$root/usr/share/doc/twinboard"
 cat LICENSE-MIT LICENSE-APACHE >"$root/usr/share/doc/twinboard/copyright"
 
 # The archive has the same files, without the folders of a system.
 cp -r "$program" "$out/twinboard"
-find "$root/usr/share" -type f -exec cp {} "$out/twinboard" \;
+copy_documents "$out/twinboard"
+find "$root"/usr/share/{applications,icons} -type f -exec cp {} "$out/twinboard" \;
 tar -czf "$out/$name.tar.gz" -C "$out" twinboard
 
 mkdir "$root/DEBIAN"
@@ -39,7 +66,7 @@ Package: twinboard
 Version: $version
 Architecture: $architecture
 Maintainer: The Twinboard authors <twinboard@localhost>
-Depends: libc6, libgcc-s1, libegl1, libgl1, libxkbcommon-x11-0
+Depends: libc6, libgcc-s1, libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0
 Suggests: mosquitto, mosquitto-clients
 Section: net
 Priority: optional
@@ -47,7 +74,7 @@ Description: lab for MQTT systems of more than one broker
  It starts real brokers, joins them by bridges, lets you click the sensors of
  simulated boards and break things, and says what was lost, doubled or restored.
 END
-dpkg-deb --build --root-owner-group "$root" "$out/$name.deb"
+dpkg-deb -Zgzip -z6 --build --root-owner-group "$root" "$out/$name.deb"
 
 # Both must contain a program that runs, and the page.
 dpkg-deb --extract "$out/$name.deb" "$out/from-package"
