@@ -26,11 +26,12 @@
 //! broker/  program/  cable/  balancer   the cores: no sockets, clocks or threads
 //! mqtt/           topics, packets, bytes
 //! freeze          stops the tasks of a node without ending them
+//! child_process   starts processes that only this program ends
 //! random          random numbers that can be repeated
 //! defect          mistakes that tests plant, to see that they are found
 //! ```
 //!
-//! `bench`, `cli`, `engine`, `freeze`, `net`, `store` and `tui` need the feature `live`, and so do `program::driver`,
+//! `bench`, `child_process`, `cli`, `engine`, `freeze`, `net`, `store` and `tui` need the feature `live`, and so do `program::driver`,
 //! `report::recorder`, `run::timeline::play`, `world::live` and `world::watch`. Without it
 //! everything else still works: that is what the web page runs (`web.rs`, `gui/page.rs`).
 //!
@@ -200,6 +201,8 @@ pub mod bench;
 pub mod broker;
 pub mod cable;
 #[cfg(feature = "live")]
+mod child_process;
+#[cfg(feature = "live")]
 pub mod cli;
 pub mod conf;
 pub mod defect;
@@ -225,3 +228,10 @@ pub mod trace;
 pub mod tui;
 pub mod verdict;
 pub mod world;
+
+/// False in the build of `cargo run`, which is too slow for high rates, long searches and comparisons of speed.
+const IS_OPTIMIZED: bool = !cfg!(debug_assertions);
+
+/// What such a build says where its speed matters.
+const SLOW_BUILD: &str =
+    "This build is not optimized: `cargo run --release` is several times faster.";

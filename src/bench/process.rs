@@ -53,10 +53,8 @@ impl Process {
         command
             .stdout(log_file.try_clone().map_err(|error| spec.start_error(&error))?)
             .stderr(log_file);
-        // In its own process group, the broker does not get Ctrl-C. The bench ends it.
-        #[cfg(unix)]
-        std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let child = command.spawn().map_err(|error| spec.start_error(&error))?;
+        let child =
+            crate::child_process::spawn(&mut command).map_err(|error| spec.start_error(&error))?;
         Ok(Self { child, address: spec.address })
     }
 

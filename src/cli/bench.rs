@@ -12,7 +12,8 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
 
 use super::signals;
-use super::terminal::progress_bar;
+use super::terminal::{self, progress_bar};
+use crate::IS_OPTIMIZED;
 use crate::bench::load::{LOADS, Load};
 use crate::bench::options::Options;
 use crate::bench::results::Report;
@@ -86,7 +87,10 @@ enum Format {
 pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
     match &args.command {
         Some(BenchCommand::Growth(growth)) => return growth::run(growth),
-        Some(BenchCommand::Sim(sim)) => return sim::run(sim),
+        Some(BenchCommand::Sim(sim)) => {
+            terminal::note_slow_build();
+            return sim::run(sim);
+        }
         None => {}
     }
     if args.list {
@@ -97,6 +101,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
     }
     let loads = if args.load.is_empty() { LOADS.to_vec() } else { args.load.clone() };
     let targets = if args.target.is_empty() { TARGETS.to_vec() } else { args.target.clone() };
+    check_build(&targets)?;
     let bench = Bench { options: checked_options(&args.options)?, loads, targets };
     for target in &bench.targets {
         if let Some(why) = target.missing() {
@@ -107,6 +112,21 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
     let report = measure(&bench, &stop);
     args.output.write(&report, |style| table::draw(&report, style))?;
     Ok(if report.errors.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Refuses to compare different brokers if those in this program are not optimized.
+fn check_build(targets: &[Target]) -> anyhow::Result<()> {
+    let installed = || targets.iter().filter(|target| target.missing().is_none());
+    let is_built_in = |target: &Target| target.is_ours() || *target == Target::Rumqttd;
+    let is_comparison = installed().count() > 1 && !installed().all(Target::is_ours);
+    if !IS_OPTIMIZED && is_comparison && installed().any(is_built_in) {
+        bail!(
+            "this build is not optimized, so it cannot compare brokers fairly. Use \
+             `cargo run --release -- bench`, or measure one broker with `--target NAME`"
+        );
+    }
+    terminal::note_slow_build();
+    Ok(())
 }
 
 /// Checks the folder, and lowers the number of connections if the system does not allow so many.

@@ -48,7 +48,8 @@ use crate::system::System;
 /// A desktop lab for systems with several MQTT brokers.
 ///
 /// Without a command, it opens the windows of a scenario: real brokers joined by bridges, boards
-/// with sensors to click, and a Lab window in which you can cause faults.
+/// with sensors to click, and a Lab window in which you can cause faults. Without a display, it
+/// plays the demo of the dual board in the terminal.
 #[derive(Debug, Parser)]
 #[command(version, args_conflicts_with_subcommands = true, after_help = AFTER_HELP)]
 struct Cli {
@@ -87,7 +88,7 @@ const PORTS: &str = "TWINBOARD_PORTS";
 const ONE_WINDOW: &str = "TWINBOARD_ONE_WINDOW";
 
 /// The window toolkit (winit) logs warnings that do not concern users.
-const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off";
+const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -147,9 +148,10 @@ struct ScenarioArgs {
     /// Start with an empty state; the old state is archived, not deleted
     #[arg(long)]
     fresh: bool,
-    /// Listen on the ports from the conf files, or on free ports
-    #[arg(long, value_enum, default_value_t = Ports::Conf, env = PORTS, hide_env = true)]
-    ports: Ports,
+    /// Listen on the ports from the conf files, or on free ports. Without this option they are those
+    /// from the conf files, and the windows take a free port for each one that is in use
+    #[arg(long, value_enum, env = PORTS, hide_env = true)]
+    ports: Option<Ports>,
     /// Use this broker instead of the scenario's: native, rumqttd, mosquitto, nats or
     /// remote:HOST:PORT; with BOARD=, on that board only. May be repeated; the last one counts
     #[arg(long, value_name = "[BOARD=]ENGINE")]
@@ -162,7 +164,7 @@ impl ScenarioArgs {
     fn uses_free_ports(&self, folder: &Folder, system: &System) -> bool {
         let listen = system.brokers().flat_map(|(.., broker)| &broker.listen);
         let is_taken = |address: &SocketAddr| net::bind(*address).is_err();
-        self.ports == Ports::Auto
+        self.ports == Some(Ports::Auto)
             || folder.unclear_addresses.is_some() && listen.into_iter().any(is_taken)
     }
 }
@@ -179,9 +181,13 @@ pub fn run() -> ExitCode {
     let offset = UtcOffset::current_local_offset().unwrap_or(UtcOffset::UTC);
     let filter =
         EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(DEFAULT_LOG_FILTER));
-    tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).init();
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // The older console of Windows prints the codes of colours as text.
+    if cfg!(windows) { log.with_ansi(false) } else { log }.init();
     let cli = Cli::parse();
+    let is_plain = std::env::args_os().len() == 1;
     let result = match cli.command {
+        None if is_plain => first_start(&cli.windows, offset),
         None => windows::windows(&cli.windows, offset),
         Some(Command::Run(run)) => run::run(&run, offset),
         Some(Command::Sim(sim)) => sim::run(&sim, offset),
@@ -205,13 +211,33 @@ pub fn run() -> ExitCode {
     };
     result.unwrap_or_else(|error| {
         eprintln!("twinboard: {error:#}");
-        if std::env::var_os(ERROR_WINDOW).is_some()
+        // After a double click, Windows closes the terminal with the program.
+        if (std::env::var_os(ERROR_WINDOW).is_some() || cfg!(windows) && is_plain)
             && let Err(error) = gui::show_error(&format!("{error:#}"))
         {
             tracing::debug!(%error, "the error is only in the terminal");
         }
         ExitCode::FAILURE
     })
+}
+
+/// `twinboard` without arguments: the windows of the dual board, or its demo if there is no display.
+fn first_start(args: &windows::Windows, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    let result = windows::windows(args, offset);
+    let why = match result.as_ref().map_err(anyhow::Error::downcast_ref) {
+        Err(Some(gui::DisplayError::NoDisplay)) => "There is no display".to_owned(),
+        Err(Some(gui::DisplayError::Unusable(why))) => format!("No window opens ({why})"),
+        _ => return result,
+    };
+    eprintln!("{why}, so the demo of the dual board plays here, with real brokers.");
+    let data = tempfile::tempdir().context("the demo needs a temporary folder")?;
+    let words = ["twinboard", "run", "--ports", "auto", "--data"].map(OsString::from);
+    let demo = Cli::parse_from(words.into_iter().chain([data.path().into()]));
+    let Some(Command::Run(demo)) = demo.command else { unreachable!("the command is `run`") };
+    let status = run::run(&demo, offset)?;
+    // A display that does not work stays an error, so that its advice is the last line.
+    let has_no_display = matches!(gui::display_available(), Err(gui::DisplayError::NoDisplay));
+    if has_no_display { Ok(status) } else { result }
 }
 
 fn replace_process(command: &[OsString]) -> anyhow::Result<ExitCode> {

@@ -98,6 +98,9 @@ impl ReportArgs {
             Some(file) => std::fs::write(file, text)
                 .with_context(|| format!("{} cannot be written", file.display()))?,
         }
+        if report.ruling() == Ruling::Incomplete {
+            terminal::note_slow_build();
+        }
         Ok(exit_code(report.ruling()))
     }
 }

@@ -9,14 +9,14 @@ use tokio::runtime::Builder;
 #[cfg(unix)]
 use tokio::signal::unix::{Signal, SignalKind, signal};
 #[cfg(windows)]
-use tokio::signal::windows::{CtrlC, ctrl_c};
+use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
 use tokio::time::{Instant, timeout_at};
 
 /// Why a run has ended after the first signal.
 pub const STOPPED: &str = "stopped by a signal";
 
-/// SIGINT and SIGTERM, or Ctrl-C on Windows. Once the handlers are installed, these signals no
-/// longer end the process by themselves.
+/// SIGINT and SIGTERM; on Windows Ctrl+C, Ctrl+Break, and the closing of the terminal. Once the handlers are installed,
+/// these signals no longer end the process by themselves.
 #[derive(Debug)]
 pub struct StopSignals {
     #[cfg(unix)]
@@ -25,6 +25,10 @@ pub struct StopSignals {
     terminate: Signal,
     #[cfg(windows)]
     interrupt: CtrlC,
+    #[cfg(windows)]
+    terminate: CtrlBreak,
+    #[cfg(windows)]
+    close: CtrlClose,
 }
 
 impl StopSignals {
@@ -38,6 +42,10 @@ impl StopSignals {
             terminate: signal(SignalKind::terminate())?,
             #[cfg(windows)]
             interrupt: ctrl_c()?,
+            #[cfg(windows)]
+            terminate: ctrl_break()?,
+            #[cfg(windows)]
+            close: ctrl_close()?,
         })
     }
 
@@ -48,13 +56,17 @@ impl StopSignals {
             _ = self.terminate.recv() => {}
         }
         #[cfg(windows)]
-        self.interrupt.recv().await;
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+            _ = self.close.recv() => {}
+        }
     }
 }
 
 /// What a signal asks a daemon to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(windows, expect(dead_code, reason = "Windows has only Ctrl-C"))]
+#[cfg_attr(windows, expect(dead_code, reason = "Windows can only ask to stop"))]
 pub enum Request {
     /// SIGINT or SIGTERM: stop.
     Stop,

@@ -123,6 +123,7 @@ impl Sim {
     ) -> anyhow::Result<ExitCode> {
         let long_run = LongRun::begin()?;
         eprintln!("  {}: {}", system.title, system.explore_limits);
+        terminal::note_slow_build();
         let template = "{bar:30} {human_pos}/{human_len} {per_sec}, {eta} left {msg}";
         let bar = terminal::progress_bar(seeds.end - seeds.start, template);
         let options = Options {
@@ -188,6 +189,7 @@ impl Sim {
 
     fn search_exhaustively(&self, system: &Arc<System>) -> anyhow::Result<ExitCode> {
         let long_run = LongRun::begin()?;
+        terminal::note_slow_build();
         let bar = ProgressBar::new_spinner();
         let started = Instant::now();
         let search = Exhaustive::new(Arc::clone(system), self.depth, self.seed, self.threads());

@@ -1,19 +1,23 @@
 //! The size of the terminal that standard output goes to, and progress bars on standard error.
 
+use std::io::IsTerminal;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// The terminal's width in columns; none when it is unknown or standard output is not a terminal.
 pub fn width() -> Option<usize> {
-    #[cfg(unix)]
-    {
-        let size = rustix::termios::tcgetwinsize(std::io::stdout()).ok()?;
-        // Some terminals report 0 columns.
-        Some(usize::from(size.ws_col)).filter(|width| *width > 0)
+    let size = std::io::stdout().is_terminal().then(ratatui::crossterm::terminal::size);
+    let (columns, _) = size?.ok()?;
+    // Some terminals report 0 columns.
+    Some(usize::from(columns)).filter(|width| *width > 0)
+}
+
+/// Says before long work that another build would be faster, if so.
+pub fn note_slow_build() {
+    if !crate::IS_OPTIMIZED {
+        eprintln!("{}", crate::SLOW_BUILD);
     }
-    #[cfg(not(unix))]
-    None
 }
 
 /// Shows the time, a prefix and a message while something takes long. Print other lines with its `suspend`.

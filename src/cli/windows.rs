@@ -23,7 +23,7 @@ use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
 use crate::system::{Command, System};
 use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
+use crate::world::live::{self, Options, PortChoice};
 
 /// Open the windows of a scenario.
 #[derive(Debug, Args)]
@@ -49,13 +49,15 @@ pub fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode>
             None => Ok(ExitCode::SUCCESS),
         };
     }
-    let (system, data, _lock) = open::open(&folder, &windows.scenario_args, offset)?;
+    let (system, data, lock) = open::open(&folder, &windows.scenario_args, offset)?;
     if Folder::builtin(&windows.scenario.scenario).is_none()
         && let Some(root) = data.folder().parent()
     {
         recent::add(root, &std::path::absolute(&windows.scenario.scenario)?);
     }
-    let auto_ports = windows.scenario_args.uses_free_ports(&folder, &system);
+    let has_chosen = windows.scenario_args.ports.is_some();
+    let ports = if has_chosen { PortChoice::Conf } else { PortChoice::ConfOrFree };
+    let auto_ports = has_chosen && windows.scenario_args.uses_free_ports(&folder, &system);
     let options = gui::Options {
         title: system.title.clone(),
         one_window: windows.one_window,
@@ -69,7 +71,8 @@ pub fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode>
     };
     let (changed, ready) = repaint_callbacks();
     let program_path = open::program_path()?;
-    let live = live::start(
+    let live = live::start_on(
+        ports,
         system,
         Options { data, auto_ports, offset, program_path, changed, entries: None },
     )
@@ -77,6 +80,8 @@ pub fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode>
     quit_on_signal(&live.commands)?;
     let shown = gui::run(options, live.snapshots.clone(), live.commands.clone(), ready);
     live.end();
+    // On Windows this process waits for the next one, which may open the same scenario.
+    drop(lock);
     match shown? {
         Some(next) => open_next(&next, &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
@@ -88,7 +93,8 @@ impl Windows {
     fn variables(&self) -> Vec<(&'static str, OsString)> {
         let ScenarioArgs { data, ports, .. } = &self.scenario_args;
         let data = data.as_ref().map(|data| (DATA, data.clone().into_os_string()));
-        let ports = (*ports == Ports::Auto).then(|| (PORTS, "auto".into()));
+        let ports =
+            ports.map(|ports| (PORTS, if ports == Ports::Auto { "auto" } else { "conf" }.into()));
         let one_window = self.one_window.then(|| (ONE_WINDOW, "true".into()));
         data.into_iter().chain(ports).chain(one_window).collect()
     }

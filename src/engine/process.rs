@@ -80,10 +80,8 @@ impl Process {
         // The log must have no escape codes for colours.
         command.env("NO_COLOR", "1").env("RUST_LOG", "warn");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-        // Ctrl-C must reach the lab only, which then ends its brokers.
-        #[cfg(unix)]
-        std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let mut child = command.spawn().map_err(io_error(format!("{engine} does not start")))?;
+        let mut child = crate::child_process::spawn(&mut command)
+            .map_err(io_error(format!("{engine} does not start")))?;
         let stderr = child.stderr.take();
         let mut process = Self { engine, child, log_tail: Arc::default(), reader_thread: None };
         let (log_tail, on_event) = (Arc::clone(&process.log_tail), options.on_event);

@@ -717,6 +717,10 @@ fn errors(snapshot: &Snapshot) -> Vec<(String, String)> {
     }
     let note = snapshot.run_status.as_ref().and_then(|status| status.note.as_ref());
     all.extend(note.map(|text| (NOTE.to_owned(), text.to_string())));
+    all.extend(snapshot.lab.notes.iter().map(|text| (NOTE.to_owned(), text.clone())));
+    if !crate::IS_OPTIMIZED && snapshot.verdict.counts.missed > 0 {
+        all.push((NOTE.to_owned(), crate::SLOW_BUILD.to_owned()));
+    }
     all.extend(snapshot.found_loop.iter().map(|text| (LOOP.to_owned(), text.to_string())));
     all
 }

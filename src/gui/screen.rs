@@ -2,6 +2,13 @@
 
 use thiserror::Error;
 
+const OPENGL_ADVICE: &str = if cfg!(target_os = "linux") {
+    "OpenGL does not start. It needs libEGL.so.1 or libGL.so.1, and a driver; on Debian and Ubuntu: \
+     `sudo apt install libegl1 libgl1 libgl1-mesa-dri`"
+} else {
+    "OpenGL 2 does not start; install the driver of the graphics card"
+};
+
 /// Why no window could be opened.
 #[derive(Debug, Error)]
 pub enum DisplayError {
@@ -22,21 +29,69 @@ pub enum DisplayError {
 impl DisplayError {
     /// Takes the reason from an eframe error, without the source position in front of it.
     pub(super) fn from_eframe(error: &eframe::Error) -> Self {
-        Self::Unusable(reason(&error.to_string()).to_owned())
+        let reason = reason(&error.to_string()).to_owned();
+        Self::Unusable(match error {
+            eframe::Error::Glutin(_)
+            | eframe::Error::NoGlutinConfigs(..)
+            | eframe::Error::OpenGL(_) => {
+                tracing::debug!(reason, "OpenGL does not start");
+                OPENGL_ADVICE.to_owned()
+            }
+            _ => reason,
+        })
     }
 }
 
-/// Checks that the environment names a display. Only Unix systems other than macOS need that.
+/// Checks that the environment names a display, and that its libraries are installed. Only Unix systems other than
+/// macOS need that.
 ///
 /// # Errors
-/// [`DisplayError::NoDisplay`]; its text names the command that needs no display.
+/// [`DisplayError`]; its text names the command that needs no display.
 pub fn display_available() -> Result<(), DisplayError> {
     let named = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let needs_name = cfg!(all(unix, not(target_os = "macos")));
     if needs_name && !named("WAYLAND_DISPLAY") && !named("WAYLAND_SOCKET") && !named("DISPLAY") {
         return Err(DisplayError::NoDisplay);
     }
+    #[cfg(target_os = "linux")]
+    check_libraries(named("WAYLAND_DISPLAY") || named("WAYLAND_SOCKET"))?;
     Ok(())
+}
+
+/// Loads the libraries that the window toolkit needs. It would panic without some of them, and not name the others.
+#[cfg(target_os = "linux")]
+fn check_libraries(is_wayland: bool) -> Result<(), DisplayError> {
+    let mut all =
+        vec![(xkbcommon_dl::xkbcommon_option().is_some(), "libxkbcommon.so.0", "libxkbcommon0")];
+    if is_wayland {
+        all.extend([
+            (
+                wayland_sys::client::is_lib_available(),
+                "libwayland-client.so.0",
+                "libwayland-client0",
+            ),
+            (wayland_sys::egl::is_lib_available(), "libwayland-egl.so.1", "libwayland-egl1"),
+        ]);
+    } else {
+        let has_keyboard = xkbcommon_dl::x11::xkbcommon_x11_option().is_some();
+        all.extend([
+            (has_keyboard, "libxkbcommon-x11.so.0", "libxkbcommon-x11-0"),
+            (x11_dl::xlib::Xlib::open().is_ok(), "libX11.so.6", "libx11-6"),
+            (x11_dl::xlib_xcb::Xlib_xcb::open().is_ok(), "libX11-xcb.so.1", "libx11-xcb1"),
+            (x11_dl::xcursor::Xcursor::open().is_ok(), "libXcursor.so.1", "libxcursor1"),
+            (x11_dl::xinput2::XInput2::open().is_ok(), "libXi.so.6", "libxi6"),
+        ]);
+    }
+    let missing = all.into_iter().filter(|(is_there, ..)| !is_there);
+    let (files, packages): (Vec<_>, Vec<_>) =
+        missing.map(|(_, file, package)| (file, package)).unzip();
+    if files.is_empty() {
+        return Ok(());
+    }
+    let (files, packages) = (files.join(", "), packages.join(" "));
+    Err(DisplayError::Unusable(format!(
+        "{files} cannot be loaded; on Debian and Ubuntu: `sudo apt install {packages}`"
+    )))
 }
 
 /// The text after "os error at FILE.rs:LINE: ", or all of `text` if that is not there.

@@ -257,7 +257,8 @@ impl Store {
             file::discard(&new);
             let copied = self.db.execute("VACUUM INTO ?1", [new.to_string_lossy()]);
             let copied = copied.map_err(TableError::from).and_then(|_| {
-                File::open(&new)?.sync_all()?;
+                // Windows flushes only files that are open for writing.
+                File::options().write(true).open(&new)?.sync_all()?;
                 Ok(fs::rename(&new, &copy)?)
             });
             if copied.is_err() {

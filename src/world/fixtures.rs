@@ -98,6 +98,7 @@ pub fn dual_board() -> Snapshot {
         last_error: None,
         commands_done: 0,
         run_status: None,
+        lab: super::snapshot::LabView::default(),
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use time::OffsetDateTime;
 
-use super::snapshot::{CableView, Snapshot};
+use super::snapshot::{CableView, LabView, Snapshot};
 use super::view::{self, HostInfo};
 use crate::conf::Engine;
 use crate::system::System;
@@ -39,6 +39,7 @@ pub(super) struct WorldRecord {
     pub(super) last_error: Option<String>,
     /// How many commands were carried out or failed.
     pub(super) commands_done: u64,
+    pub(super) lab: LabView,
 }
 
 impl WorldRecord {
@@ -148,6 +149,7 @@ impl WorldRecord {
             last_error: self.last_error.clone(),
             commands_done: self.commands_done,
             run_status: None,
+            lab: self.lab.clone(),
         }
     }
 

@@ -53,6 +53,15 @@ pub struct Snapshot {
     pub commands_done: u64,
     /// For a simulated run that is controlled by hand: where it is.
     pub run_status: Option<RunStatus>,
+    /// What only the windows show.
+    pub lab: LabView,
+}
+
+/// The part of a snapshot that only Twinboard's own windows read.
+#[derive(Debug, Clone, Default)]
+pub struct LabView {
+    /// Sentences about ports that are not those of the conf files.
+    pub(crate) notes: Vec<String>,
 }
 
 /// A host. Its nodes share its power and its disk.

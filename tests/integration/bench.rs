@@ -33,15 +33,16 @@ fn cells(report: &Value) -> &Vec<Value> {
 #[test]
 fn the_native_broker_loses_and_duplicates_no_message() {
     let loads = ["qos2-4-4", "latency-qos2", "connect-storm", "retained-flood", "idle"];
-    let options = ["--retained", "500", "--connections", "50", "--target", "native", "rumqttd"];
-    let report = report(&[&["--load"][..], &loads, &options].concat());
-    assert_eq!(report["ended_early"], false);
-    assert_eq!(cells(&report).len(), loads.len() * 2);
+    let options = ["--retained", "500", "--connections", "50", "--target"];
+    let [native, rumqttd] = ["native", "rumqttd"].map(|target| {
+        let report = report(&[&["--load"][..], &loads, &options, &[target]].concat());
+        assert_eq!(report["ended_early"], false);
+        assert_eq!(cells(&report).len(), loads.len());
+        report
+    });
     // rumqttd may lose messages; it must only have results.
-    let (native, rumqttd): (Vec<_>, Vec<_>) =
-        cells(&report).iter().partition(|cell| cell["target"] == "native");
-    assert!(rumqttd.iter().any(|cell| cell["absent"].is_null()), "{report}");
-    for cell in native {
+    assert!(cells(&rumqttd).iter().any(|cell| cell["absent"].is_null()), "{rumqttd}");
+    for cell in cells(&native) {
         let rounds = cell["rounds"].as_array().expect("a list");
         assert_eq!(rounds.len(), 1, "{cell}");
         for key in ["lost", "duplicated"] {
@@ -67,10 +68,12 @@ fn thousands_of_clients_get_all_messages() {
 
 #[test]
 fn a_bridge_and_a_persistent_broker_can_be_measured() {
-    let report = report(&["--load", "bridge-qos2", "--target", "durable", "rumqttd"]);
-    let [durable, rumqttd] = &cells(&report)[..] else { panic!("{report}") };
+    let rumqttd = report(&["--load", "bridge-qos2", "--target", "rumqttd"]);
+    assert_eq!(cells(&rumqttd)[0]["absent"], "no bridge");
+    let report = report(&["--load", "bridge-qos2", "--target", "durable", "standby"]);
+    let [durable, standby] = &cells(&report)[..] else { panic!("{report}") };
     assert!(durable["rounds"][0]["delivered"].as_u64() > Some(0), "{durable}");
-    assert_eq!(rumqttd["absent"], "no bridge");
+    assert_eq!(standby["absent"], "not measured");
     assert!(report["machine"]["fsync_p50_us"].as_f64() > Some(0.0), "{report}");
 }
 
@@ -105,4 +108,35 @@ fn an_unreachable_target_is_an_error_with_its_address() {
     assert_eq!(output.status.code(), Some(1));
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(stderr.contains("127.0.0.1:1") && stderr.contains("refused"), "{stderr}");
+}
+
+#[cfg(debug_assertions)]
+#[test]
+fn a_build_without_optimization_refuses_to_compare_brokers() {
+    for arguments in [
+        "bench",
+        "bench --target native rumqttd",
+        "bench --target rumqttd 127.0.0.1:1",
+        "bench growth --target durable rumqttd",
+    ] {
+        let output =
+            Command::new(TWINBOARD).args(arguments.split(' ')).output().expect("it starts");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{stderr}");
+        assert!(stderr.contains("`cargo run --release -- bench`"), "{stderr}");
+    }
+}
+
+#[test]
+fn optimized_builds_make_no_exception_for_a_crate_that_carries_messages() {
+    let manifest: toml::Table = include_str!("../../Cargo.toml").parse().expect("TOML");
+    let profile = &manifest["profile"];
+    let exceptions = profile["release"].get("package").and_then(toml::Value::as_table);
+    for name in exceptions.into_iter().flat_map(toml::Table::keys) {
+        assert!(
+            ["eframe", "toml_edit", "utoipa", "x509-parser"].contains(&name.as_str()),
+            "{name}"
+        );
+    }
+    assert_eq!(profile["dist"]["inherits"].as_str(), Some("release"));
 }

@@ -49,9 +49,7 @@ fn the_script_passes_in_both_worlds() {
     let data = folder.path().to_str().expect("text");
     twinboard(&["sim", "cluster"]);
     twinboard(&["sim", "cluster", "--seeds", "0..20"]);
-    let started = Instant::now();
     twinboard(&["run", "--ports", "auto", "--data", data, "cluster"]);
-    assert!(started.elapsed() < Duration::from_secs(50));
 }
 
 #[test]

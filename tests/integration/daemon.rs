@@ -189,25 +189,24 @@ fn a_bridge_can_trust_the_authorities_of_the_system() {
 fn the_check_of_a_password_does_not_delay_other_clients() {
     let folder = tempfile::tempdir().expect("a folder");
     let users = folder.path().join("users");
-    std::fs::write(&users, ANN.replace("101", "40000")).expect("a file");
+    // With so many iterations, the check does not end during this test.
+    std::fs::write(&users, ANN.replace("101", "2000000000")).expect("a file");
     let daemon = Daemon::start(folder.path(), &format!("password_file {}", users.display()));
     let address = daemon.address();
     let mut other = Client::new("other", true);
     other.connect(address).expect("anonymous clients are allowed");
     let slow = std::thread::spawn(move || {
         let refused = Client::new("ann", true).with_login("ann", "right").connect(address);
-        refused.expect_err("the hash belongs to another password");
-        Instant::now()
+        refused.expect_err("the broker ends first");
     });
-    std::thread::sleep(Duration::from_millis(5));
-    let mut last = Instant::now();
-    for _ in 0..3 {
+    for _ in 0..500 {
         other.publish("t", "x", QoS::AtLeastOnce, false).expect("the broker runs");
         let answer = other.receive().expect("the broker runs");
         assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");
-        last = Instant::now();
     }
-    assert!(last < slow.join().expect("the client ends"), "the clients had to wait");
+    assert!(!slow.is_finished(), "the check still runs");
+    drop(daemon);
+    slow.join().expect("the client ends");
 }
 
 /// A connected client may use the Receive Maximum of its CONNACK until it disconnects.
@@ -280,31 +279,24 @@ fn a_clock_set_back_does_not_extend_message_expiry() {
     }
 }
 
-/// A command that runs another one with a disk of 16 MB; none if the system does not allow the
-/// mount.
+/// A command that runs another one with a disk of 16 MB.
 #[cfg(target_os = "linux")]
-fn on_small_disk(disk: &Path) -> Option<Command> {
-    let unshare = || {
-        let mut command = Command::new("unshare");
-        command.args(["--user", "--map-root-user", "--mount", "sh", "-c"]);
-        let mount = format!("mount -t tmpfs -o size=16m small '{}'", disk.display());
-        command.arg(format!("{mount} && exec \"$0\" \"$@\""));
-        command
-    };
-    let works = unshare().arg("true").status().is_ok_and(|status| status.success());
-    works.then(unshare)
+fn on_small_disk(disk: &Path) -> Command {
+    let mut command = Command::new("unshare");
+    command.args(["--user", "--map-root-user", "--mount", "sh", "-c"]);
+    let mount = format!("mount -t tmpfs -o size=16m small '{}'", disk.display());
+    command.arg(format!("{mount} && exec \"$0\" \"$@\""));
+    command
 }
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "needs user namespaces, to mount a small disk"]
 fn clients_can_still_receive_their_queues_when_the_disk_is_full() {
     let folder = tempfile::tempdir().expect("a folder");
     let disk = folder.path().join("disk");
     std::fs::create_dir(&disk).expect("a folder");
-    let Some(mut command) = on_small_disk(&disk) else {
-        eprintln!("skipped: no disk can be mounted here");
-        return;
-    };
+    let mut command = on_small_disk(&disk);
     command.arg(TWINBOARD);
     let conf = format!(
         "persistence true\npersistence_location {}\nmax_queued_messages 0\nsys_interval 0",

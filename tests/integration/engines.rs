@@ -1,5 +1,4 @@
-//! Boards with rumqttd, mosquitto, nats-server or a remote broker in a live world. Tests that need
-//! mosquitto or nats-server are skipped where it is not installed. The state of processes is read
+//! Boards with rumqttd, mosquitto, nats-server or a remote broker in a live world. The state of processes is read
 //! from `/proc`.
 
 #![cfg(target_os = "linux")]
@@ -18,7 +17,7 @@ use crate::common::world::{
 };
 use twinboard::cable::CableCommand;
 use twinboard::conf::{ConfText, Folder};
-use twinboard::engine::{mosquitto, nats};
+use twinboard::engine::mosquitto;
 use twinboard::mqtt::QoS;
 use twinboard::system::System;
 use twinboard::system::{Action, BridgeName, CableName, Command, HostName, NodeName};
@@ -27,22 +26,6 @@ use twinboard::world::Snapshot;
 use twinboard::world::snapshot::{BridgeState, RunState};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-
-fn is_installed() -> bool {
-    let found = mosquitto::find().is_ok();
-    if !found {
-        eprintln!("skipped: mosquitto is not installed");
-    }
-    found
-}
-
-fn nats_is_installed() -> bool {
-    let found = nats::find().is_ok();
-    if !found {
-        eprintln!("skipped: nats-server is not installed");
-    }
-    found
-}
 
 fn on_broker(name: &str, action: Action) -> Command {
     Command::Node { node: NodeName::new(name), action }
@@ -165,17 +148,15 @@ fn check_unexpected_end(world: &mut World, data: &Path, name: &str, engine: &str
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquitto_can_be_stopped_killed_and_frozen() {
-    if is_installed() {
-        check_lifecycle(dual_board_on(&["board1=mosquitto"]), "board1", "mosquitto", true);
-    }
+    check_lifecycle(dual_board_on(&["board1=mosquitto"]), "board1", "mosquitto", true);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquitto_with_a_bridge_can_be_stopped_killed_and_frozen() {
-    if is_installed() {
-        check_lifecycle(dual_board_on(&["board2=mosquitto"]), "board2", "mosquitto", true);
-    }
+    check_lifecycle(dual_board_on(&["board2=mosquitto"]), "board2", "mosquitto", true);
 }
 
 #[test]
@@ -184,28 +165,24 @@ fn rumqttd_can_be_stopped_killed_and_frozen() {
 }
 
 #[test]
+#[ignore = "needs nats-server"]
 fn nats_can_be_stopped_killed_and_frozen() {
-    if nats_is_installed() {
-        check_lifecycle(dual_board_on(&["board1=nats"]), "board1", "nats", true);
-    }
+    check_lifecycle(dual_board_on(&["board1=nats"]), "board1", "nats", true);
 }
 
 /// The script has no steps for them that change the number of nodes.
 #[test]
+#[ignore = "needs nats-server"]
 fn nats_servers_pass_the_script_of_the_cluster() {
-    if nats_is_installed() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let data = folder.path().to_str().expect("text");
-        twinboard(&["run", "--ports", "auto", "--engine", "nats", "--data", data, "cluster"]);
-    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().to_str().expect("text");
+    twinboard(&["run", "--ports", "auto", "--engine", "nats", "--data", data, "cluster"]);
 }
 
 /// A client finds retained messages and its session at every node, also after a node was killed.
 #[test]
+#[ignore = "needs nats-server"]
 fn clients_of_nats_servers_can_change_to_another_node() {
-    if !nats_is_installed() {
-        return;
-    }
     let folder = Folder::builtin("cluster").expect("a built-in scenario");
     let opened = folder.open_with("host", &["nats".parse().expect("an engine")]);
     let system = System::new("cluster", opened.expect("a valid scenario")).expect("a valid system");
@@ -247,10 +224,8 @@ fn clients_of_nats_servers_can_change_to_another_node() {
 
 /// Mosquitto writes to its log for which client it drops a message.
 #[test]
+#[ignore = "needs mosquitto"]
 fn messages_that_mosquitto_drops_are_in_the_trace() {
-    if !is_installed() {
-        return;
-    }
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
     let conf = folder.files.get_mut("board2.conf").expect("a conf file");
     conf.insert_str(0, "max_queued_messages 1\n");
@@ -287,10 +262,8 @@ fn native_brokers_report_their_engine_and_status() {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquitto_runs_on_both_boards_and_refuses_bridge_commands() {
-    if !is_installed() {
-        return;
-    }
     let data = tempfile::tempdir().expect("a folder");
     let mut world = World::start(dual_board_on(&["mosquitto"]), data.path());
     let since = match bridge(world.snapshot()).state {
@@ -360,10 +333,8 @@ fn a_remote_broker_is_used_and_never_stopped() {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn a_killed_twinboard_leaves_no_mosquitto_running() {
-    if !is_installed() {
-        return;
-    }
     let data = tempfile::tempdir().expect("a folder");
     let mut lab = SystemCommand::new(env!("CARGO_BIN_EXE_twinboard"));
     lab.args(["run", "dual-board", "--engine", "board1=mosquitto", "--ports", "auto", "--data"]);
@@ -422,10 +393,8 @@ fn show_conf_prints_the_conf_that_mosquitto_gets() {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn a_failed_start_of_mosquitto_reports_the_reason_from_its_log() {
-    if !is_installed() {
-        return;
-    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let state = tempfile::tempdir().expect("a folder");
     let text = "listener 1\nallow_anonymous true\nno_such_option 1\n".to_owned();

@@ -25,7 +25,7 @@ use twinboard::world::{RunningWorld, Snapshot};
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// When no packet has come for so long, the fault has had its effect.
+/// When no packet has come for so long, the clients are idle. No test fails if a packet comes later.
 const QUIET: Duration = Duration::from_millis(25);
 /// How long a client waits for a packet before the other client's turn.
 const POLL_TIME: Duration = Duration::from_millis(1);
@@ -65,6 +65,17 @@ impl<'a> Pair<'a> {
         }
     }
 
+    fn publish_all(&mut self) {
+        for number in 0..MESSAGES {
+            self.publish(&number.to_string());
+        }
+        self.last_event = Instant::now();
+    }
+
+    fn is_idle(&self) -> bool {
+        self.last_event.elapsed() >= QUIET
+    }
+
     /// Reads at most one packet from each connection.
     fn poll(&mut self) {
         for at in 0..2 {
@@ -96,12 +107,9 @@ impl<'a> Pair<'a> {
             matches!(fault.kind, FaultKind::Cut(_) | FaultKind::Silent(_) | FaultKind::Hold(_))
         };
         let (held, blocked) = (faults.iter().any(holds), faults.iter().any(blocks));
-        for number in 0..MESSAGES {
-            self.publish(&number.to_string());
-        }
+        self.publish_all();
         let until = Instant::now() + 20 * QUIET;
-        self.last_event = Instant::now();
-        while self.last_event.elapsed() < QUIET && Instant::now() < until {
+        while !self.is_idle() && Instant::now() < until {
             if held {
                 (self.apply)(CableCommand::Release { direction: None, packets: 1 });
             }
@@ -274,19 +282,19 @@ fn qos_2_is_exactly_once_after_each_single_fault() {
     for (at, fault) in once.iter().enumerate() {
         let mut pair = Pair::new(board.address, &format!("once {at}"), &apply);
         board.apply(CableCommand::Set(fault.clone()));
-        pair.run_with_faults(std::slice::from_ref(fault));
-        let snapshot = board.new_snapshot();
-        assert_eq!(fault_count(&snapshot), 0, "the fault did not meet its packet: {fault}");
+        pair.publish_all();
+        pair.wait_until(&format!("the fault meets its packet: {fault}"), |pair| {
+            pair.is_idle() && fault_count(&board.new_snapshot()) == 0
+        });
         if matches!(fault.kind, FaultKind::Drop(_)) {
             let client = format!("s once {at}");
-            let unfinished = pair.publisher.unfinished();
-            // The last packets of the other handshakes may still be on their way.
-            let started = Instant::now();
-            let mut stalled = unfinished + queued(&snapshot, &client);
-            while stalled > 1 && started.elapsed() < TIMEOUT {
-                stalled = unfinished + queued(&board.new_snapshot(), &client);
-            }
-            assert_eq!(stalled, 1, "one handshake must wait for a new connection: {fault}");
+            pair.wait_until(
+                &format!("only one handshake waits for a new connection: {fault}"),
+                |pair| {
+                    pair.is_idle()
+                        && pair.publisher.unfinished() + queued(&board.new_snapshot(), &client) == 1
+                },
+            );
         }
         pair.finish();
         pair.check(std::slice::from_ref(fault));

@@ -1,5 +1,4 @@
-//! Tests of the executable, and of several modules together. Each file has one subject. Tests that
-//! count the threads and files of their process are separate programs (`tests/*_leaks.rs`).
+//! Tests of the executable, and of several modules together. Each file has one subject.
 
 mod common;
 
@@ -17,9 +16,12 @@ mod daemon;
 mod dual_board;
 mod engines;
 mod faults;
+mod first_start;
 mod fuse;
 mod fuzz;
+mod leaks;
 mod lessons;
+mod library;
 mod loops;
 mod matrix;
 mod mosquitto_conf;

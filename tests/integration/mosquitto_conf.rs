@@ -1,5 +1,4 @@
-//! The conf files of the built-in dual-board system work with a real mosquitto. The test is skipped
-//! where mosquitto is not installed.
+//! The conf files of the built-in dual-board system work with a real mosquitto.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -48,11 +47,8 @@ fn start(folder: &Path, conf: &str, port: u16) -> Running {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquitto_starts_with_the_built_in_files_and_its_bridge_works() {
-    if Command::new("mosquitto").arg("-h").stdout(Stdio::null()).status().is_err() {
-        eprintln!("skipped: mosquitto is not installed");
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let (one, two) = (free_port(), free_port());
     let builtin = Folder::builtin("dual-board").expect("a built-in scenario");

@@ -1,5 +1,5 @@
 //! Bridges between our broker and a real mosquitto, configured on either side, with MQTT 3.1.1 and
-//! MQTT 5. The tests are skipped where mosquitto is not installed.
+//! MQTT 5.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -41,11 +41,8 @@ struct Pair {
 }
 
 impl Pair {
-    /// Starts both brokers and waits for the bridge; none where mosquitto is not installed.
-    fn start(ours_bridges: bool, version: &str) -> Option<Self> {
-        if !is_installed() {
-            return None;
-        }
+    /// Starts both brokers and waits for the bridge.
+    fn start(ours_bridges: bool, version: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -87,7 +84,7 @@ impl Pair {
             _folder: folder,
         };
         pair.wait_for_states("1", "1");
-        Some(pair)
+        pair
     }
 
     fn ours(&mut self) -> &mut Process {
@@ -103,14 +100,6 @@ impl Pair {
         wait_for_state(&self.local, local);
         wait_for_state(&self.remote, remote);
     }
-}
-
-fn is_installed() -> bool {
-    let found = Command::new("mosquitto").arg("-h").stdout(Stdio::null()).status().is_ok();
-    if !found {
-        eprintln!("skipped: mosquitto is not installed");
-    }
-    found
 }
 
 /// Waits until the broker retains this bridge state.
@@ -130,10 +119,8 @@ fn wait_for_state(broker: &Process, expected: &str) {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquitto_sub_receives_our_sys_topics() {
-    if !is_installed() {
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let mut ours = Process::new(TWINBOARD, folder.path(), "ours", free_port(), "sys_interval 1\n");
     ours.start();
@@ -188,7 +175,7 @@ fn retained(topic: &str, address: SocketAddr) -> String {
 /// Messages arrive at the other broker with the right topic, QoS and retained state. No message
 /// comes back to the broker where it was published.
 fn forwards_messages(ours_bridges: bool, version: &str) {
-    let Some(pair) = Pair::start(ours_bridges, version) else { return };
+    let pair = Pair::start(ours_bridges, version);
     let (here, there) = (true, false);
     let cases = [
         (here, "out/a", "out/a", QoS::ExactlyOnce),
@@ -239,7 +226,7 @@ fn forwards_messages(ours_bridges: bool, version: &str) {
 /// Both brokers retain the right bridge state after cuts and restarts, and the bridge forwards
 /// messages that were published during a cut.
 fn publishes_its_state(ours_bridges: bool, version: &str) {
-    let Some(mut pair) = Pair::start(ours_bridges, version) else { return };
+    let mut pair = Pair::start(ours_bridges, version);
     pair.cable.apply(CableCommand::cut());
     pair.wait_for_states("0", "0");
     for (local, topic) in [(true, "out/kept"), (false, "in/kept")] {
@@ -293,7 +280,7 @@ fn interrupt(pair: &mut Pair, random: &mut Random) {
 /// Each message arrives once and in order, in both directions, while the cable is cut and our
 /// broker is restarted.
 fn exactly_once(ours_bridges: bool, version: &str) {
-    let Some(mut pair) = Pair::start(ours_bridges, version) else { return };
+    let mut pair = Pair::start(ours_bridges, version);
     let (rounds, mut random) = rounds_and_random(8);
     let shared = Shared::default();
     let shared_out = if ours_bridges { Arc::clone(&shared) } else { Shared::default() };
@@ -337,7 +324,7 @@ fn exactly_once(ours_bridges: bool, version: &str) {
 /// With MQTT 5, the bridge of mosquitto 2.0 asks for a session that ends with its connection. So
 /// each message arrives, but some arrive twice.
 fn at_least_once() {
-    let Some(mut pair) = Pair::start(false, V5) else { return };
+    let mut pair = Pair::start(false, V5);
     let (rounds, mut random) = rounds_and_random(8);
     let shared = Shared::default();
     let (qos, topic) = (QoS::ExactlyOnce, "out/x");
@@ -377,7 +364,7 @@ fn receive_with_properties(topic: &str, address: SocketAddr) -> String {
 
 /// The bridge forwards the properties of messages in both directions.
 fn forwards_properties(ours_bridges: bool) {
-    let Some(pair) = Pair::start(ours_bridges, V5) else { return };
+    let pair = Pair::start(ours_bridges, V5);
     for (from_local, topic, arrives_as) in [
         (true, "out/a", "out/a"),
         (false, "in/a", "in/a"),
@@ -416,7 +403,7 @@ fn forwards_properties(ours_bridges: bool) {
 /// `mosquitto_rr` sends a request to one broker. A client at the other broker answers with the
 /// response topic and the correlation data of the request.
 fn forwards_requests(ours_bridges: bool) {
-    let Some(pair) = Pair::start(ours_bridges, V5) else { return };
+    let pair = Pair::start(ours_bridges, V5);
     for (from_local, request, response) in
         [(true, "out/ask", "in/answer"), (false, "in/ask", "out/answer")]
     {
@@ -451,65 +438,77 @@ fn forwards_requests(ours_bridges: bool) {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn our_bridge_forwards_to_and_from_mosquitto() {
     forwards_messages(true, V311);
     forwards_messages(true, V5);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquittos_bridge_forwards_to_and_from_our_broker() {
     forwards_messages(false, V311);
     forwards_messages(false, V5);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn our_bridge_publishes_its_state_on_both_brokers() {
     publishes_its_state(true, V311);
     publishes_its_state(true, V5);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquittos_bridge_publishes_its_state_on_both_brokers() {
     publishes_its_state(false, V311);
     publishes_its_state(false, V5);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn our_bridge_to_mosquitto_is_exactly_once() {
     exactly_once(true, V311);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn our_bridge_to_mosquitto_is_exactly_once_in_mqtt_5() {
     exactly_once(true, V5);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquittos_bridge_to_ours_is_exactly_once() {
     exactly_once(false, V311);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquittos_bridge_to_ours_is_at_least_once_in_mqtt_5() {
     at_least_once();
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn our_bridge_forwards_mqtt_5_properties() {
     forwards_properties(true);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquittos_bridge_forwards_mqtt_5_properties() {
     forwards_properties(false);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn our_bridge_forwards_requests_and_responses() {
     forwards_requests(true);
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn mosquittos_bridge_forwards_requests_and_responses() {
     forwards_requests(false);
 }

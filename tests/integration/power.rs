@@ -155,7 +155,10 @@ fn a_broker_with_a_full_disk_refuses_new_messages() {
     world.wait_until("the broker reports no error", |snapshot| {
         broker(snapshot, "board1").store_trouble.is_none()
     });
-    while client.connect(address).is_err() {}
+    let until = Instant::now() + TIMEOUT;
+    while let Err(error) = client.connect(address) {
+        assert!(Instant::now() < until, "{error}");
+    }
     assert!(acknowledged(&mut client, TIMEOUT), "the message is saved now");
 
     world.execute_ok(disk("board1", Some(DiskFault::Full)));

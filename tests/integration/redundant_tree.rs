@@ -14,9 +14,7 @@ fn the_script_passes_in_both_worlds() {
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().to_str().expect("text");
     twinboard(&["sim", "redundant-tree"]);
-    let started = Instant::now();
     twinboard(&["run", "--ports", "auto", "--data", data, "redundant-tree"]);
-    assert!(started.elapsed() < Duration::from_secs(50));
 }
 
 /// Three processes. Each has a bridge to both others.

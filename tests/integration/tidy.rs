@@ -16,7 +16,7 @@ const MAP: &[(&str, &[&str])] = &[
         ],
     ),
     // It uses brokers through sockets only.
-    ("bench", &[]),
+    ("bench", &["child_process"]),
     (
         "gui",
         &[
@@ -55,7 +55,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("verdict", &["trace", "system", "conf", "broker", "cable", "mqtt"]),
     ("trace", &["system", "broker", "program", "cable", "mqtt"]),
     ("system", &["engine", "lint", "conf", "broker", "program", "cable", "mqtt"]),
-    ("engine", &["net", "store", "conf", "broker", "cable", "mqtt"]),
+    ("engine", &["net", "store", "conf", "broker", "cable", "mqtt", "child_process"]),
     ("net", &["store", "standby", "broker", "balancer", "cable", "mqtt", "freeze"]),
     ("store", &["broker", "mqtt"]),
     ("lint", &["conf", "program", "broker", "mqtt"]),
@@ -69,6 +69,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("defect", &[]),
     ("random", &[]),
     ("freeze", &[]),
+    ("child_process", &[]),
 ];
 
 /// Modules without sockets, clocks, threads and files.

@@ -70,11 +70,8 @@ impl Drop for Watch {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
 fn watch_finds_no_breach_at_mosquitto() {
-    if Command::new("mosquitto").arg("-h").stdout(Stdio::null()).status().is_err() {
-        eprintln!("skipped: mosquitto is not installed");
-        return;
-    }
     let folder = tempfile::tempdir().expect("a folder");
     let mut broker = Process::new("mosquitto", folder.path(), "broker", free_port(), "user root\n");
     broker.start();

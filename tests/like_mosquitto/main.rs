@@ -107,20 +107,19 @@ fn in_parallel<T: Sync, R: Send>(all: &[T], function: impl Fn(&T) -> R + Sync) -
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// The mosquitto to compare with, and the seeds of the systems; none if there is no mosquitto 2.1.
-fn trials() -> Option<(String, Vec<u64>)> {
-    let Ok(mosquitto) = std::env::var("TWINBOARD_MOSQUITTO") else {
-        eprintln!("skipped: TWINBOARD_MOSQUITTO does not name a mosquitto 2.1");
-        return None;
-    };
+/// The mosquitto to compare with, and the seeds of the systems.
+fn trials() -> (String, Vec<u64>) {
+    let mosquitto =
+        std::env::var("TWINBOARD_MOSQUITTO").expect("TWINBOARD_MOSQUITTO names a mosquitto 2.1");
     let first = number("TWINBOARD_SEED").unwrap_or(1);
     let systems = number("TWINBOARD_SYSTEMS").unwrap_or(SYSTEMS);
-    Some((mosquitto, (first..first + systems).collect()))
+    (mosquitto, (first..first + systems).collect())
 }
 
 #[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn users_see_the_same_as_with_mosquitto() {
-    let Some((mosquitto, seeds)) = trials() else { return };
+    let (mosquitto, seeds) = trials();
     let systems = seeds.len();
     let random = |seed: u64| System::random(&mut Random(seed));
     let differences = in_parallel(&seeds, |seed| {
@@ -140,8 +139,9 @@ fn users_see_the_same_as_with_mosquitto() {
 
 /// What `twinboard check` says about the rules of bridges happens with mosquitto.
 #[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn messages_go_where_check_says() {
-    let Some((mosquitto, seeds)) = trials() else { return };
+    let (mosquitto, seeds) = trials();
     let systems = seeds.len();
     let wrong = in_parallel(&seeds, |seed| {
         let system = routes::quiet_system(*seed);

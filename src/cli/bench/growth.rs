@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::Args;
 
-use super::{Output, checked_options};
+use super::{Output, check_build, checked_options};
 use crate::bench::growth::GrowthBench;
 use crate::bench::options::Options;
 use crate::bench::results::to_f64;
@@ -40,6 +40,7 @@ pub fn run(args: &GrowthArgs) -> anyhow::Result<ExitCode> {
     } else {
         args.target.clone()
     };
+    check_build(&targets)?;
     let options = checked_options(&args.options)?;
     let bench = GrowthBench { options, targets, topics: args.topics };
     let stop = signals::stop_flag()?;

@@ -126,9 +126,8 @@ async fn a_client_that_does_not_read_delays_neither_others_nor_the_shutdown() {
     assert_eq!(publisher.next().await, Packet::PingResp);
     let status = soon(broker.status()).await.expect("the broker runs");
     assert!(status.refused > 0, "messages for a stalled client are counted as refused");
-    let started = std::time::Instant::now();
-    broker.stop().await.expect("nothing to save");
-    assert!(started.elapsed().as_secs() < 4, "{:?}", started.elapsed());
+    // The stalled client never reads, so a stop that waited for it would not end.
+    soon(broker.stop()).await.expect("nothing to save");
 }
 
 /// With default settings, a subscriber that reads loses no message: publishers wait, also those

@@ -1,7 +1,7 @@
-//! Tests of the monitors and the display with a real mosquitto, if it is installed.
+//! Tests of the monitors and the display with a real mosquitto.
 
 use std::fs;
-use std::io::{self, Read, Write};
+use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -26,8 +26,7 @@ struct Mosquitto {
 }
 
 impl Mosquitto {
-    /// `None` if mosquitto is not installed.
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let address = free_address();
         let conf = folder.path().join("mosquitto.conf");
@@ -36,18 +35,11 @@ impl Mosquitto {
         fs::write(&conf, text).expect("the folder takes a file");
         let mut command = Command::new("mosquitto");
         command.arg("-c").arg(conf).stdout(Stdio::null()).stderr(Stdio::null());
-        let child = match command.spawn() {
-            Ok(child) => child,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                eprintln!("mosquitto is not installed: this test is skipped");
-                return None;
-            }
-            Err(error) => panic!("mosquitto does not start: {error}"),
-        };
+        let child = command.spawn().expect("mosquitto is installed");
         let mut broker = Self { child, address, _folder: folder };
         broker.connect();
         assert_eq!(broker.child.try_wait().expect("it is ours"), None, "mosquitto ended");
-        Some(broker)
+        broker
     }
 
     /// Connects as soon as mosquitto listens.
@@ -110,10 +102,9 @@ fn states(program: &ProgramState) -> Vec<Option<bool>> {
 }
 
 #[tokio::test]
+#[ignore = "needs mosquitto"]
 async fn states_arrive_and_survive_restarts() {
-    let Some(broker) = Mosquitto::start() else {
-        return;
-    };
+    let broker = Mosquitto::start();
     let card1 = broker.run(&CARD1, 1);
     until(&card1, |program| program.note.contains("waiting for sensors/all")).await;
     let card2 = broker.run(&CARD2, 2);
@@ -142,10 +133,9 @@ async fn states_arrive_and_survive_restarts() {
 }
 
 #[tokio::test]
+#[ignore = "needs mosquitto"]
 async fn programs_with_mqtt_5_get_what_waited_and_say_goodbye() {
-    let Some(broker) = Mosquitto::start() else {
-        return;
-    };
+    let broker = Mosquitto::start();
     let reader = |seed| broker.run_as(&CLIENT, "reader", "mqtt = 5\ntopics = ['a', 'gone']", seed);
     let got = |program: &ProgramState, expected: &[&str]| {
         let messages = program.shown.messages.iter().rev();
@@ -172,10 +162,9 @@ async fn programs_with_mqtt_5_get_what_waited_and_say_goodbye() {
 /// mosquitto delivers a message only at its PUBREL, which a killed process never sends. But the
 /// PUBREC already confirmed the click.
 #[tokio::test]
+#[ignore = "needs mosquitto"]
 async fn a_click_whose_pubrel_was_never_sent_counts() {
-    let Some(broker) = Mosquitto::start() else {
-        return;
-    };
+    let broker = Mosquitto::start();
     for id in [1, 2, 3, 4] {
         let mut earlier = broker.connect();
         earlier.set_read_timeout(Some(LIMIT)).expect("a timeout");

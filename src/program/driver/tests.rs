@@ -539,7 +539,8 @@ async fn a_change_of_address_and_retry_now_end_the_wait() {
 
 #[tokio::test]
 async fn a_polite_stop_waits_for_what_was_published() {
-    let (mut bench, mut peer) = Bench::connected().await;
+    let mut bench = Bench::with_limits(Limits { stop: Duration::from_hours(1), ..LIMITS }).await;
+    let mut peer = bench.accept(false, 0).await;
     bench.publish(1).await;
     bench.publish(2).await;
     let stopped = tokio::spawn(bench.handle.stop());
@@ -563,8 +564,8 @@ async fn a_polite_stop_does_not_wait_for_ever() {
 
 #[tokio::test]
 async fn a_stop_without_a_connection_ends_at_once() {
-    let bench = Bench::new().await;
-    timeout(LIMITS.stop, bench.handle.stop()).await.expect("it does not wait");
+    let bench = Bench::with_limits(Limits { stop: Duration::from_hours(1), ..LIMITS }).await;
+    timeout(LIMIT, bench.handle.stop()).await.expect("it does not wait");
 }
 
 #[tokio::test]
@@ -595,8 +596,7 @@ async fn without_an_address_the_program_does_not_dial() {
 
 #[tokio::test]
 async fn after_a_lost_answer_the_program_reconnects() {
-    let mut bench =
-        Bench::with_limits(Limits { answer: Duration::from_millis(100), ..LIMITS }).await;
+    let mut bench = Bench::with_limits(Limits { answer: Duration::from_secs(1), ..LIMITS }).await;
     let mut peer = bench.accept(false, 0).await;
     bench.publish(0).await;
     assert_eq!(peer.receive().await.0, 0x82);
@@ -614,6 +614,6 @@ async fn after_a_lost_answer_the_program_reconnects() {
     peer.expect(0x62, id).await;
     peer.answer(0x70, id).await;
     bench.publish_and_complete(&mut peer, 2).await;
-    let silent = timeout(Duration::from_millis(300), bench.inputs.recv()).await;
+    let silent = timeout(Duration::from_millis(1_500), bench.inputs.recv()).await;
     assert!(silent.is_err(), "no answer is missing, but got {silent:?}");
 }

@@ -148,19 +148,17 @@ fn long_texts_are_cut() {
     assert!(blocks(&file(&writer.entries)).len() > 5);
 }
 
-/// The output of tshark for a file; none if it is not installed.
-fn tshark(file: &std::path::Path, arguments: &[&str]) -> Option<String> {
+/// The output of tshark for a file.
+fn tshark(file: &std::path::Path, arguments: &[&str]) -> String {
     let options = ["-o", "tcp.check_checksum:TRUE", "-o", "ip.check_checksum:TRUE"];
     let run = Command::new("tshark").arg("-r").arg(file).args(options).args(arguments).output();
-    let Ok(run) = run else {
-        eprintln!("SKIPPED: tshark is not installed");
-        return None;
-    };
+    let run = run.expect("tshark is installed");
     assert!(run.status.success(), "{}", String::from_utf8_lossy(&run.stderr));
-    Some(String::from_utf8(run.stdout).expect("text"))
+    String::from_utf8(run.stdout).expect("text")
 }
 
 #[test]
+#[ignore = "needs tshark"]
 fn tshark_decodes_every_packet() {
     let entries = fixtures::both_versions();
     let folder = tempfile::tempdir().expect("a folder");
@@ -168,7 +166,7 @@ fn tshark_decodes_every_packet() {
     std::fs::write(&path, file(&entries)).expect("a file");
     let fields = ["-Y", "mqtt", "-T", "fields", "-E", "occurrence=a"];
     let fields = [&fields[..], &["-e", "mqtt.msgtype", "-e", "mqtt.topic"]].concat();
-    let Some(found) = tshark(&path, &fields) else { return };
+    let found = tshark(&path, &fields);
     let packets = entries.iter().filter_map(|entry| match &entry.event {
         Event::Packet(packet) => Some(packet),
         _ => None,
@@ -183,9 +181,9 @@ fn tshark_decodes_every_packet() {
     }
     let wrong = "_ws.malformed || tcp.analysis.flags \
                  || tcp.checksum.status == 0 || ip.checksum.status == 0";
-    assert_eq!(tshark(&path, &["-Y", wrong]).as_deref(), Some(""));
-    let good = tshark(&path, &["-Y", "tcp.checksum.status == 1"]).expect("it is installed");
+    assert_eq!(tshark(&path, &["-Y", wrong]), "");
+    let good = tshark(&path, &["-Y", "tcp.checksum.status == 1"]);
     assert!(good.lines().count() > expected.len(), "the checksums were looked at");
     let dropped = tshark(&path, &["-Y", "frame.comment contains \"DROPPED\""]);
-    assert_eq!(dropped.expect("it is installed").lines().count(), 1);
+    assert_eq!(dropped.lines().count(), 1);
 }

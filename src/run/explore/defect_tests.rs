@@ -11,7 +11,7 @@ use crate::system::System;
 use crate::world::fixtures::builtin_system;
 
 /// A defect, and in which scenario it is found within how many seeds. `assets/manual/tests.md` has the
-/// same table.
+/// same numbers.
 const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::AcksBeforeCommit, "dual-board", 4),
     (Defect::ForgetsInbound, "dual-board", 1),

@@ -76,6 +76,7 @@ impl WorldBackend for World {
                 unreachable!("a node has the role that the system gives it")
             }
         }
+        self.note_ports(index);
         if let Some(target) = self.node(index).target() {
             self.set_target(index, &target);
             self.retry_programs(index);

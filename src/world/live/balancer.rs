@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::cables::{FrontCable, NamedCable, ObserverFactory};
-use super::ports::PublicPorts;
+use super::ports::{PortChoice, PublicPorts};
 use super::reports::WorldReport;
 use crate::net::{self, CableConnector, Target};
 use crate::system::{Balancer, HostName, NodeName};
@@ -39,14 +39,14 @@ pub struct TargetCable {
 }
 
 impl BalancerNode {
-    /// A balancer that does not run yet. With `auto_ports` it gets a port that is free now.
+    /// A balancer that does not run yet.
     ///
     /// # Errors
     /// If there is no free port.
     pub fn new(
         name: &NodeName,
         balancer: &Balancer,
-        auto_ports: bool,
+        ports: PortChoice,
         observers: ObserverFactory,
         thread: Handle,
     ) -> io::Result<Self> {
@@ -67,7 +67,7 @@ impl BalancerNode {
             run: RunState::Stopped,
             ports: PublicPorts::new(
                 [balancer.listen].into_iter().chain(balancer.http).collect(),
-                auto_ports,
+                ports,
             )?,
             settings: balancer.clone(),
             on_change: Arc::new(move |line| {

@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
-use super::ports::PublicPorts;
+use super::ports::{PortChoice, PublicPorts};
 use crate::broker::{Access, Address, BridgeNumber, Settings, StoredState};
 use crate::conf::Engine;
 use crate::engine::{
@@ -51,7 +51,7 @@ pub struct BrokerNode {
 }
 
 impl BrokerNode {
-    /// A broker that does not run yet. With `auto_ports` it gets ports that are free now.
+    /// A broker that does not run yet.
     ///
     /// # Errors
     /// If there is no free port.
@@ -59,7 +59,7 @@ impl BrokerNode {
         system: &System,
         host: HostName,
         broker: &Broker,
-        auto_ports: bool,
+        ports: PortChoice,
         observers: ObserverFactory,
         thread: Handle,
     ) -> io::Result<Self> {
@@ -84,7 +84,7 @@ impl BrokerNode {
             link: link.transpose()?,
             is_standby: broker.settings.standby.as_ref().is_some_and(|options| options.is_standby),
             host,
-            ports: PublicPorts::new(broker.listen.clone(), auto_ports)?,
+            ports: PublicPorts::new(broker.listen.clone(), ports)?,
             target: Target::Nowhere,
             observers,
             thread,

@@ -45,7 +45,7 @@ impl Data {
     /// # Errors
     /// If the operating system names no data folder.
     pub fn new(root: Option<&Path>, scenario: &str) -> Result<Self, String> {
-        Ok(Self { folder: Self::root(root)?.join(scenario) })
+        Ok(Self { folder: Self::root(root)?.join(folder_name(scenario)) })
     }
 
     /// The folder with the data of all scenarios: the given one, or that of the user.
@@ -100,12 +100,12 @@ impl Data {
 
     /// The database of a board's native broker.
     pub fn store(&self, board: &HostName) -> PathBuf {
-        self.state().join(board.as_str()).join("broker.db")
+        self.state().join(folder_name(board.as_str())).join("broker.db")
     }
 
     /// The folder of a board's broker of another engine.
     pub fn engine(&self, board: &HostName, engine: &str) -> PathBuf {
-        self.state().join(board.as_str()).join(engine)
+        self.state().join(folder_name(board.as_str())).join(engine)
     }
 
     /// Archives the state and returns its new folder; `None` if there was no state.
@@ -149,6 +149,18 @@ impl Data {
     fn state(&self) -> PathBuf {
         self.folder.join("state")
     }
+}
+
+/// The name of the folder for a scenario or a board.
+fn folder_name(name: &str) -> String {
+    if cfg!(windows) && is_device_name(name) { format!("({name})") } else { name.to_owned() }
+}
+
+/// Whether Windows keeps the name for a device, so that no file can have it.
+fn is_device_name(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or(name).to_ascii_lowercase();
+    let port = stem.strip_suffix(|last: char| last.is_ascii_digit());
+    matches!(&*stem, "aux" | "con" | "nul" | "prn") || matches!(port, Some("com" | "lpt"))
 }
 
 /// A free name that sorts by time.
@@ -211,5 +223,11 @@ mod tests {
         let error = data.restore_state(&first, now).expect_err("it is gone").to_string();
         assert!(error.contains("does not exist any more"), "{error}");
         assert!(store.exists(), "a failed restore changes nothing");
+    }
+
+    #[test]
+    fn the_device_names_of_windows_are_known() {
+        assert!(["aux", "CON", "Com1", "lpt9", "nul.x"].into_iter().all(is_device_name));
+        assert!(!["aux1", "com", "com10", "board1", ""].into_iter().any(is_device_name));
     }
 }

@@ -9,7 +9,7 @@ use super::balancer::BalancerNode;
 use super::broker::BrokerNode;
 use super::cables::{NamedCable, ObserverFactory};
 use super::host_thread::HostThread;
-use super::ports::PublicPorts;
+use super::ports::{PortChoice, PublicPorts};
 use super::program::ProgramNode;
 use crate::net::{Disk, Target};
 use crate::system::{self, HostName, NodeName, Role, System};
@@ -42,14 +42,14 @@ impl Host {
 }
 
 impl Node {
-    /// A node that does not run yet. With `auto_ports` it gets ports that are free now.
+    /// A node that does not run yet.
     ///
     /// # Errors
     /// If there is no free port.
     pub fn new(
         system: &System,
         node: &system::Node,
-        auto_ports: bool,
+        ports: PortChoice,
         observers: &ObserverFactory,
         thread: &Handle,
     ) -> io::Result<Self> {
@@ -58,14 +58,14 @@ impl Node {
         Ok(match &node.role {
             Role::Broker(broker) => {
                 let name = HostName::new(name.as_str());
-                let node = BrokerNode::new(system, name, broker, auto_ports, observers, thread)?;
+                let node = BrokerNode::new(system, name, broker, ports, observers, thread)?;
                 Self::Broker(Box::new(node))
             }
             Role::Program(program) => {
                 Self::Program(Box::new(ProgramNode::new(system, name, program, &observers)?))
             }
             Role::Balancer(balancer) => {
-                let node = BalancerNode::new(name, balancer, auto_ports, observers, thread)?;
+                let node = BalancerNode::new(name, balancer, ports, observers, thread)?;
                 Self::Balancer(Box::new(node))
             }
         })

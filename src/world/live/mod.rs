@@ -21,9 +21,12 @@ mod ports;
 mod probe;
 mod program;
 mod reports;
+#[cfg(test)]
+mod tests;
 mod view;
 
 pub use self::broker::seed;
+pub(crate) use self::ports::PortChoice;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -40,13 +43,14 @@ use self::cables::ObserverFactory;
 use self::data::Data;
 use self::host::{Host, Node};
 use self::host_thread::HostThread;
+use self::ports::PublicPorts;
 use self::reports::{ReportSender, WorldReport};
 use super::commands::{execute, start_everything, stop_everything};
 use super::record::WorldRecord;
 use super::running::{MAX_WAITING_COMMANDS, RunningWorld};
 use super::snapshot::Snapshot;
 use crate::net::{Clock, ConnectionCounter};
-use crate::system::{Command, HostName, System};
+use crate::system::{Command, HostName, NodeIndex, System};
 use crate::trace::{BridgeFacts, EntryHandler, Event};
 use crate::world::snapshot_sender::SnapshotSender;
 
@@ -81,13 +85,22 @@ pub struct Options {
 /// # Errors
 /// If the operating system gives no thread or no port on loopback.
 pub fn start(system: System, options: Options) -> std::io::Result<RunningWorld> {
+    start_on(PortChoice::Conf, system, options)
+}
+
+/// As [`start`]. `ports` counts unless [`Options::auto_ports`] is set.
+pub(crate) fn start_on(
+    ports: PortChoice,
+    system: System,
+    options: Options,
+) -> std::io::Result<RunningWorld> {
     let (commands, receiver) = bounded(MAX_WAITING_COMMANDS);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("world worker")
         .enable_all()
         .build()?;
-    let (mut world, snapshots) = World::new(options);
+    let (mut world, snapshots) = World::new(ports, options);
     runtime.block_on(world.place(Arc::new(system)))?;
     let thread = thread::Builder::new().name("world".to_owned()).spawn(move || {
         runtime.block_on(async {
@@ -147,7 +160,7 @@ struct World {
     /// cable: nats-server has its own protocol for them.
     nats_nodes: BTreeMap<HostName, broker::NatsNode>,
     observers: ObserverFactory,
-    auto_ports: bool,
+    ports: PortChoice,
     report_sender: ReportSender,
     reports: mpsc::Receiver<WorldReport>,
     record: WorldRecord,
@@ -162,7 +175,7 @@ struct World {
 
 impl World {
     /// A world without a system, and its snapshots.
-    fn new(options: Options) -> (Self, Receiver<Arc<Snapshot>>) {
+    fn new(ports: PortChoice, options: Options) -> (Self, Receiver<Arc<Snapshot>>) {
         let Options { data, auto_ports, offset, program_path, changed, entries } = options;
         let (snapshot_sender, snapshots) = SnapshotSender::new(changed);
         let (report_sender, reports) = ReportSender::new();
@@ -180,7 +193,7 @@ impl World {
             hosts: Vec::new(),
             nats_nodes: BTreeMap::new(),
             observers,
-            auto_ports,
+            ports: if auto_ports { PortChoice::Free } else { ports },
             report_sender,
             reports,
             record: WorldRecord::default(),
@@ -209,7 +222,7 @@ impl World {
                 None => Arc::new(HostThread::start()?),
             };
             let new_node =
-                |node| Node::new(&system, node, self.auto_ports, &self.observers, &thread.handle);
+                |node| Node::new(&system, node, self.ports, &self.observers, &thread.handle);
             let nodes = host.nodes.iter().filter(|node| !old_system.has_same(node)).map(new_node);
             hosts.push(Host {
                 power: old.is_some_and(|old| old.power),
@@ -267,6 +280,17 @@ impl World {
         let warnings: Vec<_> = brokers.flat_map(|(.., broker)| broker.warnings.clone()).collect();
         for warning in warnings {
             self.record_now(Event::Note(warning));
+        }
+    }
+
+    /// Says which ports a node has taken instead of those in its conf.
+    fn note_ports(&mut self, index: NodeIndex) {
+        let notes = self.hosts[index.host].nodes[index.node].ports().map(PublicPorts::take_notes);
+        for note in notes.unwrap_or_default() {
+            let note = format!("{} {note}.", self.system.hosts[index.host].title);
+            tracing::warn!("{note}");
+            self.record_now(Event::Note(note.clone()));
+            self.record.lab.notes.push(note);
         }
     }
 

@@ -6,23 +6,40 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use crate::broker::AccessRules;
 use crate::net;
 
+/// Instead of a port that is in use, the one that is so much higher is tried first: 11883 for 1883. So clients find the
+/// broker at the same port after each start.
+const SPARE_PORT_OFFSET: u16 = 10_000;
+
+/// Which ports brokers and balancers listen on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PortChoice {
+    /// Those of the conf files. A node whose port is in use does not start.
+    Conf,
+    /// Those of the conf files, and a free one for each that is in use.
+    ConfOrFree,
+    Free,
+}
+
 pub struct PublicPorts {
+    choice: PortChoice,
     /// As in the conf file.
     configured: Vec<SocketAddr>,
     listen: Vec<SocketAddr>,
     /// Free ports, kept open until the first start.
     reserved: Vec<TcpListener>,
+    /// For each port that was replaced by a free one: "listens on port …, because …".
+    notes: Vec<String>,
 }
 
 impl PublicPorts {
-    /// The ports of a node that does not run yet. With `auto` they are ports that are free now.
+    /// The ports of a node that does not run yet.
     ///
     /// # Errors
     /// If there is no free port.
-    pub fn new(mut listen: Vec<SocketAddr>, auto: bool) -> io::Result<Self> {
+    pub fn new(mut listen: Vec<SocketAddr>, choice: PortChoice) -> io::Result<Self> {
         let (configured, mut reserved) = (listen.clone(), Vec::new());
         // Port 0 means any free port. It stays the same after a restart.
-        if auto || listen.iter().any(|address| address.port() == 0) {
+        if choice == PortChoice::Free || listen.iter().any(|address| address.port() == 0) {
             for address in &mut listen {
                 let listener =
                     net::bind(SocketAddr::new(address.ip(), 0)).map_err(io::Error::other)?;
@@ -30,7 +47,7 @@ impl PublicPorts {
                 reserved.push(listener);
             }
         }
-        Ok(Self { configured, listen, reserved })
+        Ok(Self { choice, configured, listen, reserved, notes: Vec::new() })
     }
 
     /// Takes the ports of the node that this one replaces, if the conf file did not change them.
@@ -70,11 +87,36 @@ impl PublicPorts {
         if !self.reserved.is_empty() {
             return Ok(std::mem::take(&mut self.reserved));
         }
-        let bound = self.listen.iter().map(|address| net::bind(*address));
+        let bound = (0..self.listen.len()).map(|index| self.bind(index));
         bound.collect::<Result<_, _>>().map_err(|error| match error {
             net::BindError::Taken { .. } => format!("{error}, or let `--ports auto` choose"),
             other => other.to_string(),
         })
+    }
+
+    fn bind(&mut self, index: usize) -> Result<TcpListener, net::BindError> {
+        let address = self.listen[index];
+        let (ip, port) = (address.ip(), address.port());
+        let why = match net::bind(address) {
+            result if self.choice != PortChoice::ConfOrFree => return result,
+            Err(net::BindError::Taken { owner: Some(owner), .. }) => format!("{owner} has"),
+            Err(net::BindError::Taken { .. }) => "another program has".to_owned(),
+            // Windows also says this about a port that another program has reserved.
+            Err(net::BindError::Denied(_)) => "this user may not open".to_owned(),
+            result => return result,
+        };
+        let spare = port.checked_add(SPARE_PORT_OFFSET).unwrap_or(0);
+        let listener = net::bind((ip, spare).into()).or_else(|_| net::bind((ip, 0).into()))?;
+        let free =
+            listener.local_addr().map_err(|source| net::BindError::Other { address, source })?;
+        self.listen[index] = free;
+        self.notes.push(format!("listens on port {}, because {why} port {port}", free.port()));
+        Ok(listener)
+    }
+
+    /// Which ports were replaced since the last call, and why.
+    pub fn take_notes(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.notes)
     }
 
     /// Frees the ports that were reserved for a first start.
@@ -91,7 +133,7 @@ mod tests {
     #[test]
     fn listeners_keep_their_rules_at_free_ports() {
         let listen = [1, 2].map(|port| (Ipv4Addr::LOCALHOST, port).into());
-        let ports = PublicPorts::new(listen.to_vec(), true).expect("free ports");
+        let ports = PublicPorts::new(listen.to_vec(), PortChoice::Free).expect("free ports");
         let closed = Access { allow_anonymous: false, ..Access::default() };
         let by_port = [(1, closed.clone()), (2, Access::default())].into();
         let rules = ports.access(&AccessRules { common: closed, by_port });

@@ -1,22 +1,14 @@
 //! Brokers that run as processes leave no threads, open files or ports behind, whether they are
-//! stopped, killed, frozen or dropped. This test needs its own process, because it counts the
-//! threads and files of the process.
-
-#![cfg(target_os = "linux")]
+//! stopped, killed, frozen or dropped.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::time::{Duration, Instant};
 
+use super::{alone, counts, wait_until_at_most};
 use twinboard::conf::ConfText;
 use twinboard::engine::{EngineError, Process, RunningBroker, mosquitto, nats, rumqttd};
 
 const ROUNDS: usize = 20;
-
-fn counts() -> (usize, usize) {
-    let count = |what: &str| std::fs::read_dir(what).expect("/proc is readable").count();
-    (count("/proc/self/fd"), count("/proc/self/task"))
-}
 
 /// Starts the broker with the state that its last run left.
 async fn start(engine: &str, state: &Path) -> Result<(Process, Vec<SocketAddr>), EngineError> {
@@ -71,33 +63,31 @@ async fn round(number: usize, engine: &str, state: &Path) {
     }
 }
 
-#[test]
-fn brokers_in_processes_leave_no_threads_files_or_ports() {
+fn check(engine: &str) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a runtime");
-    let mut engines = vec!["rumqttd"];
-    for (engine, found) in [("mosquitto", mosquitto::find()), ("nats", nats::find())] {
-        match found {
-            Ok(_) => engines.push(engine),
-            Err(error) => eprintln!("skipped: {error}"),
-        }
+    let state = tempfile::tempdir().expect("a folder");
+    runtime.block_on(round(0, engine, state.path()));
+    let before = counts();
+    for number in 0..ROUNDS {
+        runtime.block_on(round(number, engine, state.path()));
+        wait_until_at_most(before, &format!("round {number}"));
     }
-    for engine in engines {
-        let state = tempfile::tempdir().expect("a folder");
-        runtime.block_on(round(0, engine, state.path()));
-        let before = counts();
-        for number in 0..ROUNDS {
-            runtime.block_on(round(number, engine, state.path()));
-            // The task that reads the log of a dropped process ends shortly after the process.
-            let until = Instant::now() + Duration::from_secs(20);
-            while counts() != before {
-                assert!(
-                    Instant::now() < until,
-                    "{engine}, {number}: {:?}, not {before:?}",
-                    counts()
-                );
-                std::thread::sleep(Duration::from_millis(1));
-            }
-        }
-    }
+}
+
+#[test]
+fn rumqttd_leaves_no_threads_files_or_ports() {
+    alone(|| check("rumqttd"));
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn mosquitto_leaves_no_threads_files_or_ports() {
+    alone(|| check("mosquitto"));
+}
+
+#[test]
+#[ignore = "needs nats-server"]
+fn nats_leaves_no_threads_files_or_ports() {
+    alone(|| check("nats"));
 }

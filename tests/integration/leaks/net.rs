@@ -1,12 +1,10 @@
-//! Live brokers and cables leave no threads or open files behind, in whatever order they end. This
-//! test needs its own process, because it counts the threads and files of the process.
-
-#![cfg(target_os = "linux")]
+//! Live brokers and cables leave no threads or open files behind, in whatever order they end.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+use super::{alone, counts};
 use twinboard::broker::{Address, BridgeSettings, Settings};
 use twinboard::cable::CableCommand;
 use twinboard::net::{
@@ -15,14 +13,6 @@ use twinboard::net::{
 
 const CONNECT: [u8; 15] = [0x10, 13, 0, 4, b'M', b'Q', b'T', b'T', 4, 2, 0, 0, 0, 1, b'c'];
 const CONNACK: [u8; 4] = [0x20, 2, 0, 0];
-
-fn count(what: &str) -> usize {
-    std::fs::read_dir(what).expect("/proc is readable").count()
-}
-
-fn counts() -> (usize, usize) {
-    (count("/proc/self/fd"), count("/proc/self/task"))
-}
 
 fn start(address: SocketAddr, bridge_to: Option<SocketAddr>) -> BrokerHandle {
     let mut settings = Settings::default();
@@ -83,19 +73,20 @@ async fn round(number: usize, address: SocketAddr) {
 
 #[test]
 fn brokers_and_cables_leave_no_threads_or_files() {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .max_blocking_threads(1)
-        .enable_all()
-        .build()
-        .expect("a runtime");
-    let free = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a port");
-    let address = free.local_addr().expect("bound");
-    drop(free);
-    runtime.block_on(round(0, address));
-    let before = counts();
-    for number in 0..50 {
-        runtime.block_on(round(number, address));
-        assert_eq!(counts(), before, "after round {number}");
-    }
+    alone(|| {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .max_blocking_threads(1)
+            .thread_keep_alive(Duration::from_hours(1))
+            .enable_all()
+            .build()
+            .expect("a runtime");
+        let address = SocketAddr::from(([127, 0, 0, 1], crate::common::process::free_port()));
+        runtime.block_on(round(0, address));
+        let before = counts();
+        for number in 0..50 {
+            runtime.block_on(round(number, address));
+            assert_eq!(counts(), before, "after round {number}");
+        }
+    });
 }

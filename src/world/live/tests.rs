@@ -1,0 +1,85 @@
+//! A live world whose ports are in use.
+
+use std::net::{TcpListener, TcpStream};
+
+use super::*;
+use crate::conf::Folder;
+use crate::program::ConnectionState;
+use crate::world::snapshot::{ProgramView, RunState};
+
+/// Starts the dual board with this port in the conf file of board 1, and another one that is in use for board 2.
+fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpListener) {
+    let (second, second_port) = occupy();
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    for text in folder.files.values_mut() {
+        *text = text.replace("listener 1884", "SECOND").replace("1883", &port.to_string());
+        *text = text.replace("SECOND", &format!("listener {second_port}"));
+    }
+    let system = System::new("dual-board", folder.open("host").expect("a scenario"));
+    let options = Options {
+        data: Data::new(Some(data), "dual-board").expect("a root is given"),
+        auto_ports: false,
+        offset: UtcOffset::UTC,
+        program_path: PathBuf::new(),
+        changed: Box::new(|| {}),
+        entries: None,
+    };
+    (start_on(ports, system.expect("a system"), options).expect("threads"), second)
+}
+
+fn occupy() -> (TcpListener, u16) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let port = listener.local_addr().expect("bound").port();
+    (listener, port)
+}
+
+fn wait_until(world: &RunningWorld, holds: impl Fn(&Snapshot) -> bool) -> Arc<Snapshot> {
+    let until = std::time::Instant::now() + Duration::from_mins(1);
+    let mut snapshots = std::iter::from_fn(|| world.snapshots.recv_deadline(until).ok());
+    snapshots.find(|snapshot| holds(snapshot)).expect("the condition holds in time")
+}
+
+fn all_show_sensor_2(snapshot: &Snapshot, ok: bool) -> bool {
+    let shows = |program: &ProgramView| {
+        program.state.sensors().any(|sensor| sensor.name == 2.into() && sensor.state == Some(ok))
+    };
+    snapshot.programs().all(|(_, program)| shows(program))
+}
+
+#[test]
+fn states_and_sessions_are_found_again_at_other_ports() {
+    let data = tempfile::tempdir().expect("a folder");
+    let (_taken, port) = occupy();
+    let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
+    let snapshot = wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
+    let free = snapshot.hosts[0].broker().expect("a broker").port;
+    assert_ne!(free, port);
+    TcpStream::connect(("127.0.0.1", free)).expect("the broker listens there");
+    let note = &snapshot.lab.notes[0];
+    assert!(note.starts_with(&format!("Board 1 listens on port {free}, because ")), "{note}");
+    assert!(note.ends_with(&format!(" port {port}.")), "{note}");
+    let program = crate::system::NodeName::new("card1_monitor");
+    world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
+    wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
+    world.end();
+
+    let (_taken, port) = occupy();
+    let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
+    let snapshot = wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
+    for (_, program) in snapshot.programs() {
+        let connection = &program.state.connection;
+        assert!(matches!(connection, ConnectionState::Online { session_present: true, .. }));
+    }
+    world.end();
+}
+
+#[test]
+fn a_port_that_the_user_chose_is_not_replaced() {
+    let data = tempfile::tempdir().expect("a folder");
+    let (_taken, port) = occupy();
+    let (world, _second) = start_at(port, PortChoice::Conf, data.path());
+    let snapshot = wait_until(&world, |_| true);
+    let run = &snapshot.hosts[0].broker().expect("a broker").run;
+    assert!(matches!(run, RunState::Failed(why) if why.contains("--ports auto")), "{run:?}");
+    world.end();
+}

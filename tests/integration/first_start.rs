@@ -1,0 +1,49 @@
+//! `twinboard` without arguments, on machines that cannot open a window.
+#![cfg(target_os = "linux")]
+
+use std::path::Path;
+use std::process::Command;
+
+/// The program without a display. Its home folder and its temporary files are in `home`.
+fn twinboard(home: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+    command.env_clear().env("HOME", home).env("TMPDIR", home);
+    command
+}
+
+#[test]
+fn without_a_display_the_demo_plays_and_leaves_no_files() {
+    let home = tempfile::tempdir().expect("a folder");
+    let output = twinboard(home.path()).output().expect("it starts");
+    let [report, steps] =
+        [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    assert!(output.status.success(), "{steps}{report}");
+    assert!(steps.starts_with("There is no display, so the demo of the dual board"), "{steps}");
+    for word in ["toggle", "cut", "kill", "restart"] {
+        assert!(steps.contains(word), "{word}: {steps}");
+    }
+    assert!(report.contains("PASSED"), "{report}");
+    assert_eq!(std::fs::read_dir(home.path()).expect("a folder").count(), 0);
+}
+
+#[test]
+fn a_missing_library_is_named_with_its_package() {
+    for (display, library, version, package) in [
+        ("DISPLAY", "libXcursor.so", 1, "libxcursor1"),
+        ("DISPLAY", "libXi.so", 6, "libxi6"),
+        ("DISPLAY", "libxkbcommon-x11.so", 0, "libxkbcommon-x11-0"),
+        ("WAYLAND_DISPLAY", "libwayland-client.so", 0, "libwayland-client0"),
+    ] {
+        // An empty file hides the installed library.
+        let home = tempfile::tempdir().expect("a folder");
+        for name in [library.to_owned(), format!("{library}.{version}")] {
+            std::fs::write(home.path().join(name), "").expect("a file");
+        }
+        let mut command = twinboard(home.path());
+        command.arg("counting").env(display, home.path()).env("LD_LIBRARY_PATH", home.path());
+        let output = command.output().expect("it starts");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{error}");
+        assert!(error.contains(library) && error.contains(package), "{error}");
+    }
+}

@@ -1,0 +1,40 @@
+//! A program written against the library of a34163a. It must compile unchanged.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use twinboard::conf::{Folder, builtin};
+use twinboard::mqtt::{Filter, Topic};
+use twinboard::run::spec::RunSpec;
+use twinboard::world::sim::World;
+use twinboard::{lint, verdict};
+
+#[test]
+fn a_program_for_a_released_library_still_works() {
+    assert!(builtin::NAMES.contains(&"dual-board"));
+    let folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    let system = RunSpec::new(folder, 1).to_system().expect("a system");
+    let mut world = World::new(Arc::new(system), 1).expect("a world");
+    world.run_until(Duration::from_secs(5));
+    assert!(!world.take_entries().is_empty() && world.found_loop().is_none());
+    assert!(verdict::judge(world.ledger(), true).counts.published > 0);
+    assert_eq!(world.program_states().count(), 3);
+
+    let open = "listener 1883\nallow_anonymous true\n".to_owned();
+    let findings = lint::check_confs(&BTreeMap::from([("a.conf".to_owned(), open)]));
+    assert!(
+        findings.iter().any(|finding| finding.id == "open-listener" && finding.file == "a.conf")
+    );
+    assert!(lint::explain("open-listener").is_some());
+
+    let ring = (0..3).map(|n| {
+        let (port, next) = (1883 + n, 1883 + (n + 1) % 3);
+        let bridge = format!("connection c{n}\naddress localhost:{next}\ntopic # out 1\n");
+        (format!("b{n}.conf"), format!("listener {port} 127.0.0.1\nallow_anonymous true\n{bridge}"))
+    });
+    assert!(lint::check_confs(&ring.collect()).iter().any(|finding| finding.id == "loop"));
+
+    let filter = Filter::parse("sensors/+").expect("a filter");
+    assert!(filter.matches(&Topic::parse("sensors/all").expect("a topic")));
+}
