@@ -89,6 +89,10 @@ fn icon() -> Arc<IconData> {
 
 #[cfg(not(target_arch = "wasm32"))]
 fn icon() -> Arc<IconData> {
-    let icon = eframe::icon_data::from_png_bytes(include_bytes!("../../assets/icon.png"));
-    Arc::new(icon.unwrap_or_default())
+    // Each frame asks for it, for each window.
+    static ICON: std::sync::LazyLock<Arc<IconData>> = std::sync::LazyLock::new(|| {
+        let icon = eframe::icon_data::from_png_bytes(include_bytes!("../../assets/icon.png"));
+        Arc::new(icon.unwrap_or_default())
+    });
+    Arc::clone(&ICON)
 }
