@@ -28,6 +28,7 @@
 //! freeze          stops the tasks of a node without ending them
 //! child_process   starts processes that only this program ends
 //! random          random numbers that can be repeated
+//! sample          how much of a long search the tests try
 //! defect          mistakes that tests plant, to see that they are found
 //! ```
 //!
@@ -219,6 +220,8 @@ pub mod program;
 pub mod random;
 pub mod report;
 pub mod run;
+#[cfg(test)]
+mod sample;
 pub mod standby;
 #[cfg(feature = "live")]
 pub mod store;

@@ -7,6 +7,7 @@ use crate::cable::fault::Delay;
 use crate::cable::{CableCommand, Fault};
 use crate::conf::scenario::BreachKind;
 use crate::defect::{Defect, plant};
+use crate::sample;
 use crate::system::{Action, CableName, Command, NodeName};
 use crate::verdict::Breach;
 use crate::world::fixtures::builtin_system;
@@ -20,6 +21,8 @@ fn scene(defect: Defect) -> Scene {
         Defect::BridgeStaysUnsubscribed | Defect::BridgeDropsInFlight | Defect::SubscribesOnce => {
             forgetful
         }
+        // In the storm, this defect makes a very long run.
+        Defect::ReusesIds if !sample::is_full() => dual_board,
         Defect::PublishesDefaults => dual_board,
         Defect::SkipsUnchangedState => foreign_word,
         Defect::CountsUnacknowledged => counting_alone,
@@ -94,8 +97,15 @@ fn every_defect_is_found() {
     let mut missed = Vec::new();
     for defect in Defect::ALL {
         let _planted = plant(defect);
-        let found =
-            (0..SEEDS).find_map(|seed| Some((seed, scene(defect)(seed).into_iter().next()?)));
+        // Few seeds show these defects, so the search begins at one that does.
+        let first = match defect {
+            Defect::AcksBeforeStandby => 37,
+            Defect::ForgetsDeletions => 18,
+            _ => 0,
+        };
+        let found = (first..SEEDS)
+            .chain(0..first)
+            .find_map(|seed| Some((seed, scene(defect)(seed).into_iter().next()?)));
         let Some((seed, breach)) = found else {
             missed.push(defect);
             continue;
@@ -110,7 +120,7 @@ fn without_a_defect_nothing_is_found() {
     for scene in
         [storm, forgetful, foreign_word, counting_alone, takeover, late_standby] as [Scene; 6]
     {
-        for seed in 0..SEEDS {
+        for seed in sample::of(0..SEEDS) {
             let found: Vec<_> = scene(seed).into_iter().map(|breach| breach.description).collect();
             assert!(found.is_empty(), "seed {seed}: {found:#?}");
         }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
 use crate::common::twinboard;
+use crate::sample;
 use twinboard::conf::mosquitto::Config;
 use twinboard::mqtt::QoS;
 
@@ -48,7 +49,7 @@ fn the_script_passes_in_both_worlds() {
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().to_str().expect("text");
     twinboard(&["sim", "cluster"]);
-    twinboard(&["sim", "cluster", "--seeds", "0..20"]);
+    twinboard(&["sim", "cluster", "--seeds", &format!("0..{}", sample::count(20))]);
     twinboard(&["run", "--ports", "auto", "--data", data, "cluster"]);
 }
 

@@ -2,7 +2,7 @@
 //! publish and subscribe. A ledger of the acknowledged messages says which messages must arrive.
 //! The same with two brokers and a QoS 2 bridge between them.
 //!
-//! Each of the three tests has 80 rounds, also in CI. `TWINBOARD_CRASH_ROUNDS` sets another number,
+//! Each of the three tests has 80 rounds in a full run. `TWINBOARD_CRASH_ROUNDS` sets another number,
 //! `TWINBOARD_SEED` the random moments and versions.
 
 use std::collections::BTreeSet;
@@ -15,11 +15,12 @@ use crate::common::ledger::{
     update, wait_random_time, wait_until,
 };
 use crate::common::process::{Process, free_port};
+use crate::sample;
 use twinboard::mqtt::QoS;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The default number of rounds of each test.
-const ROUNDS: u64 = 80;
+/// The rounds of each test in a full run.
+const ROUNDS: u32 = 80;
 
 /// The number in the retained message of a topic, read by a new client.
 fn retained(topic: &str, address: SocketAddr) -> Option<u32> {
@@ -54,7 +55,7 @@ const CONF: &str = "persistence true\nmax_queued_messages 100000";
 
 #[test]
 fn a_killed_broker_loses_no_acknowledged_message_and_repeats_no_qos_2_message() {
-    let (rounds, mut random) = rounds_and_random(ROUNDS);
+    let (rounds, mut random) = rounds_and_random(sample::count(ROUNDS).into());
     let folder = tempfile::tempdir().expect("a folder");
     let mut broker = Process::new(TWINBOARD, folder.path(), "one", free_port(), CONF);
     broker.start();
@@ -119,7 +120,7 @@ fn wait_until_ready(address: SocketAddr) {
 
 /// A bridge between killed brokers delivers each message once, in both directions.
 fn check_bridge(version: &str) {
-    let (rounds, mut random) = rounds_and_random(ROUNDS);
+    let (rounds, mut random) = rounds_and_random(sample::count(ROUNDS).into());
     let folder = tempfile::tempdir().expect("a folder");
     let mut remote = Process::new(TWINBOARD, folder.path(), "remote", free_port(), CONF);
     let bridge = format!(

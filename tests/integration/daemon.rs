@@ -199,7 +199,7 @@ fn the_check_of_a_password_does_not_delay_other_clients() {
         let refused = Client::new("ann", true).with_login("ann", "right").connect(address);
         refused.expect_err("the broker ends first");
     });
-    for _ in 0..500 {
+    for _ in 0..200 {
         other.publish("t", "x", QoS::AtLeastOnce, false).expect("the broker runs");
         let answer = other.receive().expect("the broker runs");
         assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");

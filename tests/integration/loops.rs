@@ -4,6 +4,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use crate::sample;
 use proptest::prelude::*;
 use twinboard::conf::mosquitto::Config;
 use twinboard::lint::{Node, System, check};
@@ -114,7 +115,7 @@ fn topics() -> Vec<Topic> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None,
+    #![proptest_config(ProptestConfig { cases: sample::count(256), failure_persistence: None,
         ..ProptestConfig::default() })]
 
     #[test]

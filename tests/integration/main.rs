@@ -1,6 +1,8 @@
 //! Tests of the executable, and of several modules together. Each file has one subject.
 
 mod common;
+#[path = "../../src/sample.rs"]
+mod sample;
 
 mod balancer;
 mod bench;

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::sample;
 use twinboard::broker::{self, BridgeCommand, BridgeNumber, BridgeSettings};
 use twinboard::cable::CableCommand;
 use twinboard::conf::Folder;
@@ -280,24 +281,25 @@ fn no_ko_is_lost_when_one_or_two_parts_restart() {
         for stopped_ms in [0, 5, 100, 10_000] {
             restart_in_turn(&[first], stopped_ms);
         }
-        for second in PARTS {
-            for stopped_ms in [0, 100, 7_000] {
-                restart_in_turn(&[first, second], stopped_ms);
-                restart_together(&[first, second], stopped_ms);
-            }
-        }
     }
+    let cases = pairs().flat_map(|parts| [0, 100, 7_000].map(|stopped_ms| (parts, stopped_ms)));
+    for (parts, stopped_ms) in sample::of(cases) {
+        restart_in_turn(&parts, stopped_ms);
+        restart_together(&parts, stopped_ms);
+    }
+}
+
+fn pairs() -> impl Iterator<Item = [Part; 2]> {
+    PARTS.into_iter().flat_map(|first| PARTS.map(|second| [first, second]))
 }
 
 #[test]
 fn no_ko_is_lost_when_three_parts_restart() {
-    for first in PARTS {
-        for second in PARTS {
-            for third in PARTS {
-                restart_in_turn(&[first, second, third], 60);
-                restart_together(&[first, second, third], 20);
-            }
-        }
+    for parts in
+        sample::of(pairs().flat_map(|[first, second]| PARTS.map(|third| [first, second, third])))
+    {
+        restart_in_turn(&parts, 60);
+        restart_together(&parts, 20);
     }
 }
 

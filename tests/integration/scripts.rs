@@ -1,12 +1,13 @@
 //! Scripts of scenarios that no other file tests, in the live and in the simulated world.
 
 use super::common::twinboard;
+use crate::sample;
 
 fn passes_in_both_worlds(scenario: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().to_str().expect("text");
     twinboard(&["sim", scenario]);
-    twinboard(&["sim", scenario, "--seeds", "0..20"]);
+    twinboard(&["sim", scenario, "--seeds", &format!("0..{}", sample::count(20))]);
     twinboard(&["run", "--ports", "auto", "--data", data, scenario]);
 }
 

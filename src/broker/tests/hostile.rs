@@ -10,6 +10,7 @@ use super::counts;
 use super::test_bench::*;
 use crate::broker::durable::{Expiry, SessionKind};
 use crate::mqtt::codec::DecodeError;
+use crate::sample;
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -271,7 +272,7 @@ impl RandomRun {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig::with_cases(sample::count(400)))]
 
     #[test]
     fn random_inputs_do_not_break_the_broker(steps in proptest::collection::vec(step(), 1..150)) {

@@ -8,6 +8,7 @@ mod hazards;
 mod model;
 
 use super::SensorName;
+use crate::sample;
 use model::{Part, World};
 
 const PARTS: [Part; 6] =
@@ -40,7 +41,7 @@ fn running(seed: u64) -> World {
 
 #[test]
 fn successive_restarts() {
-    for sequence in sequences(2).into_iter().chain(sequences(3)) {
+    for sequence in sequences(2).into_iter().chain(sample::of(sequences(3))) {
         let mut world = running(1);
         for (turn, part) in (1..).zip(&sequence) {
             world.kill(*part);
@@ -57,7 +58,7 @@ fn successive_restarts() {
 
 #[test]
 fn overlapping_restarts() {
-    for (number, sequence) in (0..).zip(sequences(2).into_iter().chain(sequences(3))) {
+    for (number, sequence) in sample::of((0..).zip(sequences(2).into_iter().chain(sequences(3)))) {
         for seed in 0..8 {
             let mut world = running(1_000 * number + seed);
             let clicked = SensorName::from(1 + u8::try_from(seed % 6).expect("below six"));
@@ -84,7 +85,7 @@ fn overlapping_restarts() {
 
 #[test]
 fn programs_are_killed_while_they_restore() {
-    for seed in 0..400 {
+    for seed in sample::of(0..400) {
         let mut world = running(seed);
         for turn in 0..6 {
             let part =
@@ -116,7 +117,7 @@ fn the_whole_application_restarts_in_every_order() {
         };
         rest.iter().flat_map(with_first).collect()
     }
-    for (seed, order) in (0..).zip(orders(&PARTS)) {
+    for (seed, order) in sample::of((0..).zip(orders(&PARTS))) {
         let mut world = running(seed);
         world.click(SensorName::from(2));
         world.run_some();

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::{attempt, schedule};
 use crate::conf::{Folder, builtin};
 use crate::defect::{Defect, plant};
+use crate::sample;
 use crate::system::System;
 use crate::world::fixtures::builtin_system;
 
@@ -64,7 +65,8 @@ fn each_defect_is_found_within_its_seeds() {
         let _planted = plant(defect);
         let (_, system) =
             systems.iter().find(|(name, _)| *name == scenario).expect("a known scenario");
-        let seed = (0..within).find(|seed| fails(system, *seed));
+        // Mostly, the last seed is the one that finds it.
+        let seed = (0..within).rev().find(|seed| fails(system, *seed));
         println!("{defect:?} in {scenario}: seed {seed:?}");
         assert!(seed.is_some(), "{defect:?} is not found in {within} seeds of {scenario}");
     }
@@ -73,5 +75,5 @@ fn each_defect_is_found_within_its_seeds() {
 #[test]
 fn without_a_defect_no_schedule_fails() {
     let system = planted_defects_scenario();
-    assert_eq!((0..30).find(|seed| fails(&system, *seed)), None);
+    assert_eq!(sample::of(0..30).find(|seed| fails(&system, *seed)), None);
 }

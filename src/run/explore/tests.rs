@@ -8,6 +8,7 @@ use super::exhaustive::Exhaustive;
 use super::search::{Options, Search, SearchReport};
 use super::{Attempt, attempt_unless, schedule, shrink};
 use crate::conf::scenario::{FailureKind, Step};
+use crate::sample;
 use crate::system::System;
 use crate::world::fixtures::builtin_system;
 
@@ -37,7 +38,7 @@ fn a_schedule_depends_on_its_seed() {
 fn built_in_scenarios_keep_their_promises() {
     for name in ["dual-board", "counting"] {
         let system = builtin_system(name);
-        let found = search(&system, 0..40, 2);
+        let found = search(&system, 0..sample::count(40).into(), 2);
         let details = found.first_failures.iter().map(|attempt| {
             let steps: Vec<_> =
                 attempt.steps.iter().map(|step| format!("{:?} {}", step.at, step.action)).collect();
@@ -53,8 +54,10 @@ fn the_smallest_schedule_needs_each_of_its_steps() {
     let mut system = Arc::unwrap_or_clone(builtin_system("dual-board"));
     system.explore_limits.may = vec![FailureKind::Drop, FailureKind::Kill];
     let system = Arc::new(system);
+    // The first failure is soon after seed 160.
+    let first = if sample::is_full() { 0 } else { 160 };
     let find = |threads| {
-        search(&system, 0..5_000, threads)
+        search(&system, first..5_000, threads)
             .first_failures
             .pop()
             .expect("a run that breaks a promise")

@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use rusqlite::config::DbConfig;
 
 use super::*;
+use crate::sample;
 
 /// The contents of all files of the store's folder, except the lock file and SQLite's shared
 /// memory, which is created again at each start.
@@ -215,7 +216,7 @@ fn invalid_records_in_the_log_are_refused() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 60, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: sample::count(60), failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Records with random bytes are refused, or are valid by chance.
     #[test]

@@ -5,6 +5,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
+use crate::sample;
 
 const CLIENTS: [&str; 3] = ["card1_monitor", "", "bridge_to_broker1"];
 const TOPICS: [&str; 4] = ["sensors/all", "sensors/card1", "/", "$SYS/ü"];
@@ -189,7 +190,7 @@ fn replay(steps: &[Step]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 60, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: sample::count(60), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn a_store_loads_the_state_that_its_records_give(steps in vec(step(), 1..120)) {

@@ -12,6 +12,7 @@ use crate::cable::{CableCommand, Fault};
 use crate::defect::{self, Defect};
 use crate::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 use crate::random::next_simple;
+use crate::sample;
 use crate::trace;
 
 const PRIMARY: u16 = 1883;
@@ -278,7 +279,7 @@ fn two_failures_at_random_times_lose_nothing_with_refuse() {
         next_simple(&mut random);
         (random >> 33) % below
     };
-    for _ in 0..300 {
+    for _ in sample::of(0..300) {
         let mut test = start.clone();
         let mut choose = || all[usize::try_from(draw(4)).expect("a small number")];
         let failures = [choose(), choose()];

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::sample;
 use twinboard::mqtt::packet::ProtocolLevel;
 use twinboard::mqtt::{Direction, Properties, Property, QoS};
 use twinboard::world::sim::client::Client;
@@ -149,10 +150,8 @@ fn fault_at_every_packet(versions: Versions, cases: &[(QoS, u16)]) {
         for (qos, window) in cases {
             let packets = run(trial, versions, *qos, *window, &[]);
             assert!(packets > 15, "{}: only {packets} packets", trial.name);
-            for at in 1..=packets {
-                for fault in FAULTS {
-                    run(trial, versions, *qos, *window, &[(at, fault)]);
-                }
+            for fault in sample::of((1..=packets).flat_map(|at| FAULTS.map(|fault| (at, fault)))) {
+                run(trial, versions, *qos, *window, &[fault]);
             }
         }
     }
@@ -188,7 +187,7 @@ fn two_faults_in_one_run(versions: Versions) {
     for trial in &TRIALS {
         let packets = run(trial, versions, QoS::ExactlyOnce, 20, &[]);
         let mut pair: u64 = 0;
-        for first in 1..=packets {
+        for first in sample::of(1..=packets) {
             for gap in [1, 2, 3, 5, 8, 13, 21] {
                 pair += 7;
                 let kind = |number: u64| FAULTS[usize::try_from(number % 4).expect("below 4")];

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::sample;
 use twinboard::cable::CableCommand;
 use twinboard::mqtt::packet::ProtocolLevel;
 use twinboard::mqtt::{Direction, QoS};
@@ -150,5 +151,5 @@ fn check(
 
 #[test]
 fn acknowledged_messages_arrive_in_order_after_random_faults() {
-    (0..RUNS).for_each(run);
+    sample::of(0..RUNS).for_each(run);
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::sample;
 use twinboard::broker::Event;
 use twinboard::cable::CableCommand;
 use twinboard::mqtt::packet::ProtocolLevel;
@@ -65,13 +66,14 @@ fn expect_agreement_after_any_fault(level: ProtocolLevel) {
     for case in CASES {
         for qos in [QoS::ExactlyOnce, QoS::AtLeastOnce] {
             let packets = run(case, level, qos, None);
-            for at in 1..=packets {
-                let power_off = [PacketFault::PowerOff(ONE), PacketFault::PowerOff(TWO)];
-                for fault in
-                    [PacketFault::CutBefore, PacketFault::CutAfter].into_iter().chain(power_off)
-                {
-                    run(case, level, qos, Some((at, fault)));
-                }
+            let faults = [
+                PacketFault::CutBefore,
+                PacketFault::CutAfter,
+                PacketFault::PowerOff(ONE),
+                PacketFault::PowerOff(TWO),
+            ];
+            for fault in sample::of((1..=packets).flat_map(|at| faults.map(|fault| (at, fault)))) {
+                run(case, level, qos, Some(fault));
             }
         }
     }
