@@ -1,11 +1,12 @@
 //! The conf files of the built-in dual-board system work with a real mosquitto.
 
 use std::fs::File;
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::common::process::free_port;
 use twinboard::conf::Folder;
 
 /// How long a broker may take until it listens.
@@ -21,11 +22,6 @@ impl Drop for Running {
             eprintln!("mosquitto could not be stopped: {error}");
         }
     }
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-    listener.local_addr().expect("its address").port()
 }
 
 fn start(folder: &Path, conf: &str, port: u16) -> Running {

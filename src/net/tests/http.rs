@@ -235,8 +235,16 @@ async fn a_request_can_publish_at_the_other_end_of_a_bridge() {
     assert_eq!(next_message(&mut subscriber).await.1, "1");
     cable.apply(crate::cable::CableCommand::cut_silently());
     let publication = json!({ "topic": "a", "payload": "2", "qos": 1, "broker": "cloud" });
-    let sent = tokio::time::timeout(Duration::from_millis(500), post(http, &publication)).await;
+    let mut request = Box::pin(post(http, &publication));
+    let sent = tokio::time::timeout(Duration::from_millis(500), &mut request).await;
     assert!(sent.is_err(), "the answer waits");
+    // The client gives up, but not before the broker has the message.
+    let is_queued =
+        async { while broker.status().await.expect("it runs").bridges[0].queued == 0 {} };
+    tokio::select! {
+        answer = request => panic!("the answer does not wait: {answer:?}"),
+        () = soon(is_queued) => {}
+    }
     cable.apply(crate::cable::CableCommand::Mend);
     assert_eq!(next_message(&mut subscriber).await.1, "2", "it arrives nevertheless");
     soon(broker.stop()).await.expect("a clean stop");

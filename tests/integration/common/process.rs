@@ -106,8 +106,12 @@ impl Drop for Process {
 /// restarts.
 pub fn free_port() -> u16 {
     use std::hash::{BuildHasher, RandomState};
+    use std::sync::LazyLock;
+    use std::sync::atomic::{AtomicU64, Ordering};
+    // No two tests get the same port, and the lab chooses its own ports from 12,000 on.
+    static NEXT: LazyLock<AtomicU64> = LazyLock::new(|| RandomState::new().hash_one(0).into());
     loop {
-        let port = 12_000 + (RandomState::new().hash_one(0) % 18_000) as u16;
+        let port = 3_000 + (NEXT.fetch_add(1, Ordering::Relaxed) % 8_000) as u16;
         if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
             return port;
         }
