@@ -194,15 +194,15 @@ pub enum DropReason {
     BridgeFull,
 }
 
-/// A sentence, such as "card1_monitor connected and takes up its session again".
+/// A sentence, such as "card1_monitor connected and resumes its session".
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Connected { client, session_present, clean_session, .. } => {
                 let session = match (clean_session, session_present) {
                     (true, _) => "with a clean session",
-                    (false, true) => "and takes up its session again",
-                    (false, false) => "and begins a session that is kept",
+                    (false, true) => "and resumes its session",
+                    (false, false) => "with a new persistent session",
                 };
                 write!(f, "{client} connected {session}")
             }
@@ -210,7 +210,7 @@ impl fmt::Display for Event {
                 write!(f, "refused {client}: {reason}")
             }
             Self::Refused { client: None, reason } => write!(f, "refused a connection: {reason}"),
-            Self::Disconnected { client, reason } => write!(f, "{client} is gone: {reason}"),
+            Self::Disconnected { client, reason } => write!(f, "{client} disconnected: {reason}"),
             Self::SessionExpired { client } => write!(f, "the session of {client} has expired"),
             Self::TooSlow { client } => {
                 write!(f, "{client} reads too slowly: publishers do not wait for it any more")
@@ -237,9 +237,9 @@ impl fmt::Display for Event {
             Self::RemoteForgot { bridge, in_flight } => {
                 write!(f, "the remote broker of {bridge} has lost its session; ")?;
                 match in_flight {
-                    0 => f.write_str("nothing was under way"),
-                    1 => f.write_str("1 message goes again"),
-                    n => write!(f, "{n} messages go again"),
+                    0 => f.write_str("no message was in flight"),
+                    1 => f.write_str("1 message is sent again"),
+                    n => write!(f, "{n} messages are sent again"),
                 }
             }
             Self::SubscriptionRefused { bridge, filter } => {

@@ -57,6 +57,7 @@ mod sys;
 #[cfg(test)]
 mod tests;
 mod timers;
+pub(crate) mod topics;
 mod trace;
 pub mod transport;
 mod tree;

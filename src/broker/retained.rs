@@ -8,6 +8,7 @@ use super::cluster;
 use super::durable::Record;
 use super::journal::{Journal, NumberedMessage};
 use super::publish::is_reserved_topic;
+use super::topics::TopicTable;
 use super::tree::Tree;
 use crate::defect::{self, Defect};
 use crate::mqtt::{ClientId, Filter, Message, Topic};
@@ -30,6 +31,8 @@ pub struct Retained {
     deleted: BTreeMap<Topic, RetainedMessage>,
     /// When old deletions are forgotten.
     pub forget_at: Option<Duration>,
+    /// For snapshots. It learns here which of its messages are retained.
+    pub table: TopicTable,
 }
 
 impl Retained {
@@ -74,6 +77,7 @@ impl Retained {
             self.deleted.insert(topic, retained);
             return;
         }
+        self.table.retain_last(&topic);
         self.expiring.extend(retained.expiry());
         *self.tree.entry(topic.levels()) = Some(retained);
         self.count += 1;
@@ -94,6 +98,7 @@ impl Retained {
             let (id, origin) = (retained.numbered.id, retained.origin.clone());
             journal.record(Record::Retain { topic: topic.clone(), id, origin });
         }
+        self.table.retain_last(&topic);
         let expiry = retained.expiry();
         let previous = if retained.numbered.message.payload.is_empty() {
             let message = self.tree.remove(topic.levels());
@@ -119,6 +124,7 @@ impl Retained {
             self.expiring.remove(&expiry);
         }
         let Some(previous) = previous else { return };
+        self.table.clear_retained(topic);
         let durable = is_durable(topic) && !defect::is_planted(Defect::SkipsStoringRetained);
         if durable {
             self.count -= 1;

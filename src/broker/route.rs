@@ -9,6 +9,7 @@ use super::journal::NumberedMessage;
 use super::retained::RetainedMessage;
 use super::sessions::SessionKey;
 use super::subscribers::Subscriber;
+use super::topics::TopicMessage;
 use super::{MessageId, timers::Timer};
 use crate::broker::pending_delivery::DeliveryOptions;
 use crate::defect::{self, Defect};
@@ -56,6 +57,9 @@ impl Broker {
             let client = origin.map(|publisher| publisher.client.clone());
             let (topic, qos, retain) = (message.topic.clone(), message.qos, message.retain);
             let size_bytes = message.payload.len();
+            self.retained
+                .table
+                .publish(&topic, TopicMessage::new(message, Some(self.now), client.clone()));
             self.emit_event(Event::Published {
                 message: numbered.id,
                 packet: origin.and_then(|publisher| publisher.packet.clone()),

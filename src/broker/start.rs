@@ -20,6 +20,7 @@ use super::settings::{Autosave, Settings};
 use super::status::{MAX_RETAINED, SessionStatus, Status};
 use super::sys::Sys;
 use super::timers::Timer;
+use super::topics::{FromDisk, TopicMessage};
 use crate::defect::{self, Defect};
 use crate::mqtt::{ClientId, Filter, Topic};
 use crate::random::Random;
@@ -96,6 +97,7 @@ impl Broker {
             sessions,
             bridges: self.bridges.iter().map(|bridge| self.bridge_status(bridge)).collect(),
             role: None,
+            topics: self.retained.table.clone(),
         }
     }
 
@@ -106,6 +108,10 @@ impl Broker {
             let (numbered, origin) = (numbered(retained.id), retained.origin.clone());
             self.journal.restore_ref(&numbered);
             self.note_version(&numbered.message.properties);
+            if self.settings.trace {
+                let message = TopicMessage::new(&numbered.message, None, origin.clone());
+                self.retained.table.publish(&numbered.message.topic, message);
+            }
             self.retained.restore(RetainedMessage { numbered, origin });
         }
         for (client, session) in &stored.sessions {
@@ -138,6 +144,22 @@ impl Broker {
         }
         self.plan_forgetting_deletions();
         self.set_retained_timer();
+        if self.settings.trace {
+            self.retained.table.from_disk = self.count_restored(stored);
+        }
+    }
+
+    fn count_restored(&self, stored: &StoredState) -> FromDisk {
+        let is_shown =
+            |delivery: &&StoredDelivery| !stored.messages[&delivery.id].topic.is_dollar();
+        let waiting = stored.sessions.iter().map(|(client, session)| {
+            (client.clone(), session.deliveries.values().filter(is_shown).count())
+        });
+        FromDisk {
+            retained: self.retained.count(),
+            sessions: self.sessions.iter().count(),
+            waiting: waiting.filter(|(_, count)| *count > 0).collect(),
+        }
     }
 
     /// Continues a client's session after a restart. If it had a connection when the broker ended,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::durable::Stage;
+pub use super::topics::TopicTable;
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};
 
 /// How many retained messages a status has.
@@ -28,6 +29,8 @@ pub struct Status {
     pub bridges: Vec<BridgeStatus>,
     /// Set if it has a standby or is one.
     pub role: Option<Role>,
+    /// Empty without [`Settings::trace`](super::Settings::trace).
+    pub topics: TopicTable,
 }
 
 /// What a machine does whose broker has a standby: see [`crate::standby`].

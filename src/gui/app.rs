@@ -7,6 +7,7 @@
 //! ```
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use crossbeam_channel::{Receiver, TryRecvError};
 use eframe::Storage;
@@ -29,10 +30,16 @@ use crate::world::Snapshot;
 /// The storage key for whether all programs are in one window.
 const DOCKED: &str = "docked";
 
+/// After a click, a program's window waits so long for the result, and shows it in the same frame. Otherwise it would
+/// come after a frame of the Lab, which takes several times as long.
+const CLICK_WAIT: Duration = Duration::from_millis(25);
+
 /// The state of all windows.
 #[derive(Debug)]
 pub struct App {
     snapshots: Receiver<Arc<Snapshot>>,
+    /// The next snapshot, if a program's window has received it.
+    early: Arc<OnceLock<Arc<Snapshot>>>,
     requests: Receiver<AppRequest>,
     outbox: Outbox,
     latest: Option<(Arc<Snapshot>, Clock)>,
@@ -57,6 +64,7 @@ impl App {
         let is_docked = storage.and_then(|storage| eframe::get_value(storage, DOCKED));
         Self {
             snapshots,
+            early: Arc::default(),
             requests,
             outbox,
             latest: None,
@@ -124,6 +132,10 @@ impl App {
             });
             return;
         };
+        if !self.geometries.are_placed() && !self.lab.is_teaching() {
+            self.docked |=
+                !arrangement::has_room(&snapshot, ui.input(|input| input.viewport().monitor_size));
+        }
         let is_alone = self.docked || self.lab.is_teaching();
         self.geometries.place_new_windows(ui.ctx(), &snapshot, is_alone);
         let request = CentralPanel::default()
@@ -162,8 +174,12 @@ impl App {
 
     fn receive(&mut self, ctx: &Context) {
         let previous = self.latest.as_ref().map(|(snapshot, _)| Arc::clone(snapshot));
+        let mut early = self.early.get().cloned();
+        if early.is_some() {
+            self.early = Arc::default();
+        }
         loop {
-            match self.snapshots.try_recv() {
+            match early.take().map_or_else(|| self.snapshots.try_recv(), Ok) {
                 Ok(snapshot) => {
                     self.windows.update(&snapshot);
                     let clock = Clock::new(&snapshot);
@@ -178,20 +194,14 @@ impl App {
                 }
             }
         }
-        let Some((latest, _)) = &self.latest else { return };
+        let Some((latest, clock)) = &self.latest else { return };
         if self.docked || previous.as_ref().is_some_and(|previous| Arc::ptr_eq(previous, latest)) {
             return;
         }
-        for (board, program) in latest.programs() {
-            let unchanged = previous
-                .as_ref()
-                .and_then(|previous| previous.program(&program.name))
-                .is_some_and(|(old_board, old)| {
-                    old_board.power == board.power
-                        && old.run == program.run
-                        && old.state == program.state
-                });
-            if !unchanged {
+        for (_, program) in latest.programs().filter(|(_, own)| self.windows.is_open(&own.name)) {
+            let window = |snapshot| ProgramWindow::find(snapshot, *clock, &program.name);
+            let both = previous.as_deref().and_then(window).zip(window(latest));
+            if !both.is_some_and(|(old, new)| old.looks_like(&new)) {
                 ctx.request_repaint_of(viewport(&program.name));
             }
         }
@@ -255,10 +265,20 @@ impl App {
                 builder = builder.with_position(pos);
             }
             let (snapshot, outbox) = (Arc::clone(snapshot), self.outbox.clone());
-            let name = program.name.clone();
+            let (name, early, snapshots) =
+                (program.name.clone(), Arc::clone(&self.early), self.snapshots.clone());
             ctx.show_viewport_deferred(viewport(&program.name), builder, move |ui, _| {
-                if let Some(window) = ProgramWindow::find(&snapshot, clock, &name) {
+                if let Some(window) =
+                    ProgramWindow::find(early.get().unwrap_or(&snapshot), clock, &name)
+                {
                     show_window(ui, &window, &outbox);
+                }
+                if ui.input(|input| input.pointer.any_click())
+                    && early.get().is_none()
+                    && let Ok(next) = snapshots.recv_timeout(CLICK_WAIT)
+                {
+                    early.get_or_init(|| next);
+                    ui.ctx().request_discard("the result of a click has come");
                 }
             });
         }
@@ -299,7 +319,7 @@ pub fn show_content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     if !state.own_sensors.is_empty() {
         monitor::show(ui, window, outbox);
     } else if !state.remote_sensors.is_empty() {
-        display::show(ui, window);
+        display::show(ui, window, outbox);
     } else {
         numbers::show(ui, window, outbox);
     }

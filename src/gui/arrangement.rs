@@ -4,8 +4,8 @@
 //! ```text
 //! +--------+--------+---------+      +----------------+--------+
 //! | board  | board  | display |      | Lab            | board  |
-//! |        +--------+         |      |                +--------+
-//! +--------+        +---------+      |                | board  |
+//! |        |        |         |      |                +--------+
+//! +--------+--------+---------+      |                | board  |
 //! | Lab                       |      |                +--------+
 //! +---------------------------+      |                | display|
 //!                                    +----------------+--------+
@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use egui::{Pos2, Vec2, pos2, vec2};
 use serde::{Deserialize, Serialize};
 
+use super::theme::NARROW;
 use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
@@ -27,6 +28,14 @@ pub struct Geometry {
     pub pos: Option<Pos2>,
     /// The size of the content, without the frame.
     pub size: Vec2,
+}
+
+#[cfg(test)]
+impl Geometry {
+    /// The window with its title bar.
+    pub fn outer_rect(self) -> egui::Rect {
+        egui::Rect::from_min_size(self.pos.expect("a position"), self.size + vec2(0.0, TITLE_BAR))
+    }
 }
 
 /// The first positions and sizes of all windows.
@@ -46,9 +55,9 @@ const HIGH: f32 = 1040.0;
 /// The least height of a monitor beside the Lab, and its width.
 const MIN_HEIGHT: f32 = 150.0;
 const COLUMN: f32 = 330.0;
-const LAB_MAX_HEIGHT: f32 = 640.0;
-/// Width of the three windows of the dual-board system, with gaps.
-const DUAL_BOARD_WIDTH: f32 = 1316.0;
+const LAB_MAX: Vec2 = vec2(1918.0, 800.0);
+/// A window above the Lab gets at most so many times the width that its program asks for.
+const MAX_STRETCH: f32 = 1.5;
 
 /// The size of a program's window when it is opened for the first time.
 pub fn default_size(program: &ProgramView) -> Vec2 {
@@ -85,28 +94,41 @@ pub fn arrange(snapshot: &Snapshot, screen: Option<Vec2>) -> Arrangement {
     if screen.y < HIGH && each >= MIN_HEIGHT {
         return beside(programs, screen, each);
     }
-    let total = programs.iter().map(|(_, size)| size.x + GAP).sum::<f32>() - GAP;
+    above(programs, screen)
+}
+
+/// Whether the screen has room for all windows. If not, they are shown in one.
+pub fn has_room(snapshot: &Snapshot, screen: Option<Vec2>) -> bool {
+    let Arrangement { monitors, lab } = arrange(snapshot, screen);
+    let fits = |program: &ProgramView| {
+        monitors
+            .get(&program.name)
+            .is_none_or(|window| (window.size - min_size(program)).min_elem() >= 0.0)
+    };
+    monitors.is_empty()
+        || lab.size.x >= NARROW && snapshot.programs().all(|(_, program)| fits(program))
+}
+
+/// The windows side by side, together as wide as the Lab below them.
+fn above(programs: Vec<(NodeName, Vec2)>, screen: Vec2) -> Arrangement {
+    let width = (screen.x - 2.0).min(LAB_MAX.x);
+    let total: f32 = programs.iter().map(|(_, size)| size.x).sum();
+    let scale = ((width + GAP) / total).min(MAX_STRETCH);
     let tallest = programs.iter().map(|(_, size)| size.y).fold(0.0, f32::max);
-    let mut x = ((screen.x - total) / 2.0).max(0.0);
-    let mut monitors = BTreeMap::new();
-    // On a screen that is too narrow for all windows, each covers a part of the one before it.
-    let last = programs.last().map_or(0.0, |(_, size)| size.x);
-    let room = (screen.x - last).max(0.0) / (total - last).max(1.0);
-    for (name, size) in programs {
-        let at = pos2(if room < 1.0 { x * room } else { x }, 0.0);
-        monitors.insert(name, Geometry { pos: Some(at), size });
-        x += size.x + GAP;
-    }
-    // The Lab draws all boards, also those without a window.
-    let top = (tallest + TITLE_BAR + GAP).min(screen.y / 2.0);
-    let size = vec2(
-        total.max(DUAL_BOARD_WIDTH).min(screen.x),
-        (screen.y - top - TITLE_BAR).min(LAB_MAX_HEIGHT),
-    );
-    Arrangement {
-        monitors,
-        lab: Geometry { pos: Some(pos2((screen.x - size.x) / 2.0, top)), size },
-    }
+    let height = tallest.min((screen.y * 0.46).floor() - TITLE_BAR - GAP);
+    let left = ((screen.x - 2.0 - width) / 2.0).floor();
+    let mut x = left;
+    let monitors = programs.into_iter().map(|(name, size)| {
+        let geometry = Geometry {
+            pos: Some(pos2(x, 0.0)),
+            size: vec2((size.x * scale).floor() - GAP, height),
+        };
+        x += geometry.size.x + GAP;
+        (name, geometry)
+    });
+    let top = height + TITLE_BAR + GAP;
+    let size = vec2(width, (screen.y - top - TITLE_BAR).min(LAB_MAX.y));
+    Arrangement { monitors: monitors.collect(), lab: Geometry { pos: Some(pos2(left, top)), size } }
 }
 
 /// The windows one below the other at the right edge, and the Lab beside them.
@@ -130,18 +152,15 @@ mod tests {
     use super::*;
     use crate::gui::fixtures;
 
-    fn rect(geometry: Geometry) -> Rect {
-        Rect::from_min_size(geometry.pos.expect("a position"), geometry.size + vec2(0.0, TITLE_BAR))
-    }
-
     #[test]
     fn windows_do_not_overlap_nor_leave_the_screen() {
         let check = |width: f32, height: f32, lab: (f32, f32)| {
             let screen = vec2(width, height);
             let arrangement = arrange(&fixtures::dual_board(), Some(screen));
             assert_eq!((arrangement.lab.size.x, arrangement.lab.size.y), lab, "{screen}");
-            let mut rects: Vec<_> = arrangement.monitors.values().copied().map(rect).collect();
-            rects.push(rect(arrangement.lab));
+            let mut rects: Vec<_> =
+                arrangement.monitors.values().copied().map(Geometry::outer_rect).collect();
+            rects.push(arrangement.lab.outer_rect());
             for (index, one) in rects.iter().enumerate() {
                 let bounds = Rect::from_min_size(Pos2::ZERO, screen);
                 assert!(bounds.contains_rect(*one), "{screen}: {one}");
@@ -150,8 +169,9 @@ mod tests {
                 }
             }
         };
-        check(1920.0, 1200.0, (1316.0, 570.0));
-        check(3840.0, 2160.0, (1316.0, 640.0));
+        check(1920.0, 1080.0, (1918.0, 548.0));
+        check(1920.0, 1200.0, (1918.0, 612.0));
+        check(3840.0, 2160.0, (1918.0, 800.0));
         check(1366.0, 768.0, (1026.0, 724.0));
         check(1280.0, 720.0, (940.0, 676.0));
         check(1024.0, 768.0, (684.0, 724.0));

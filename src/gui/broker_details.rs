@@ -1,21 +1,18 @@
-//! What a broker holds: retained messages, and sessions with the messages that wait for them. Its conf
-//! file and the last lines of its log.
+//! A broker's sessions, its conf file and the last lines of its log. Its messages are in `topics`.
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use egui::{CollapsingHeader, Label, RichText, ScrollArea, Ui};
 
 use super::clock::Clock;
 use super::outbox::{AppRequest, Outbox};
-use super::{controls, events, ladder, theme};
+use super::{controls, events, theme};
 use crate::conf::mosquitto::without_passwords;
-use crate::mqtt::{ClientId, Message, QoS};
-use crate::program::ConnectionState;
-use crate::system::{Command, NodeName, Role};
-use crate::trace::{Entry, Event, payload_preview};
+use crate::mqtt::ClientId;
+use crate::system::{Command, Role};
+use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
-use crate::world::snapshot::{BrokerView, HostView, RunState, SessionView};
+use crate::world::snapshot::{BrokerView, HostView, SessionView};
 
 /// How many lines of the log are shown.
 const MAX_LOG: usize = 50;
@@ -37,12 +34,6 @@ pub fn show(
             outbox.request(AppRequest::AddClient(host.name.clone()));
         }
     }
-    if runs && broker.reports_status {
-        retained(ui, host, broker, outbox);
-    } else if runs {
-        let text = "This engine does not report its messages; only who is connected is known.";
-        ui.add(Label::new(RichText::new(text).small().color(theme::palette(ui).weak)).wrap());
-    }
     if runs {
         sessions(ui, host, broker, outbox);
     }
@@ -60,51 +51,6 @@ pub fn show(
             },
         );
     }
-}
-
-fn retained(ui: &mut Ui, host: &HostView, broker: &BrokerView, outbox: &Outbox) {
-    let palette = theme::palette(ui);
-    let title = format!("Retained messages: {}", broker.counts.retained);
-    CollapsingHeader::new(title).id_salt("retained").default_open(true).show(ui, |ui| {
-        let publisher = publisher(host);
-        for message in &broker.retained {
-            ui.horizontal(|ui| {
-                let topic = message.topic.as_str();
-                let delete = ui.add_enabled_ui(publisher.is_some(), |ui| {
-                    controls::labeled_button(ui, "Delete", topic)
-                });
-                let hint = "Publish an empty retained message on this topic";
-                let delete = delete.inner.on_hover_text(hint).on_disabled_hover_text(
-                    "No program is connected to this broker, so none can publish the deletion",
-                );
-                if let Some(program) = publisher.filter(|_| delete.clicked()) {
-                    let topic = message.topic.clone();
-                    let message = Message::new(topic, Bytes::new(), QoS::ExactlyOnce, true);
-                    outbox.send(Command::Message { program: program.clone(), message });
-                }
-                ui.label(topic);
-                ui.label(RichText::new(message.qos.to_string()).small().color(palette.weak));
-                let preview = RichText::new(payload_preview(&message.payload)).monospace();
-                let preview =
-                    ui.add(Label::new(preview).truncate().show_tooltip_when_elided(false));
-                preview.on_hover_text(ladder::payload(&message.payload));
-            });
-        }
-        if broker.retained.len() < broker.counts.retained {
-            let more = broker.counts.retained - broker.retained.len();
-            ui.label(RichText::new(format!("and {more} more")).small().color(palette.weak));
-        }
-    });
-}
-
-/// A connected program of this host, which can publish at its broker.
-fn publisher(host: &HostView) -> Option<&NodeName> {
-    let mut programs = host.programs().filter(|program| program.uses_own_broker);
-    let publisher = programs.find(|program| {
-        let is_online = matches!(program.state.connection, ConnectionState::Online { .. });
-        is_online && program.run == RunState::Running
-    });
-    publisher.map(|program| &program.name)
 }
 
 fn sessions(ui: &mut Ui, host: &HostView, broker: &BrokerView, outbox: &Outbox) {
@@ -139,24 +85,9 @@ fn session(ui: &mut Ui, session: &SessionView) {
     let subscriptions: Vec<_> =
         subscriptions.map(|(filter, qos)| format!("{filter} ({qos})")).collect();
     if !subscriptions.is_empty() {
-        line(ui, &format!("Subscribes to {}", subscriptions.join(", ")));
+        let text = RichText::new(format!("Subscribes to {}", subscriptions.join(", ")));
+        ui.indent("line", |ui| ui.add(Label::new(text.small()).wrap()));
     }
-    waiting(ui, session.queued, session.waiting.iter());
-}
-
-/// Lists the first messages of a queue. `all` is the length of the queue.
-pub fn waiting<M: ToString>(ui: &mut Ui, all: usize, first: impl ExactSizeIterator<Item = M>) {
-    let more = all.saturating_sub(first.len());
-    for message in first {
-        line(ui, &message.to_string());
-    }
-    if more > 0 {
-        line(ui, &format!("and {more} more"));
-    }
-}
-
-fn line(ui: &mut Ui, text: &str) {
-    ui.indent("line", |ui| ui.add(Label::new(RichText::new(text).small()).wrap()));
 }
 
 fn log(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, host: &HostView) {
@@ -169,7 +100,7 @@ fn log(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, host: &HostView) {
     CollapsingHeader::new("Log").id_salt("log").show(ui, |ui| {
         let last: Vec<_> = snapshot.trace.iter().rev().filter(is_own).take(MAX_LOG).collect();
         for entry in last.into_iter().rev() {
-            events::line(ui, snapshot, clock, entry);
+            ui.horizontal_wrapped(|ui| events::texts(ui, snapshot, clock, entry));
         }
     });
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use egui::{ComboBox, Label, RichText, Ui};
 
 use super::clock::Clock;
+use super::controls;
 use super::outbox::Outbox;
 use super::theme::{self, Palette};
-use super::{broker_details, controls};
 use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
 use crate::mqtt::{Packet, PacketKind};
@@ -46,6 +46,13 @@ pub fn show(
         faults(ui, snapshot, clock, name, outbox);
         return true;
     };
+    let is_stopped = bridge.state == BridgeState::Stopped;
+    let run = if is_stopped { RunState::Stopped } else { RunState::Running };
+    let has_broker =
+        host.power && host.broker().is_some_and(|broker| broker.run == RunState::Running);
+    if let Some(action) = controls::actions(ui, bridge.name.as_str(), &run, has_broker) {
+        outbox.send(Command::Bridge { bridge: bridge.name.clone(), action });
+    }
     if ui.available_width() >= TWO_COLUMNS {
         ui.columns(2, |columns| {
             faults(&mut columns[0], snapshot, clock, name, outbox);
@@ -59,7 +66,7 @@ pub fn show(
     true
 }
 
-/// The bridge's connection, and the buttons to stop and start it.
+/// The bridge's connection, its rules and its counts.
 fn bridge(
     ui: &mut Ui,
     snapshot: &Snapshot,
@@ -69,13 +76,6 @@ fn bridge(
     outbox: &Outbox,
 ) {
     let palette = theme::palette(ui);
-    let is_stopped = bridge.state == BridgeState::Stopped;
-    let run = if is_stopped { RunState::Stopped } else { RunState::Running };
-    let has_broker =
-        host.power && host.broker().is_some_and(|broker| broker.run == RunState::Running);
-    if let Some(action) = controls::actions(ui, bridge.name.as_str(), &run, has_broker) {
-        outbox.send(Command::Bridge { bridge: bridge.name.clone(), action });
-    }
     state(ui, palette, bridge, clock, outbox);
     let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let remote = remote.map_or("the remote broker", |remote| remote.title.as_str());
@@ -87,9 +87,9 @@ fn bridge(
     let blocked_by =
         bridge.waits_for.iter().map(|subscriber| format!(" · waits for the queue of {subscriber}"));
     let blocked_by: String = blocked_by.collect();
-    let text = format!("{sent} out · {received} in · {} queued{blocked_by}", bridge.queued);
+    let text =
+        format!("{sent} out · {received} in · {} queued{blocked_by}", snapshot.waiting_at(bridge));
     ui.label(RichText::new(text).small().color(palette.weak));
-    broker_details::waiting(ui, bridge.queued, bridge.waiting.iter());
 }
 
 /// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2, once".
@@ -126,20 +126,14 @@ pub fn faults(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, name: &CableName, 
     let bridge = snapshot.bridge_of(name).map(|(_, bridge)| bridge.cable);
     let state = bridge.or(cable.map(|cable| cable.state));
     let (colour, text) = match state.unwrap_or_default() {
-        CableState::Whole => (palette.good, "whole"),
+        CableState::Whole => (palette.good, "plugged in"),
         CableState::Cut => (palette.bad, "cut"),
         CableState::Silent => (palette.bad, "cut silently"),
     };
     let is_public = cable.is_some_and(|cable| cable.dialer.is_none());
     let cable_text = if is_public { "Cable of other clients" } else { "Cable" };
     controls::status(ui, colour, colour == palette.good, &format!("{cable_text} {text}"));
-    if state == Some(CableState::Silent) {
-        notice_times(ui, snapshot, clock, name);
-    }
     let faults = cable.map_or(&[][..], |cable| &cable.faults);
-    for fault in faults {
-        ui.label(RichText::new(fault.to_string()).small().color(palette.warn));
-    }
     let held = cable.map_or(&[][..], |cable| &cable.held);
     let is_held = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)));
     let is_open = state == Some(CableState::Whole);
@@ -168,7 +162,7 @@ pub fn faults(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, name: &CableName, 
     ui.horizontal_wrapped(|ui| {
         ui.spacing_mut().item_spacing.x = 5.0;
         for ((text, command, hint, is_possible), width) in
-            buttons.into_iter().zip([48.0, 90.0, 100.0, 48.0])
+            buttons.into_iter().zip([56.0, 90.0, 100.0, 48.0])
         {
             let button = controls::fixed_button(ui, width, text, &what, is_possible);
             let button = button.on_hover_text(hint);
@@ -178,14 +172,20 @@ pub fn faults(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, name: &CableName, 
         }
     });
     ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
-    // Below the buttons, which stay in their places while packets come and go.
+    // Below the buttons, which stay in their places while faults and packets come and go.
+    for fault in faults {
+        ui.label(RichText::new(fault.to_string()).small().color(palette.warn));
+    }
+    if state == Some(CableState::Silent) {
+        notice_times(ui, snapshot, clock, name);
+    }
     for packet in held {
         let text = format!("Held: {}", packet.description);
-        ui.add(Label::new(RichText::new(text).small()).truncate());
+        ui.add(Label::new(RichText::new(text).small()).wrap());
     }
     let unfinished = cable.map_or(&[][..], |cable| &cable.unfinished);
     for message in unfinished {
-        ui.add(Label::new(RichText::new(message.to_string()).small()).truncate());
+        ui.add(Label::new(RichText::new(message.to_string()).small()).wrap());
     }
 }
 

@@ -95,6 +95,14 @@ pub fn fixed_button(
     response
 }
 
+/// The field for the filter of a list of `what`.
+pub fn filter(ui: &mut Ui, words: &mut String, what: &str) -> Response {
+    let width = (ui.available_width() - 10.0).clamp(40.0, 220.0);
+    let edit = ui.add(egui::TextEdit::singleline(words).hint_text("Filter…").desired_width(width));
+    edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, format!("Filter {what}")));
+    edit
+}
+
 /// A dot, filled or empty, and a text.
 pub fn status(ui: &mut Ui, colour: Color32, filled: bool, text: &str) -> Response {
     ui.horizontal(|ui| {

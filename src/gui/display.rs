@@ -1,25 +1,17 @@
 //! A display: the sensors of other boards, in a column for each board. Those that come over a bridge are hatched while it
 //! is down. It knows only its [`ProgramWindow`].
 
-use std::time::Duration;
+use egui::{Align, Frame, Layout, Margin, Panel, RichText, ScrollArea, Ui, vec2};
 
-use egui::{Align, Frame, Layout, Margin, Panel, RichText, Ui, vec2};
-
+use super::outbox::Outbox;
 use super::{monitor, sensor, theme};
 use crate::gui::program_window::{self, ProgramWindow};
 use crate::program::SensorState;
 
 /// Shows the display in all of `ui`.
-pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>) {
+pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     if ui.available_height() < monitor::LOW {
-        program_window::head(ui, window);
-        let sensors = &window.program.state.remote_sensors;
-        let rows = u8::try_from(sensors.len().div_ceil(3)).map_or(1.0, f32::from);
-        let height = (ui.available_height() / rows - theme::GAP).max(40.0);
-        return monitor::in_rows(ui, sensors, |ui, sensor, width| {
-            let as_of = window.old_since(sensor);
-            sensor::tile(ui, window.clock, sensor, vec2(width, height), as_of);
-        });
+        return monitor::show_low(ui, window, outbox);
     }
     let salt = window.program.name.as_str();
     Panel::bottom(("display foot", salt))
@@ -27,7 +19,7 @@ pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>) {
         .show_separator_line(false)
         .resizable(false)
         .show(ui, |ui| program_window::foot(ui, window));
-    program_window::head(ui, window);
+    program_window::head(ui, window, outbox);
     let mut boards: Vec<(&str, Vec<&SensorState>)> = Vec::new();
     for sensor in window.program.state.sensors() {
         let board = sensor.of.as_deref().unwrap_or_default();
@@ -37,12 +29,11 @@ pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>) {
         }
     }
     ui.spacing_mut().item_spacing.x = 12.0;
-    // Columns fill the height of their parent, so the parent gets only the height above the foot.
-    ui.allocate_ui(ui.available_size(), |ui| {
+    ScrollArea::vertical().id_salt(("display", salt)).show(ui, |ui| {
         ui.columns(boards.len(), |columns| {
             for (column, (board, sensors)) in columns.iter_mut().zip(&boards) {
-                let as_of = sensors.iter().find_map(|sensor| window.old_since(sensor));
-                group(column, window, &theme::capitalized(board), sensors, as_of);
+                let has_old = sensors.iter().any(|sensor| window.old_since(sensor).is_some());
+                group(column, window, &theme::capitalized(board), sensors, has_old);
             }
         });
     });
@@ -53,16 +44,15 @@ fn group(
     window: &ProgramWindow<'_>,
     title: &str,
     sensors: &[&SensorState],
-    as_of: Option<Duration>,
+    has_old: bool,
 ) {
     let palette = theme::palette(ui);
     theme::card(palette).inner_margin(Margin::same(10)).show(ui, |ui| {
         ui.horizontal(|ui| {
             ui.label(RichText::new(title).strong());
-            if let Some(at) = as_of {
+            if has_old {
                 ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
-                    let text = format!("as of {}", window.clock.hms(at));
-                    ui.label(RichText::new(text).color(palette.warn)).on_hover_text(format!(
+                    ui.label(RichText::new("may be old").color(palette.warn)).on_hover_text(format!(
                         "Nothing comes from there: {} may have changed since, and this display cannot know.",
                         sensors[0].of.as_deref().unwrap_or("the other board")
                     ));
@@ -71,10 +61,10 @@ fn group(
         });
         let rows = u8::try_from(sensors.len()).map_or(1.0, f32::from).max(1.0);
         let room = ui.available_height() - 2.0;
-        let each = ((room - theme::GAP * (rows - 1.0)) / rows).clamp(60.0, 140.0);
+        let each = ((room - theme::GAP * (rows - 1.0)) / rows).clamp(sensor::MIN_HEIGHT, 140.0);
         ui.spacing_mut().item_spacing.y = theme::GAP;
         for sensor in sensors {
-            sensor::tile(ui, window.clock, sensor, vec2(ui.available_width(), each), as_of);
+            sensor::tile(ui, window.clock, sensor, vec2(ui.available_width(), each), window.old_since(sensor));
         }
     });
 }

@@ -135,7 +135,7 @@ pub fn node_title(host: &HostView, node: &NodeView) -> String {
 }
 
 /// Replaces the client ids of the system's bridges by their names.
-fn name_bridges(snapshot: &Snapshot, text: &str) -> String {
+pub fn name_bridges(snapshot: &Snapshot, text: &str) -> String {
     let bridges = || snapshot.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
     // Only whole words: an id can be a part of another name.
     let words = text.split(' ').map(|word| {
@@ -250,21 +250,17 @@ mod tests {
             clean_session,
         };
         check_text(connected(false, true), "c connected with a clean session", Level::Good);
-        check_text(
-            connected(true, false),
-            "c connected and takes up its session again",
-            Level::Good,
-        );
+        check_text(connected(true, false), "c connected and resumes its session", Level::Good);
         check_text(
             connected(false, false),
-            "c connected and begins a session that is kept",
+            "c connected with a new persistent session",
             Level::Good,
         );
         let refused = |client| E::Refused { client, reason: reason() };
         check_text(refused(None), "refused a connection: why", Level::Bad);
         check_text(refused(Some(client.clone())), "refused c: why", Level::Bad);
         let disconnected = E::Disconnected { client: client.clone(), reason: reason() };
-        check_text(disconnected, "c is gone: why", Level::Warn);
+        check_text(disconnected, "c disconnected: why", Level::Warn);
         let published = |client, retain, size_bytes| E::Published {
             message: MessageId(1),
             packet: None,
@@ -312,9 +308,11 @@ mod tests {
         );
         let down = E::BridgeDown { bridge: bridge(), reason: reason() };
         check_text(down, "up is not connected: why", Level::Bad);
-        for (in_flight, rest) in
-            [(0, "nothing was under way"), (1, "1 message goes again"), (7, "7 messages go again")]
-        {
+        for (in_flight, rest) in [
+            (0, "no message was in flight"),
+            (1, "1 message is sent again"),
+            (7, "7 messages are sent again"),
+        ] {
             let forgot = E::RemoteForgot { bridge: bridge(), in_flight };
             let expected = format!("the remote broker of up has lost its session; {rest}");
             check_text(forgot, &expected, Level::Warn);
@@ -398,7 +396,7 @@ mod tests {
         check_text(connected(false), "connected with a new session", Level::Good);
         let reason = || String::from("why");
         check_text(E::Disconnected { reason: reason() }, "not connected: why", Level::Bad);
-        check_text(E::Restored, "knows all that its broker kept for it", Level::Good);
+        check_text(E::Restored, "has received its retained and waiting messages", Level::Good);
         let sensor = |state| E::Sensor { sensor: SensorName::from(4), state, value: None };
         check_text(sensor(Some(true)), "sensor 4 is OK", Level::Normal);
         check_text(sensor(Some(false)), "sensor 4 is KO", Level::Warn);

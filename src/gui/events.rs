@@ -1,99 +1,155 @@
-//! The list of events: one line each, the newest at the bottom, with a filter. It knows only the
-//! trace of a snapshot.
+//! The list of events: one line for each thing that happened, which opens to its consequences. The newest is at the
+//! bottom. It knows only the trace of a snapshot.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use egui::{Align, Color32, Label, Layout, RichText, ScrollArea, TextEdit, Ui};
+use egui::{Color32, Label, RichText, Role, ScrollArea, Sense, Ui, WidgetInfo, vec2};
 
 use super::clock::Clock;
+use super::episodes::{self, Episode};
 use super::theme::{self, Palette};
+use super::{controls, symbol};
+use crate::broker;
 use crate::gui::event_text::{EventText, Level};
-use crate::trace::Entry;
+use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
+
+const ROW_HEIGHT: f32 = 20.0;
 
 /// The state of the list.
 #[derive(Debug, Default)]
 pub struct Events {
     filter: String,
-    /// How many events the last frame listed.
+    /// How many lines the last frame listed.
     listed: usize,
+    episodes: Vec<Episode>,
+    /// The newest entry in them.
+    newest: Option<Arc<Entry>>,
+    /// The numbers of the entries whose consequences are listed.
+    open: BTreeSet<u64>,
 }
 
 impl Events {
     /// Shows the list in all of `ui`.
     pub fn show(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) {
-        let palette = theme::palette(ui);
-        ui.horizontal(|ui| {
-            ui.label(RichText::new("Events").font(theme::title_font()));
-            ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
-                let hint = "Filter…";
-                let width = ui.available_width().min(220.0);
-                let edit = TextEdit::singleline(&mut self.filter).hint_text(hint);
-                let edit = ui.add(edit.desired_width(width));
-                edit.widget_info(|| {
-                    egui::WidgetInfo::labeled(egui::Role::TextInput, true, "Filter events")
-                });
+        if self.newest.as_ref() != snapshot.trace.back() {
+            (self.episodes, self.newest) = (episodes::of(snapshot), snapshot.trace.back().cloned());
+            self.open.retain(|number| {
+                self.episodes.iter().any(|episode| episode.cause.number == *number)
             });
-        });
-        theme::card(palette).show(ui, |ui| {
+        }
+        ui.horizontal(|ui| controls::filter(ui, &mut self.filter, "events"));
+        theme::card(theme::palette(ui)).show(ui, |ui| {
             ui.set_min_size(ui.available_size());
-            self.list(ui, snapshot, clock, palette);
+            self.list(ui, snapshot, clock);
         });
     }
 
-    fn list(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, palette: &Palette) {
+    fn list(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) {
         let filter = self.filter.trim().to_lowercase();
-        let matching: Vec<&Arc<Entry>> = if filter.is_empty() {
-            snapshot.trace.iter().collect()
-        } else {
-            let matches =
-                |entry: &&Arc<Entry>| EventText::of(snapshot, &entry.event).contains(&filter);
-            snapshot.trace.iter().filter(matches).collect()
+        let matches = |entry: &Entry| {
+            filter.is_empty() || EventText::of(snapshot, &entry.event).contains(&filter)
         };
-        if matching.is_empty() {
-            let text =
-                if filter.is_empty() { "No events yet." } else { "No event contains this text." };
-            ui.label(RichText::new(text).color(palette.weak));
+        let mut rows: Vec<(&Entry, Option<&Episode>)> = Vec::new();
+        for episode in &self.episodes {
+            let is_open = self.open.contains(&episode.cause.number);
+            let all = if is_open || !filter.is_empty() { &episode.consequences[..] } else { &[] };
+            let mut shown = all.iter().filter(|entry| matches(entry)).peekable();
+            if shown.peek().is_some() || matches(&episode.cause) {
+                rows.push((&episode.cause, Some(episode)));
+                rows.extend(shown.map(|entry| (&**entry, None)));
+            }
+        }
+        if rows.is_empty() {
+            ui.weak(if filter.is_empty() {
+                "No events yet."
+            } else {
+                "No event contains this text."
+            });
             return;
         }
-        if self.listed != matching.len() {
+        if self.listed != rows.len() {
             // The list scrolls to a new last line one frame late, so ask for that frame.
-            self.listed = matching.len();
+            self.listed = rows.len();
             ui.ctx().request_repaint();
         }
-        ui.spacing_mut().item_spacing.y = 3.0;
-        let height = ui.text_style_height(&egui::TextStyle::Body);
+        ui.spacing_mut().item_spacing.y = 0.0;
         // If rows were higher than `show_rows` assumes, the last line would be cut off.
-        ui.spacing_mut().interact_size.y = height;
-        ScrollArea::vertical()
-            .id_salt("events")
-            .auto_shrink([false, false])
-            .stick_to_bottom(true)
-            .show_rows(ui, height, matching.len(), |ui, rows| {
-                for entry in &matching[rows] {
-                    line(ui, snapshot, clock, entry);
+        ui.spacing_mut().interact_size.y = ROW_HEIGHT;
+        ui.style_mut().interaction.selectable_labels = false;
+        // A line that the user has opened stays where it is.
+        let area = ScrollArea::both().id_salt("events").stick_to_bottom(self.open.is_empty());
+        area.auto_shrink([false, false]).min_scrolled_height(0.0).show_rows(
+            ui,
+            ROW_HEIGHT,
+            rows.len(),
+            |ui, visible| {
+                for (entry, episode) in &rows[visible] {
+                    let is_open = self.open.contains(&entry.number);
+                    if row(ui, snapshot, clock, (entry, *episode), is_open)
+                        && !self.open.remove(&entry.number)
+                    {
+                        self.open.insert(entry.number);
+                    }
                 }
-            });
+            },
+        );
     }
 }
 
-/// Shows one event.
-pub fn line(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, entry: &Entry) {
+/// Shows the cause of an episode, or a consequence. Returns whether the user opens or closes it.
+fn row(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    clock: Clock,
+    (entry, episode): (&Entry, Option<&Episode>),
+    is_open: bool,
+) -> bool {
+    let palette = theme::palette(ui);
+    let consequences = episode.map_or(&[][..], |episode| &episode.consequences);
+    let more = theme::counted(consequences.len(), "consequence");
+    let row = ui.horizontal(|ui| {
+        let (_, mark) =
+            ui.allocate_space(vec2(if episode.is_some() { 10.0 } else { 28.0 }, ROW_HEIGHT));
+        texts(ui, snapshot, clock, entry);
+        if !consequences.is_empty() {
+            symbol::fold(ui.painter(), mark.center(), is_open, palette.accent);
+            ui.label(RichText::new(&more).small().color(palette.accent));
+        }
+        let is_drop = |entry: &&Arc<Entry>| {
+            matches!(entry.event, Event::Broker { event: broker::Event::Dropped { .. }, .. })
+        };
+        let dropped = consequences.iter().filter(is_drop).count();
+        if dropped > 0 {
+            ui.label(RichText::new(format!("{dropped} dropped")).small().color(palette.bad));
+        }
+    });
+    if consequences.is_empty() {
+        return false;
+    }
+    let response = ui.interact(row.response.rect, ui.scope_id().with(entry.number), Sense::click());
+    response.widget_info(|| {
+        WidgetInfo::selected(
+            Role::Button,
+            true,
+            is_open,
+            format!("{more} of event {}", entry.number),
+        )
+    });
+    response.on_hover_cursor(egui::CursorIcon::PointingHand).clicked()
+}
+
+/// Adds the time, the subject and the text of an event to a row.
+pub fn texts(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, entry: &Entry) {
     let palette = theme::palette(ui);
     let EventText { subject, text, level } = EventText::of(snapshot, &entry.event);
-    ui.horizontal(|ui| {
-        // Simulated time is often stepped event by event, so it needs milliseconds.
-        let at = if clock.is_real_time() { clock.hms(entry.at) } else { clock.hms_milli(entry.at) };
-        let at = RichText::new(at).monospace().color(palette.weak);
-        ui.label(at).on_hover_text(format!(
-            "{}, event {}",
-            clock.hms_milli(entry.at),
-            entry.number
-        ));
-        ui.add(Label::new(RichText::new(subject).strong()));
-        let label = RichText::new(&text).color(colour(palette, level));
-        ui.add(Label::new(label).truncate()).on_hover_text(&text);
-    });
+    // Simulated time is often stepped event by event, so it needs milliseconds.
+    let at = if clock.is_real_time() { clock.hms(entry.at) } else { clock.hms_milli(entry.at) };
+    let at = RichText::new(at).monospace().color(palette.weak);
+    ui.label(at).on_hover_text(format!("{}, event {}", clock.hms_milli(entry.at), entry.number));
+    ui.add(Label::new(RichText::new(subject).strong()));
+    ui.label(RichText::new(text.replace('\n', " ")).color(colour(palette, level)));
 }
 
 pub fn colour(palette: &Palette, level: Level) -> Color32 {

@@ -11,8 +11,9 @@ use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
 
-/// The storage key.
+/// The storage keys.
 const KEY: &str = "geometries";
+const SCREEN_KEY: &str = "screen";
 
 /// The geometries of all windows.
 #[derive(Debug)]
@@ -21,6 +22,8 @@ pub struct Geometries {
     initial: BTreeMap<NodeName, Geometry>,
     /// Where each window was last seen.
     last_known: BTreeMap<NodeName, Geometry>,
+    /// The size of the screen that the geometries are for.
+    screen: Option<Vec2>,
     /// Whether `storage` had saved geometries.
     was_loaded: bool,
     /// Whether [`Self::place_new_windows`] has run.
@@ -43,6 +46,7 @@ impl Geometries {
         Self {
             initial: geometries.clone(),
             last_known: geometries,
+            screen: storage.and_then(|storage| eframe::get_value(storage, SCREEN_KEY)).flatten(),
             was_loaded,
             all_placed: false,
             undocked: None,
@@ -54,6 +58,7 @@ impl Geometries {
         let geometries: BTreeMap<String, Geometry> =
             self.last_known.iter().map(|(name, geometry)| (name.to_string(), *geometry)).collect();
         eframe::set_value(storage, KEY, &geometries);
+        eframe::set_value(storage, SCREEN_KEY, &self.screen);
     }
 
     /// Where this program's window opens.
@@ -74,6 +79,10 @@ impl Geometries {
             .extend(self.last_known.iter().map(|(name, geometry)| (name.clone(), *geometry)));
     }
 
+    pub fn are_placed(&self) -> bool {
+        self.all_placed
+    }
+
     /// Places the windows that have no saved geometry. Only the first call does something. `is_alone` tells
     /// whether there is only the Lab's window.
     pub fn place_new_windows(&mut self, ctx: &Context, snapshot: &Snapshot, is_alone: bool) {
@@ -81,7 +90,14 @@ impl Geometries {
             return;
         }
         self.all_placed = true;
-        let arrangement = arrangement::arrange(snapshot, screen(ctx));
+        // All simulated runs and lessons share their saved geometries, so these may be of another system.
+        let is_other_screen = self.screen.zip(screen(ctx)).is_some_and(|(old, new)| old != new);
+        if snapshot.run_status.is_some() || is_other_screen {
+            self.initial.clear();
+            self.was_loaded = false;
+        }
+        self.screen = screen(ctx);
+        let arrangement = arrangement::arrange(snapshot, self.screen);
         for (name, geometry) in arrangement.monitors {
             self.initial.entry(name).or_insert(geometry);
         }

@@ -34,6 +34,9 @@ const KEYS: [(&str, &str); 9] = [
     ("?", "This list"),
 ];
 
+/// A text for the line below the map, and the colour behind it.
+pub type Notice = (String, egui::Color32);
+
 #[derive(Debug, Default)]
 pub struct Guide {
     /// Whether the user has followed the hints or closed them, now or at an earlier start.
@@ -53,14 +56,8 @@ impl Guide {
         self.help_is_open = true;
     }
 
-    /// Shows the demo, or the next hint, in one line. Returns whether there is one.
-    pub fn show(
-        &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
-        outbox: &Outbox,
-    ) -> bool {
+    /// Lets the demo go on, and shows the help if it is open.
+    pub fn update(&mut self, ui: &Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
         let typing = ui.ctx().egui_wants_keyboard_input();
         if !typing && ui.input(|input| input.key_pressed(Key::Questionmark)) {
             self.help_is_open = !self.help_is_open;
@@ -68,32 +65,28 @@ impl Guide {
         self.show_help(ui, snapshot);
         if let Some(demo) = &mut self.demo {
             demo.advance(ui, snapshot, clock, outbox);
-            if demo.show(ui, clock) {
-                self.demo = None;
-            }
-            true
-        } else if let Some((done, all)) = snapshot.run_status.as_ref().and_then(|run| run.script) {
-            // The run plays the script by itself.
-            show_sentence(ui, snapshot, (done, all))
-        } else if let Some(hint) = next_hint(snapshot).filter(|_| !self.is_done) {
-            self.show_hint(ui, snapshot, clock, hint);
-            true
-        } else {
-            self.is_done = true;
-            false
         }
     }
 
-    fn show_hint(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, hint: &str) {
-        theme::strip(theme::palette(ui).statistics).show(ui, |ui| {
-            if controls::labeled_button(ui, "Close", "the hints").clicked() {
-                self.is_done = true;
-            }
-            if can_play(snapshot) && ui.button("Play the demo").clicked() {
-                self.play_demo(snapshot, clock);
-            }
-            ui.add(Label::new(RichText::new(hint).strong()).truncate());
-        });
+    /// Shows the buttons of the demo, and returns its sentence.
+    pub fn demo(&mut self, ui: &mut Ui, clock: Clock) -> Option<Notice> {
+        let demo = self.demo.as_mut()?;
+        let ends = controls::labeled_button(ui, "End", "the demo").clicked();
+        let notice = demo.show(ui, clock);
+        self.demo.take_if(|_| ends);
+        Some(notice)
+    }
+
+    /// Shows the buttons of the next hint, and returns it.
+    pub fn hint(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) -> Option<Notice> {
+        let hint = if self.is_done { None } else { next_hint(snapshot) };
+        self.is_done = hint.is_none();
+        let hint = hint?;
+        self.is_done = controls::labeled_button(ui, "Close", "the hints").clicked();
+        if can_play(snapshot) && ui.button("Play the demo").clicked() {
+            self.play_demo(snapshot, clock);
+        }
+        Some((hint, theme::palette(ui).statistics))
     }
 
     fn show_help(&mut self, ui: &Ui, snapshot: &Snapshot) {
@@ -129,16 +122,13 @@ impl Guide {
     }
 }
 
-/// Shows the sentence of a script's step.
-fn show_sentence(ui: &mut Ui, snapshot: &Snapshot, (done, all): (usize, usize)) -> bool {
+/// Shows how far a simulated run has played its script, and returns the sentence of the step.
+pub fn script_sentence(ui: &mut Ui, snapshot: &Snapshot) -> Option<Notice> {
+    let (done, all) = snapshot.run_status.as_ref()?.script?;
     let steps = snapshot.system.steps.iter().take(done + 1);
-    let Some(say) = steps.rev().find_map(|step| step.say.as_ref()) else { return false };
-    let palette = theme::palette(ui);
-    theme::strip(palette.warn_fill).show(ui, |ui| {
-        ui.label(RichText::new(format!("{done} of {all}")).small().color(palette.weak));
-        ui.add(Label::new(RichText::new(say).strong()).truncate()).on_hover_text(say);
-    });
-    true
+    let say = steps.rev().find_map(|step| step.say.clone())?;
+    ui.label(RichText::new(format!("{done} of {all}")).small().weak());
+    Some((say, theme::palette(ui).warn_fill))
 }
 
 /// Whether the system has a script that can be played now. A simulated run plays it by itself.
@@ -147,32 +137,46 @@ pub fn can_play(snapshot: &Snapshot) -> bool {
 }
 
 /// What the user has not tried yet; none if all was tried.
-fn next_hint(snapshot: &Snapshot) -> Option<&'static str> {
+fn next_hint(snapshot: &Snapshot) -> Option<String> {
     if snapshot.hosts.is_empty() {
-        return Some("Add two boards, and draw a bridge from the circle of one to the other.");
+        return Some(
+            "Add two boards with \"+ Board\", then drag from \"+ Bridge\" to the other board."
+                .to_owned(),
+        );
     }
-    let sensors = snapshot.programs().flat_map(|(_, program)| &program.state.own_sensors);
-    let mut sensors = sensors.peekable();
-    if sensors.peek().is_some()
-        && !sensors.any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _))))
-    {
-        return Some("Click a sensor, here on the map.");
-    }
-    let counters = snapshot.programs().filter(|(_, program)| program.setup.can("publish"));
-    let mut counters = counters.peekable();
-    if counters.peek().is_some()
-        && counters.all(|(_, program)| program.state.shown.number("published") == Some(0))
-    {
-        return Some("Select the counter on the map, and publish some numbers.");
-    }
-    if snapshot.programs().next().is_none() {
-        return Some("Click a broker, and add a client to it.");
+    let programs = || snapshot.programs().map(|(_, program)| program);
+    let sensors = || programs().flat_map(|program| &program.state.own_sensors);
+    let counters = || programs().filter(|program| program.setup.can("publish"));
+    let with_sensors = programs().find(|program| !program.state.own_sensors.is_empty());
+    let (first, again, was_tried) = match (with_sensors, counters().next()) {
+        (Some(program), _) => (
+            format!("Click a sensor of {}, here on the map.", program.name),
+            "click a sensor again",
+            sensors().any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
+        ),
+        (None, Some(counter)) => (
+            format!(
+                "Click \"{}\" on the map, and then \"Publish one\" in the tab Selected.",
+                counter.name
+            ),
+            "publish again",
+            counters().any(|program| program.state.shown.number("published") != Some(0)),
+        ),
+        (None, None) => (
+            "Click a broker, and then \"Add client\".".to_owned(),
+            "publish a message",
+            programs().next().is_some() || snapshot.run_status.is_some(),
+        ),
+    };
+    if !was_tried {
+        return Some(first);
     }
     let has_bridges = snapshot.brokers().any(|(_, broker)| !broker.bridges.is_empty());
     let mut events = snapshot.trace.iter().map(|entry| &entry.event);
     let is_mended =
         events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));
-    (has_bridges && !is_mended).then_some("Cut the bridge, do it again, and mend it.")
+    (has_bridges && !is_mended)
+        .then(|| format!("Click \"Cut\" at a bridge, {again}, and then \"Mend\"."))
 }
 
 /// The scenario's script, played step by step.
@@ -236,43 +240,35 @@ impl Demo {
         }
     }
 
-    /// Shows the sentence and the buttons. Returns whether the user ends the demo.
-    fn show(&mut self, ui: &mut Ui, clock: Clock) -> bool {
+    /// Shows the buttons, and returns the sentence.
+    fn show(&mut self, ui: &mut Ui, clock: Clock) -> Notice {
         let palette = theme::palette(ui);
         let (done, all) = self.script.progress();
-        let mut ends = false;
-        theme::strip(palette.warn_fill).show(ui, |ui| {
-            ui.horizontal_centered(|ui| {
-                ends = controls::labeled_button(ui, "End", "the demo").clicked();
-                if done < all && self.problem.is_none() {
-                    let text = if self.is_playing { "Pause" } else { "Continue" };
-                    if controls::labeled_button(ui, text, "the demo").clicked() {
-                        self.set_playing(!self.is_playing, clock);
-                    }
-                    let step = controls::labeled_button(ui, "Step", "of the demo");
-                    if step.on_hover_text("Do only the next step").clicked() {
-                        self.set_playing(false, clock);
-                        self.does_one_step = true;
-                        ui.ctx().request_repaint();
-                    }
-                }
-                let text = format!("{done} of {all}");
-                ui.label(RichText::new(text).small().color(palette.weak));
-                let (text, colour) = match &self.problem {
-                    Some(problem) => (
-                        format!(
-                            "The demo stops here: {problem}. Use Fresh start… to play it again."
-                        ),
-                        palette.bad,
-                    ),
-                    None if done == all => ("The demo is over.".to_owned(), palette.text),
-                    None => (self.sentence.clone(), palette.text),
-                };
-                let label = RichText::new(&text).strong().color(colour);
-                ui.add(Label::new(label).truncate()).on_hover_text(text);
-            });
-        });
-        ends
+        if done < all && self.problem.is_none() {
+            let text = if self.is_playing { "Pause" } else { "Continue" };
+            if controls::labeled_button(ui, text, "the demo").clicked() {
+                self.set_playing(!self.is_playing, clock);
+            }
+            let step = controls::labeled_button(ui, "Step", "of the demo");
+            if step.on_hover_text("Do only the next step").clicked() {
+                self.set_playing(false, clock);
+                self.does_one_step = true;
+                ui.ctx().request_repaint();
+            }
+        }
+        ui.label(RichText::new(format!("{done} of {all}")).small().color(palette.weak));
+        match &self.problem {
+            Some(problem) => (
+                format!(
+                    "The demo stops here: {problem}. To play it again, use \"Fresh start…\" in the menu."
+                ),
+                palette.bad_fill,
+            ),
+            None if done == all => {
+                (format!("The demo is over. {}", self.sentence), palette.statistics)
+            }
+            None => (self.sentence.clone(), palette.warn_fill),
+        }
     }
 
     /// The script's times do not pass during a pause.

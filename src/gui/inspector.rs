@@ -29,7 +29,13 @@ pub fn show(
     theme::card(palette).show(ui, |ui| {
         ui.set_min_size(ui.available_size());
         ui.spacing_mut().item_spacing.y = 5.0;
-        ScrollArea::vertical().id_salt("selected").auto_shrink([false, false]).show(ui, |ui| {
+        let mut area = ScrollArea::vertical().id_salt("selected").min_scrolled_height(0.0);
+        let id = egui::Id::unique("last selection");
+        if ui.data(|data| data.get_temp(id)).as_ref() != Some(&now) {
+            ui.data_mut(|data| data.insert_temp(id, now.clone()));
+            area = area.vertical_scroll_offset(0.0);
+        }
+        area.auto_shrink([false, false]).show(ui, |ui| {
             if now.is_none_or(|now| !part(ui, snapshot, clock, &now, outbox, selected)) {
                 let hint = "Click a board, a broker, a program or a cable on the map.";
                 ui.label(RichText::new(hint).color(palette.weak));
@@ -78,6 +84,23 @@ fn part(
                 NodeView::Program(program) => {
                     let runs = host.power && program.run == RunState::Running;
                     let state = |ui: &mut Ui| {
+                        // The same button in its window may be below the visible part.
+                        if program.setup.can("publish") {
+                            ui.horizontal(|ui| {
+                                if controls::fixed_button(
+                                    ui,
+                                    0.0,
+                                    "Publish one",
+                                    name.as_str(),
+                                    runs,
+                                )
+                                .clicked()
+                                {
+                                    outbox
+                                        .send(Command::Publish { program: name.clone(), count: 1 });
+                                }
+                            });
+                        }
                         program_part(ui, host, program);
                         ui.add_enabled_ui(runs, |ui| publish::show(ui, program, outbox));
                     };
@@ -170,7 +193,7 @@ fn broker_part(ui: &mut Ui, board: &HostView, broker: &BrokerView) {
         ui.add(Label::new(RichText::new(text).small().color(palette.weak)).wrap());
     }
     if broker.counts.refused > 0 {
-        let text = format!("{} messages refused: queue full", broker.counts.refused);
+        let text = format!("Refused because a queue was full: {}", broker.counts.refused);
         ui.label(RichText::new(text).small().color(palette.bad));
     }
     if let Some(trouble) = &broker.store_trouble {
@@ -185,8 +208,10 @@ fn holdings_text(power: bool, broker: &BrokerView) -> Option<String> {
     }
     let counts = broker.counts;
     let text = format!(
-        "{} retained · {} sessions · {} queued",
-        counts.retained, counts.sessions, counts.queued
+        "{} retained · {} · {} queued",
+        counts.retained,
+        theme::counted(counts.sessions, "session"),
+        counts.queued
     );
     let known = counts.retained + counts.sessions + counts.queued > 0;
     let alive = broker.run.is_alive();

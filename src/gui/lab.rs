@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use eframe::Storage;
-use egui::text::LayoutJob;
 use egui::{
-    Align, Button, CentralPanel, Event, Frame, Key, Label, Layout, Margin, Modifiers, Panel, Pos2,
-    RichText, TextStyle, Ui, Vec2,
+    Align, Button, CentralPanel, Color32, Event, Frame, Key, Label, Layout, Margin, Modifiers,
+    Panel, Pos2, RichText, TextStyle, Ui, Vec2, vec2,
 };
 use serde::{Deserialize, Serialize};
 
@@ -19,16 +18,18 @@ use super::controls;
 use super::event_text::{self, Level};
 use super::events::{self, Events};
 use super::fresh_start::FreshStart;
-use super::guide::{self, Guide};
+use super::guide::{self, Guide, Notice};
 use super::ladder::LadderView;
 use super::lesson::{LessonPage, PageRequest};
-use super::map::{Map, Selection};
+use super::map::{self, Map, Selection};
 use super::outbox::{AppRequest, Outbox};
+use super::restore::Restore;
 use super::rules::RuleEditor;
 use super::save_run::SaveRun;
+use super::topics::Topics;
 use super::transport::Dialog;
 use super::what_if::WhatIf;
-use super::{IN_BROWSER, findings, inspector, theme, transport};
+use super::{IN_BROWSER, findings, inspector, missing, theme, transport};
 use crate::conf::scenario::lesson::Lesson;
 use crate::system::{CableName, HostName};
 use crate::world::Snapshot;
@@ -44,11 +45,14 @@ const BUTTONS_WIDTH: f32 = 290.0;
 /// The same on a phone, where a button is in the next row.
 const NARROW_BUTTONS: f32 = 200.0;
 
-/// The height of the line below the map, in points.
-const LINE_HEIGHT: f32 = 44.0;
+/// The line below the map has room for two rows of text; in points.
+const LINE_HEIGHT: f32 = 34.0;
 
 /// How long the line below the map says what a change of the system did, in seconds.
 const CHANGE_TIME: f64 = 10.0;
+
+/// The part below the map has at least this height at first, in points: four rows of packets.
+const MIN_DETAILS_HEIGHT: f32 = 206.0;
 
 /// The map keeps this height when the user makes the part below it larger; in points.
 const MIN_MAP_HEIGHT: f32 = 150.0;
@@ -59,10 +63,16 @@ const MIN_MAP_WIDTH: f32 = 400.0;
 #[derive(Debug, Default)]
 pub struct Lab {
     tab: Tab,
+    topics: Topics,
     events: Events,
+    restore: Restore,
     ladder: LadderView,
     rules: RuleEditor,
     map: Map,
+    /// What the map needed at first.
+    map_height: Option<f32>,
+    /// Whether a simulated run played its script in the last frame.
+    played_script: bool,
     fresh_start: FreshStart,
     guide: Guide,
     lesson: Option<LessonPage>,
@@ -71,6 +81,8 @@ pub struct Lab {
     what_if: WhatIf,
     /// Whether a small Lab, which has no room for both, shows the details instead of the map.
     details_in_front: bool,
+    /// Whether the details have the room of the map, too.
+    is_large: bool,
     /// Whether a lesson shows the control bar of the time.
     shows_time: bool,
     /// The texts of errors that the user dismissed.
@@ -87,6 +99,7 @@ enum Tab {
     /// The part that is selected on the map.
     Selected,
     #[default]
+    Topics,
     Events,
     Packets,
     Rules,
@@ -169,6 +182,8 @@ impl Lab {
     /// Shows a lesson beside the map. It replaces the hints.
     pub fn teach(&mut self, lesson: Lesson) {
         self.lesson = Some(LessonPage::new(lesson));
+        // The topics would give away answers.
+        self.tab = Tab::Events;
         self.guide.is_done = true;
         self.chooser.mode = Mode::Lesson;
     }
@@ -257,7 +272,6 @@ impl Lab {
             .frame(bare.inner_margin(Margin { top: 6, ..Margin::ZERO }))
             .show_separator_line(false)
             .resizable(false)
-            .exact_size(LINE_HEIGHT)
             .show(ui, |ui| self.line(ui, snapshot, clock, outbox));
         let is_over = self.show_lesson(ui, snapshot, clock, outbox);
         let is_wide = has_room_beside(ui.available_size());
@@ -266,23 +280,32 @@ impl Lab {
         }
         if tabs {
             if self.details_in_front {
-                self.details(ui, snapshot, clock, outbox);
+                self.details(ui, snapshot, clock, outbox, false);
             } else {
                 self.show_map(ui, snapshot, outbox);
             }
+        } else if self.is_large {
+            self.details(ui, snapshot, clock, outbox, true);
         } else if is_wide {
-            let width = ui.available_width() * 0.36;
-            Panel::right("lab events beside")
+            let width = ui.available_width() * 0.45;
+            // The window gets its size after the first frame, and the panel then needs a new width.
+            Panel::right(("lab details beside", ui.available_width() >= WIDE.1))
                 .frame(bare.inner_margin(Margin { left: 10, ..Margin::ZERO }))
                 .show_separator_line(false)
                 .default_size(width)
                 .max_size(ui.available_width() - MIN_MAP_WIDTH)
-                .show(ui, |ui| self.details(ui, snapshot, clock, outbox));
+                .show(ui, |ui| self.details(ui, snapshot, clock, outbox, true));
             CentralPanel::default().frame(bare).show(ui, |ui| self.show_map(ui, snapshot, outbox));
         } else {
-            let (part, most) = if self.is_teaching() { (0.6, 600.0) } else { (0.34, 400.0) };
-            let height = (ui.available_height() * part).clamp(125.0, most);
-            let id = if self.is_teaching() { "lesson details" } else { "lab events below" };
+            let room = ui.available_size();
+            let map =
+                *self.map_height.get_or_insert_with(|| map::readable_height(snapshot, room.x));
+            let height = if self.is_teaching() {
+                (room.y * 0.6).min(600.0)
+            } else {
+                (room.y - map).min(room.y * 0.46).clamp(MIN_DETAILS_HEIGHT, 400.0)
+            };
+            let id = if self.is_teaching() { "lesson details" } else { "lab details below" };
             Panel::bottom(id)
                 .frame(bare.inner_margin(Margin { top: 8, ..Margin::ZERO }))
                 .show_separator_line(false)
@@ -290,7 +313,7 @@ impl Lab {
                 .default_size(height)
                 .min_size(110.0)
                 .max_size((ui.available_height() - MIN_MAP_HEIGHT).max(110.0))
-                .show(ui, |ui| self.details(ui, snapshot, clock, outbox));
+                .show(ui, |ui| self.details(ui, snapshot, clock, outbox, true));
             CentralPanel::default().frame(bare).show(ui, |ui| self.show_map(ui, snapshot, outbox));
         }
         self.fresh_start.show(ui, snapshot, outbox);
@@ -354,21 +377,42 @@ impl Lab {
         }
     }
 
-    /// The selected part, the events, the packets, or the rules of a bridge.
-    fn details(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
+    /// The selected part, the topics, the events, the packets, or the rules of a bridge.
+    fn details(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        clock: Clock,
+        outbox: &Outbox,
+        can_grow: bool,
+    ) {
         ui.horizontal(|ui| {
+            ui.spacing_mut().item_spacing.x = 2.0;
             for (tab, text, hint) in [
                 (Tab::Selected, "Selected", "State and buttons of the part selected on the map"),
+                (Tab::Topics, "Topics", "What each broker has, and what waits in its sessions"),
                 (Tab::Events, "Events", "What happened, without single packets"),
                 (Tab::Packets, "Packets", "Every packet, as an arrow between its ends"),
                 (Tab::Rules, "Set up", "Change the selected board or bridge"),
             ] {
                 ui.selectable_value(&mut self.tab, tab, text).on_hover_text(hint);
             }
+            if can_grow {
+                ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
+                    let button = ui.button(if self.is_large { "Smaller" } else { "Larger" });
+                    self.is_large ^=
+                        button.on_hover_text("You can also drag the edge to the map").clicked();
+                });
+            }
         });
         match self.tab {
             Tab::Selected => {
                 inspector::show(ui, snapshot, clock, &mut self.map.selected, outbox);
+            }
+            Tab::Topics => {
+                if let Some(hops) = self.topics.show(ui, snapshot, clock, outbox) {
+                    self.map.show_hops(ui, snapshot, &hops);
+                }
             }
             Tab::Events => self.events.show(ui, snapshot, clock),
             Tab::Packets => self.ladder.show(ui, snapshot, clock),
@@ -555,99 +599,160 @@ impl Lab {
         arranged.then_some(LabRequest::Arrange)
     }
 
-    /// The verdict on all messages so far. A click shows the packets of the first breach.
+    /// The verdict on all messages so far. A click shows the packets of the first breach, or of a missing message.
     fn verdict(&mut self, ui: &mut Ui, snapshot: &Snapshot) {
         let palette = theme::palette(ui);
         let (text, level) = verdict_text(snapshot);
+        let has_missing = text.ends_with(ALLOWED);
         let text = RichText::new(text).color(events::colour(palette, level)).strong();
-        let Some(breach) = snapshot.verdict.breaches.first() else {
+        let breach = snapshot.verdict.breaches.first();
+        if breach.is_none() && !has_missing {
             ui.add(Label::new(text).wrap());
             return;
+        }
+        let hint = breach.map_or("Show the last such message", |breach| &breach.description);
+        if !ui.add(Button::new(text).wrap()).on_hover_text(hint).clicked() {
+            return;
+        }
+        let entry = match breach {
+            Some(breach) => breach.entries.first().map(|entry| entry.number),
+            None => missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0),
         };
-        let shown = ui.button(text).on_hover_text(&breach.description);
-        if let Some(entry) = breach.entries.first().filter(|_| shown.clicked()) {
-            self.tab = Tab::Packets;
-            self.details_in_front = true;
-            self.ladder.show_entry(entry.number);
-        }
-    }
-
-    /// The line below the map: an error, a sentence of the demo, a hint, or the last hop of a message. It has a fixed
-    /// height, so nothing above it moves.
-    fn line(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
-        ui.horizontal_centered(|ui| {
-            self.map.show_again_button(ui, snapshot);
-            if self.is_teaching() {
-                let hint = "Stop the time, go back, or change the speed";
-                let button = ui.add(Button::new("Time").selected(self.shows_time));
-                self.shows_time ^= button.on_hover_text(hint).clicked();
-            }
-            if self.show_error(ui, snapshot)
-                || self.show_change(ui, outbox)
-                || self.guide.show(ui, snapshot, clock, outbox)
-            {
-                return;
-            }
-            let hop = self.map.last_hop();
-            let font = TextStyle::Body.resolve(ui.style());
-            let mut text = LayoutJob::simple(hop.to_owned(), font, theme::palette(ui).weak, 0.0);
-            // The line is high enough for two rows.
-            text.wrap.max_rows = 2;
-            ui.add(Label::new(text).wrap()).on_hover_text(hop);
-        });
-    }
-
-    /// Shows what the last change of the system did, for a while. Returns whether it does.
-    fn show_change(&mut self, ui: &mut Ui, outbox: &Outbox) -> bool {
-        if self.is_teaching() {
-            return false;
-        }
-        let now = ui.input(|input| input.time);
-        let text = if self.map.new_bridge.is_open() {
-            "Click the board to which the bridge leads, or press Esc."
+        if let Some(number) = entry {
+            (self.tab, self.details_in_front) = (Tab::Packets, true);
+            self.ladder.show_entry(number);
         } else {
-            if let Some(message) = self.rules.take_message() {
-                self.last_change = (message, now + CHANGE_TIME);
-            }
-            &self.last_change.0
-        };
-        let left = self.last_change.1 - now;
-        if text.is_empty() || left < 0.0 && !self.map.new_bridge.is_open() {
-            return false;
+            self.send_error = Some("The trace has no packet of that message.".to_owned());
         }
-        ui.ctx().request_repaint_after(Duration::from_secs_f64(left.max(0.1)));
-        let text = RichText::new(text).strong();
-        let mut undoes = false;
-        theme::strip(theme::palette(ui).statistics).show(ui, |ui| {
-            if self.rules.next_step(true).is_some() && !self.map.new_bridge.is_open() {
-                undoes = controls::labeled_button(ui, "Undo", "the last change").clicked();
+    }
+
+    /// The line below the map: an error, a sentence of the demo, what a start brought back, a hint, or the last hop of a
+    /// message. It has room for the usual texts, so nothing above it moves; for a longer one it grows.
+    fn line(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
+        self.guide.update(ui, snapshot, clock, outbox);
+        let is_narrow = ui.available_width() < theme::NARROW;
+        let mut strip =
+            theme::strip(Color32::TRANSPARENT).inner_margin(Margin::symmetric(6, 2)).begin(ui);
+        let inner = &mut strip.content_ui;
+        let row = vec2(inner.available_width(), if is_narrow { 28.0 } else { LINE_HEIGHT });
+        inner.set_min_size(row + vec2(0.0, if is_narrow { LINE_HEIGHT + 6.0 } else { 0.0 }));
+        let mut notice = Notice::default();
+        inner.horizontal_top(|ui| {
+            let buttons = Layout::left_to_right(Align::Center);
+            ui.allocate_ui_with_layout(row, buttons, |ui| {
+                notice = self.notice(ui, snapshot, clock, outbox)
+            });
+            if !is_narrow {
+                ui.vertical(|ui| notice_text(ui, &notice.0));
             }
-            ui.add(Label::new(text).truncate());
         });
-        if undoes {
+        if is_narrow {
+            notice_text(inner, &notice.0);
+        }
+        strip.frame.fill = notice.1;
+        strip.end(ui);
+    }
+
+    /// Shows the buttons of the line below the map, and returns its text.
+    fn notice(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        clock: Clock,
+        outbox: &Outbox,
+    ) -> Notice {
+        let (start, restored) =
+            self.restore.update(snapshot).filter(|_| !self.is_teaching()).unzip();
+        if self.map.show_again_button(ui, snapshot, start.as_deref()) {
+            (self.details_in_front, self.is_large) = (false, false);
+        }
+        if self.is_teaching() {
+            let hint = "Stop the time, go back, or change the speed";
+            let button = ui.add(Button::new("Time").selected(self.shows_time));
+            self.shows_time ^= button.on_hover_text(hint).clicked();
+        }
+        let not_sent = self.send_error.iter().map(|text| ("Not possible".to_owned(), text.clone()));
+        let all: Vec<_> = not_sent.chain(errors(snapshot)).collect();
+        // If an error goes away and comes again, it is shown again.
+        self.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
+        let (ports, errors): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|(title, _)| title == PORT);
+        let script = snapshot.run_status.as_ref().and_then(|run| run.script);
+        // A script has sentences of its own for what it starts.
+        let plays_script = script.is_some_and(|(done, all)| done < all);
+        self.restore.is_dismissed |= std::mem::replace(&mut self.played_script, plays_script);
+        let restored = restored.filter(|_| !self.restore.is_dismissed);
+        self.error(ui, &errors)
+            .or_else(|| self.change(ui, outbox))
+            .or_else(|| self.guide.demo(ui, clock))
+            .or_else(|| {
+                let ports = ports.iter().filter(|(_, text)| !self.dismissed.contains(text));
+                let text = ports.fold(restored?, |text, (_, port)| format!("{text} {port}"));
+                self.restore.is_dismissed =
+                    controls::labeled_button(ui, "Close", "what came back").clicked();
+                Some((text, ui.visuals().selection.bg_fill))
+            })
+            .or_else(|| self.error(ui, &ports))
+            .or_else(|| guide::script_sentence(ui, snapshot))
+            .or_else(|| self.guide.hint(ui, snapshot, clock))
+            .unwrap_or_else(|| (self.map.last_hop().to_owned(), Color32::TRANSPARENT))
+    }
+
+    /// What the last change of the system did, for a while, with a button to undo it.
+    fn change(&mut self, ui: &mut Ui, outbox: &Outbox) -> Option<Notice> {
+        if self.is_teaching() {
+            return None;
+        }
+        let (now, fill) = (ui.input(|input| input.time), theme::palette(ui).statistics);
+        if self.map.new_bridge.is_open() {
+            return Some((
+                "Click the board to which the bridge leads, or press Esc.".to_owned(),
+                fill,
+            ));
+        }
+        if let Some(message) = self.rules.take_message() {
+            self.last_change = (message, now + CHANGE_TIME);
+        }
+        let (text, until) = self.last_change.clone();
+        if text.is_empty() || until < now {
+            return None;
+        }
+        ui.ctx().request_repaint_after(Duration::from_secs_f64((until - now).max(0.1)));
+        if self.rules.next_step(true).is_some()
+            && controls::labeled_button(ui, "Undo", "the last change").clicked()
+        {
             self.step(true, outbox);
         }
-        true
+        Some((text, fill))
     }
 
-    /// Shows the first error or note that the user has not dismissed. Returns whether there is one.
-    fn show_error(&mut self, ui: &mut Ui, snapshot: &Snapshot) -> bool {
-        let mut current = errors(snapshot);
-        let not_sent = self.send_error.iter().map(|text| ("Not possible".to_owned(), text.clone()));
-        current.splice(0..0, not_sent);
-        // If an error goes away and comes again, it is shown again.
-        self.dismissed.retain(|text| current.iter().any(|(_, now)| now == text));
-        let mut left = current.iter().filter(|(_, text)| !self.dismissed.contains(text));
-        let Some((title, text)) = left.next() else { return false };
-        if strip(ui, title, text, left.count()) {
-            if self.send_error.as_ref() == Some(text) {
-                self.send_error = None;
-            } else {
-                self.dismissed.insert(text.clone());
-            }
+    /// The first of these errors or notes that the user has not dismissed, with a button for that.
+    fn error(&mut self, ui: &mut Ui, all: &[(String, String)]) -> Option<Notice> {
+        let mut left = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
+        let ((title, text), more) = (left.next()?, left.count());
+        let palette = theme::palette(ui);
+        let (fill, colour) = match title.as_str() {
+            NOTE | LOOP | PORT => (palette.warn_fill, palette.warn),
+            _ => (palette.bad_fill, palette.bad),
+        };
+        if controls::labeled_button(ui, "Dismiss", title).clicked()
+            && self.send_error.take_if(|own| own == text).is_none()
+        {
+            self.dismissed.insert(text.clone());
         }
-        true
+        let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };
+        ui.add(Label::new(RichText::new(format!("{title}{more}")).strong().color(colour)).wrap());
+        Some((text.clone(), fill))
     }
+}
+
+/// The whole text of the line below the map.
+fn notice_text(ui: &mut Ui, text: &str) {
+    let font = TextStyle::Body.resolve(ui.style());
+    let text =
+        ui.painter().layout(text.to_owned(), font, theme::palette(ui).text, ui.available_width());
+    ui.add_space(((LINE_HEIGHT - text.size().y) / 2.0).max(0.0));
+    ui.label(text);
 }
 
 /// Whether the details are beside the map. Most systems are wide, so the map gets the whole width if there is enough height
@@ -655,6 +760,9 @@ impl Lab {
 fn has_room_beside(size: Vec2) -> bool {
     size.x >= WIDE.1 || size.x >= WIDE.0 && size.x > 2.4 * size.y
 }
+
+/// The end of the verdict if messages are missing or doubled, but no promise was broken.
+const ALLOWED: &str = "as MQTT allows";
 
 /// What became of all messages so far.
 pub fn verdict_text(snapshot: &Snapshot) -> (String, Level) {
@@ -685,7 +793,7 @@ pub fn verdict_text(snapshot: &Snapshot) -> (String, Level) {
         let parts = [(missing, "missing"), (doubled, "doubled")];
         let parts = parts.iter().filter(|(count, _)| *count > 0);
         let parts: Vec<_> = parts.map(|(count, what)| format!("{count} {what}")).collect();
-        let text = format!("{} published; {}, as MQTT allows", counts.published, parts.join(", "));
+        let text = format!("{} published; {}, {ALLOWED}", counts.published, parts.join(", "));
         (text, Level::Warn)
     } else if counts.delivered > 0 {
         (format!("{} published, none lost or doubled", counts.published), Level::Good)
@@ -699,6 +807,7 @@ pub fn verdict_text(snapshot: &Snapshot) -> (String, Level) {
 /// Titles of what is no error.
 const NOTE: &str = "Note";
 const LOOP: &str = "Loop";
+const PORT: &str = "Port";
 
 /// Titles and texts of all errors and notes, without a last error that repeats the reason of a failed part.
 fn errors(snapshot: &Snapshot) -> Vec<(String, String)> {
@@ -717,7 +826,7 @@ fn errors(snapshot: &Snapshot) -> Vec<(String, String)> {
     }
     let note = snapshot.run_status.as_ref().and_then(|status| status.note.as_ref());
     all.extend(note.map(|text| (NOTE.to_owned(), text.to_string())));
-    all.extend(snapshot.lab.notes.iter().map(|text| (NOTE.to_owned(), text.clone())));
+    all.extend(snapshot.lab.notes.iter().map(|text| (PORT.to_owned(), text.clone())));
     if !crate::IS_OPTIMIZED && snapshot.verdict.counts.missed > 0 {
         all.push((NOTE.to_owned(), crate::SLOW_BUILD.to_owned()));
     }
@@ -741,23 +850,6 @@ fn theme_choice(ui: &mut Ui) {
         // The application then repaints the other windows.
         ui.ctx().request_repaint();
     }
-}
-
-/// An error or a note with a button to dismiss it; true if that was clicked. `more` of them come after it.
-fn strip(ui: &mut Ui, title: &str, text: &str, more: usize) -> bool {
-    let palette = theme::palette(ui);
-    let (fill, colour) = match title {
-        NOTE | LOOP => (palette.warn_fill, palette.warn),
-        _ => (palette.bad_fill, palette.bad),
-    };
-    let strip = theme::strip(fill).show(ui, |ui| {
-        let dismissed = controls::labeled_button(ui, "Dismiss", title).clicked();
-        let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };
-        ui.label(RichText::new(format!("{title}{more}")).strong().color(colour));
-        ui.add(Label::new(text).truncate()).on_hover_text(text);
-        dismissed
-    });
-    strip.inner
 }
 
 #[cfg(test)]

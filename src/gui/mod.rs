@@ -23,6 +23,7 @@ mod controls;
 mod desktop;
 mod display;
 mod dock;
+mod episodes;
 mod event_text;
 mod events;
 mod findings;
@@ -35,8 +36,11 @@ mod inactive;
 mod inspector;
 mod lab;
 mod ladder;
+#[cfg(test)]
+mod layout_tests;
 mod lesson;
 mod map;
+mod missing;
 mod monitor;
 mod number_chart;
 mod number_tile;
@@ -46,6 +50,7 @@ mod page;
 mod program_window;
 mod publish;
 mod question;
+mod restore;
 mod rules;
 mod save_run;
 #[cfg(not(target_arch = "wasm32"))]
@@ -57,6 +62,7 @@ mod symbol;
 #[cfg(test)]
 mod tests;
 mod theme;
+mod topics;
 mod transport;
 mod what_if;
 mod windows;

@@ -15,25 +15,12 @@ const MAX_BUTTON_HEIGHT: f32 = 110.0;
 /// How many received sensors are in a line.
 const TILES: usize = 3;
 /// A window that is lower than this has only its sensors, side by side; in points.
-pub const LOW: f32 = 240.0;
+pub const LOW: f32 = 300.0;
 
 /// Shows the monitor in all of `ui`.
 pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     if ui.available_height() < LOW {
-        program_window::head(ui, window);
-        let state = &window.program.state;
-        let rows = u8::try_from(state.own_sensors.len().div_ceil(TILES)).map_or(1.0, f32::from);
-        let below = if state.remote_sensors.is_empty() { 0.0 } else { 56.0 };
-        let height = ((ui.available_height() - below) / rows - theme::GAP).max(theme::TOUCH_HEIGHT);
-        in_rows(ui, &state.own_sensors, |ui, sensor, width| {
-            if sensor::button(ui, window.clock, sensor, vec2(width, height)).clicked() {
-                toggle(window, outbox, sensor);
-            }
-        });
-        in_rows(ui, &state.remote_sensors, |ui, sensor, width| {
-            let as_of = window.old_since(sensor);
-            sensor::tile(ui, window.clock, sensor, vec2(width, 44.0), as_of);
-        });
+        show_low(ui, window, outbox);
         return handle_keys(ui, window, outbox);
     }
     let salt = window.program.name.as_str();
@@ -42,19 +29,42 @@ pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
         .show_separator_line(false)
         .resizable(false)
         .show(ui, |ui| program_window::foot(ui, window));
-    program_window::head(ui, window);
+    program_window::head(ui, window, outbox);
     ScrollArea::vertical().id_salt(("monitor", salt)).auto_shrink([false, false]).show(ui, |ui| {
         // Room for the ring around a button that has the focus.
         ui.add_space(4.0);
         let received = &window.program.state.remote_sensors;
         let lines = u8::try_from(received.len().div_ceil(TILES)).map_or(1.0, f32::from);
-        let below = if received.is_empty() { 0.0 } else { 26.0 + 72.0 * lines };
+        let below = if received.is_empty() {
+            0.0
+        } else {
+            26.0 + (sensor::MIN_HEIGHT + theme::GAP) * lines
+        };
         show_own_sensors(ui, window, outbox, ui.available_height() - below);
         if !received.is_empty() {
             show_received_sensors(ui, window, received);
         }
     });
     handle_keys(ui, window, outbox);
+}
+
+/// Shows a monitor or a display that has room only for its sensors.
+pub fn show_low(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    program_window::head_line(ui, window, outbox);
+    let (own, remote) = (&window.program.state.own_sensors, &window.program.state.remote_sensors);
+    let rows = own.len().div_ceil(TILES) + remote.len().div_ceil(TILES);
+    let (rows, gap) = (u8::try_from(rows).map_or(1.0, f32::from), ui.spacing().item_spacing.y);
+    let height = ((ui.available_height() + gap) / rows - gap).floor().max(sensor::MIN_HEIGHT);
+    ScrollArea::vertical().id_salt(("sensors", &window.program.name)).show(ui, |ui| {
+        in_rows(ui, own, |ui, sensor, width| {
+            if sensor::button(ui, window.clock, sensor, vec2(width, height)).clicked() {
+                toggle(window, outbox, sensor);
+            }
+        });
+        in_rows(ui, remote, |ui, sensor, width| {
+            sensor::tile(ui, window.clock, sensor, vec2(width, height), window.old_since(sensor));
+        });
+    });
 }
 
 fn show_own_sensors(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox, height: f32) {
@@ -76,32 +86,28 @@ fn show_own_sensors(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox, he
 
 fn show_received_sensors(ui: &mut Ui, window: &ProgramWindow<'_>, received: &[SensorState]) {
     let palette = theme::palette(ui);
-    let as_of = received.iter().find_map(|sensor| window.old_since(sensor));
+    let has_old = received.iter().any(|sensor| window.old_since(sensor).is_some());
     let mut boards: Vec<_> = received.iter().filter_map(|sensor| sensor.of.as_deref()).collect();
     boards.dedup();
     let text = format!("Received from {}", boards.join(", "));
-    let (text, colour) = match as_of {
-        None => (text, palette.weak),
-        Some(at) => (format!("{text}, as of {}", window.clock.hms(at)), palette.warn),
+    let (text, colour) = if has_old {
+        (format!("{text}; hatched states may be old"), palette.warn)
+    } else {
+        (text, palette.weak)
     };
     ui.label(RichText::new(text).small().color(colour));
     in_rows(ui, received, |ui, sensor, width| {
         let as_of = window.old_since(sensor);
-        sensor::tile(ui, window.clock, sensor, vec2(width, 64.0), as_of);
+        sensor::tile(ui, window.clock, sensor, vec2(width, sensor::MIN_HEIGHT), as_of);
     });
 }
 
 /// Shows sensors side by side, with the width of each.
-pub fn in_rows(
-    ui: &mut Ui,
-    sensors: &[SensorState],
-    mut show: impl FnMut(&mut Ui, &SensorState, f32),
-) {
+fn in_rows(ui: &mut Ui, sensors: &[SensorState], mut show: impl FnMut(&mut Ui, &SensorState, f32)) {
     for line in sensors.chunks(TILES) {
         ui.horizontal(|ui| {
-            ui.add_space(4.0);
             let count = u8::try_from(sensors.len().min(TILES)).map_or(1.0, f32::from);
-            let width = (ui.available_width() - 4.0 - theme::GAP * (count - 1.0)) / count;
+            let width = (ui.available_width() - theme::GAP * (count - 1.0)) / count;
             for sensor in line {
                 show(ui, sensor, width);
             }

@@ -18,7 +18,7 @@ pub fn show(ui: &mut Ui, count: &Count, size: Vec2) {
     };
     let (rect, response) = ui.allocate_exact_size(size, Sense::hover());
     let number = group_digits(count.number);
-    let caption = theme::capitalized(count.name);
+    let caption = theme::capitalized(count.noun());
     let label = format!("{caption}: {number}");
     response.widget_info(|| WidgetInfo::labeled(Role::Label, true, &label));
     let corners = CornerRadius::same(theme::CORNER_RADIUS);

@@ -33,7 +33,7 @@ pub fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
             }
             program_window::foot(ui, window);
         });
-    program_window::head(ui, window);
+    program_window::head(ui, window, outbox);
     if !shown.about.is_empty() {
         let about = RichText::new(&*shown.about).small().color(theme::palette(ui).weak);
         ui.label(about);
@@ -90,8 +90,7 @@ fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
             Some(at) => format!("{}: {text}", window.clock.hms(*at)),
             None => text.clone(),
         };
-        let label = Label::new(RichText::new(text).small().color(colour));
-        ui.add(if *level == Level::Normal { label.truncate() } else { label.wrap() });
+        ui.add(Label::new(RichText::new(text).small().color(colour)).wrap());
     }
 }
 
@@ -104,7 +103,7 @@ fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
                 ui.label(time);
                 let retained = if message.retain { " (retained)" } else { "" };
                 ui.label(format!("{}{retained}", message.topic));
-                ui.label(&message.payload);
+                ui.add(Label::new(&message.payload).wrap());
                 ui.end_row();
             }
         });

@@ -1,19 +1,20 @@
 //! What the windows of all programs share: title and connection at the top, statistics and notes at
-//! the bottom. It knows one program, and nothing else of the world.
+//! the bottom. It knows one program, and of the world only what keeps messages from it.
 
 use std::time::Duration;
 
 use egui::{Align, Label, Layout, RichText, Ui, vec2};
 
 use super::clock::Clock;
-use super::{sensor, symbol, theme};
+use super::outbox::Outbox;
+use super::{controls, sensor, symbol, theme};
 use crate::program::{ConnectionState, ProgramState, SensorState};
-use crate::system::{HostName, NodeName};
+use crate::system::{Action, Command, HostName, NodeName};
 use crate::world::Snapshot;
-use crate::world::snapshot::{HostView, ProgramView};
+use crate::world::snapshot::{HostView, ProgramView, RunState};
 
 /// From this width on, statistics and the time of the last update are in one line; in points.
-const ONE_LINE_WIDTH: f32 = 320.0;
+const ONE_LINE_WIDTH: f32 = 345.0;
 
 /// All that a program's window may know.
 #[derive(Debug, Clone, Copy)]
@@ -63,18 +64,52 @@ impl<'a> ProgramWindow<'a> {
         text.replace("{board}", self.board_title).replace("{name}", self.program.name.as_str())
     }
 
+    /// Why the program's broker does not run, if so. The program itself sees only that its cable closes the connection.
+    fn broker_trouble(&self) -> Option<&'static str> {
+        let host = self.snapshot.broker_of(self.program)?;
+        match self.snapshot.brokers().find(|(own, _)| own.name == *host)?.1.run {
+            RunState::Running | RunState::Frozen => None,
+            RunState::Stopped | RunState::Killed => Some("its broker does not run"),
+            RunState::Failed(_) => Some("its broker has failed; the Lab says why"),
+        }
+    }
+
+    /// Whether both show the same, so that the window needs no new frame.
+    pub fn looks_like(&self, other: &Self) -> bool {
+        let (own, others) = (self.program, other.program);
+        (self.power, &own.run, &own.state) == (other.power, &others.run, &others.state)
+            && self.broker_trouble() == other.broker_trouble()
+            && own.state.sensors().all(|sensor| self.old_since(sensor) == other.old_since(sensor))
+    }
+
     /// Since when the shown state of another board's sensor may be old.
     pub fn old_since(&self, sensor: &SensorState) -> Option<Duration> {
         self.snapshot.old_since(self.program, sensor)
     }
 }
 
-/// Shows the heading and the state of the connection.
-pub fn head(ui: &mut Ui, window: &ProgramWindow<'_>) {
+/// Shows [`head_line`], and below it why the program is not connected.
+pub fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    head_line(ui, window, outbox);
+    if let ConnectionState::Offline { reason, .. } = &window.program.state.connection {
+        let text = RichText::new(window.broker_trouble().unwrap_or(reason));
+        ui.add(Label::new(text.small().color(theme::palette(ui).bad)).wrap());
+    }
+}
+
+/// Shows the heading, the state of the connection, and the button that restarts the program.
+pub fn head_line(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let palette = theme::palette(ui);
     ui.horizontal(|ui| {
-        ui.label(RichText::new(window.heading()).font(theme::title_font()).strong());
         ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
+            let node = &window.program.name;
+            let restart = controls::labeled_button(ui, "Restart", &format!("the program {node}"));
+            if restart
+                .on_hover_text("It forgets all states, and gets back what its broker has kept")
+                .clicked()
+            {
+                outbox.send(Command::Node { node: node.clone(), action: Action::Restart });
+            }
             let state = &window.program.state;
             let (colour, text, details) = match &state.connection {
                 ConnectionState::Online { since, session_present } => (
@@ -92,8 +127,12 @@ pub fn head(ui: &mut Ui, window: &ProgramWindow<'_>) {
                 ),
                 ConnectionState::Offline { since, reason } => (
                     palette.bad,
-                    "Not connected",
-                    format!("Since {}: {reason}", window.clock.hms(*since)),
+                    if window.broker_trouble().is_some() { "No broker" } else { "Not connected" },
+                    format!(
+                        "Since {}: {}",
+                        window.clock.hms(*since),
+                        window.broker_trouble().unwrap_or(reason)
+                    ),
                 ),
             };
             ui.label(RichText::new(text).color(colour)).on_hover_text(details);
@@ -106,12 +145,16 @@ pub fn head(ui: &mut Ui, window: &ProgramWindow<'_>) {
                     ui.painter().circle_stroke(dot.center(), 3.5, egui::Stroke::new(1.5, colour))
                 }
             };
+            let heading = theme::fitted(
+                ui.painter(),
+                &window.heading(),
+                16.0,
+                palette.text,
+                ui.available_width(),
+            );
+            ui.with_layout(Layout::left_to_right(Align::Center), |ui| ui.label(heading));
         });
     });
-    if let ConnectionState::Offline { reason, .. } = &window.program.state.connection {
-        let text = RichText::new(reason).small().color(palette.bad);
-        ui.add(Label::new(text).truncate());
-    }
 }
 
 /// Shows notes, statistics and the time of the last update.

@@ -38,7 +38,7 @@ use reading::Reading;
 /// look up the host name of a listener.
 const PAUSE: f64 = 0.3;
 /// How much is simulated in one frame. Even a debug build needs less than 50 ms for it.
-const STEPS_PER_FRAME: usize = 600;
+const STEPS_PER_FRAME: usize = 1_500;
 /// If the width is more than this times the height, the effects are beside the text, not below it.
 const WIDE: f32 = 1.6;
 /// The part of the width or height for the effects.

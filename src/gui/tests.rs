@@ -15,17 +15,16 @@ use egui_kittest::kittest::{NodeT, Queryable};
 
 use super::app::App;
 use super::chooser::{Choice, Mode, Scenarios};
-use super::fixtures::{self, bridge_mut, program_mut, set_count};
+use super::fixtures::{self, SimLab, bridge_mut, program_mut, set_count};
 use super::lab::Lab;
 use super::outbox::Outbox;
+use super::program_window::ProgramWindow;
 use super::theme;
-use crate::broker::durable::Stage;
-use crate::broker::status::WaitingMessage;
 use crate::cable::CableCommand;
 use crate::conf::Folder;
 use crate::conf::scenario::{Step, StepAction};
 use crate::lint::{Finding, Severity};
-use crate::mqtt::{Filter, Message, PacketId, QoS, Topic};
+use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::state::Line;
 use crate::program::{ConnectionState, IgnoredMessage, Level, SensorName};
 use crate::system::run_control::{FailureOutcome, RunControl, RunStatus, Shared, Speed};
@@ -37,8 +36,8 @@ use crate::world::sim::World;
 use crate::world::snapshot::{BridgeState, CableState, NodeView, RunState, SessionView};
 
 /// The whole application without native windows: egui embeds all windows in one.
-struct TestApp {
-    harness: Harness<'static, App>,
+pub(super) struct TestApp {
+    pub harness: Harness<'static, App>,
     world: Sender<Arc<Snapshot>>,
     commands: Receiver<Command>,
 }
@@ -48,7 +47,7 @@ impl TestApp {
         Self::sized(snapshot, one_window, vec2(1340.0, 1060.0))
     }
 
-    fn sized(snapshot: &Snapshot, one_window: bool, size: Vec2) -> Self {
+    pub fn sized(snapshot: &Snapshot, one_window: bool, size: Vec2) -> Self {
         let (world, snapshots) = crossbeam_channel::unbounded();
         let (sender, commands) = crossbeam_channel::unbounded();
         world.send(Arc::new(snapshot.clone())).expect("the application listens");
@@ -71,7 +70,7 @@ impl TestApp {
         app
     }
 
-    fn docked(snapshot: &Snapshot) -> Self {
+    pub fn docked(snapshot: &Snapshot) -> Self {
         Self::new(snapshot, true)
     }
 
@@ -80,13 +79,18 @@ impl TestApp {
         self.harness.run_steps(4);
     }
 
-    fn update(&mut self, snapshot: &Snapshot) {
+    pub fn update(&mut self, snapshot: &Snapshot) {
         self.world.send(Arc::new(snapshot.clone())).expect("the application listens");
         self.run_frames();
     }
 
-    fn click(&mut self, name: &str) {
+    pub fn click(&mut self, name: &str) {
         self.harness.get_by_role_and_label(Role::Button, name).click();
+        self.run_frames();
+    }
+
+    pub fn click_part(&mut self, text: &str) {
+        self.harness.get_by_label_contains(text).click();
         self.run_frames();
     }
 
@@ -97,7 +101,7 @@ impl TestApp {
     }
 
     /// Selects a part on the map, so that its buttons are shown.
-    fn select(&mut self, part: &str) {
+    pub fn select(&mut self, part: &str) {
         let name = format!("Select {part}: ");
         let mut parts = self.harness.query_all_by_role(Role::ListBoxOption);
         let is_part = |node: &egui_kittest::Node<'_>| {
@@ -108,16 +112,16 @@ impl TestApp {
         self.run_frames();
     }
 
-    fn take_commands(&self) -> Vec<Command> {
+    pub fn take_commands(&self) -> Vec<Command> {
         self.commands.try_iter().collect()
     }
 
     /// Whether an element has exactly this label.
-    fn shows(&self, text: &str) -> bool {
+    pub fn shows(&self, text: &str) -> bool {
         self.harness.query_all_by_label(text).next().is_some()
     }
 
-    fn shows_part(&self, text: &str) -> bool {
+    pub fn shows_part(&self, text: &str) -> bool {
         self.harness.query_all_by_label_contains(text).next().is_some()
     }
 }
@@ -152,7 +156,7 @@ fn number_keys_toggle_sensors() {
     check(&mut app, Key::Num2, "card1_monitor", 2);
     check(&mut app, Key::Num6, "card2_monitor", 6);
     // In a text field, a digit is text.
-    app.harness.get_by_label("Filter events").focus();
+    app.harness.get_by_label("Filter topics").focus();
     app.run_frames();
     app.harness.key_press(Key::Num2);
     app.run_frames();
@@ -239,7 +243,7 @@ fn the_display_shows_the_age_of_board_1_while_the_bridge_is_down() {
     program_mut(&mut snapshot, "global_display").state.bridge =
         Some((false, Duration::from_secs(9)));
     let app = TestApp::docked(&snapshot);
-    assert!(app.shows("as of 12:00:09"));
+    assert!(app.shows("may be old"));
     for (text, expected) in [
         ("Sensor 1: OK, arrived live 12:00:04, as of 12:00:09", true),
         ("Sensor 2: KO, arrived live 12:00:04, as of 12:00:09", true),
@@ -440,6 +444,7 @@ fn a_fresh_start_lists_the_removed_data_and_asks_first() {
 #[test]
 fn events_are_filtered_by_text() {
     let mut app = TestApp::docked(&fixtures::dual_board());
+    app.click("Events");
     assert!(app.shows("sensor 2 is KO"));
     app.harness.get_by_label("Filter events").focus();
     app.run_frames();
@@ -823,34 +828,17 @@ fn the_control_bar_fits_every_window_size() {
 }
 
 #[test]
-fn a_broker_shows_what_it_holds_and_a_retained_message_can_be_deleted() {
+fn a_broker_shows_its_sessions() {
     let mut snapshot = fixtures::dual_board();
-    let topic = Topic::parse("sensors/card1").expect("a topic");
-    let broker = broker_mut(&mut snapshot, 0);
-    let retained = Message::new(topic.clone(), "{\"sensor_1\":true}", QoS::ExactlyOnce, true);
-    broker.retained = vec![Arc::new(retained)];
-    let session = &mut broker.sessions[0];
+    let session = &mut broker_mut(&mut snapshot, 0).sessions[0];
     session.subscriptions =
         vec![(Filter::parse("sensors/all").expect("a filter"), QoS::ExactlyOnce)];
-    let stage = Stage::Published(PacketId::MIN);
-    session.waiting = vec![WaitingMessage { topic: topic.clone(), qos: QoS::ExactlyOnce, stage }];
     session.queued = 3;
     let mut app = TestApp::docked(&snapshot);
     app.select("Broker :1883");
-    for text in [
-        "Retained messages: 3",
-        "{\"sensor_1\":true}",
-        "and 2 more",
-        "card1_monitor: connected, 3 queued",
-        "Subscribes to sensors/all (QoS 2)",
-        "sensors/card1, QoS 2: sent as 1, waits for PUBREC",
-    ] {
+    for text in ["card1_monitor: connected, 3 queued", "Subscribes to sensors/all (QoS 2)"] {
         assert!(app.shows(text), "{text}");
     }
-    app.click("Delete sensors/card1");
-    let message = Message::new(topic, "", QoS::ExactlyOnce, true);
-    let deletion = Command::Message { program: program("card1_monitor"), message };
-    assert_eq!(app.take_commands(), [deletion]);
     app.click("Add client Board 1");
     assert!(app.shows_part("has no files that can be changed"));
 }
@@ -888,17 +876,20 @@ fn hints_go_away_when_they_are_followed() {
         }
     }
     let mut app = TestApp::docked(&snapshot);
-    assert!(app.shows_part("Click a sensor, here"));
+    assert!(app.shows_part("Click a sensor of card1_monitor"));
     app.update(&fixtures::dual_board());
-    assert!(!app.shows_part("Click a sensor, here") && app.shows_part("Cut the bridge, do it"));
+    assert!(
+        !app.shows_part("Click a sensor of card1_monitor")
+            && app.shows_part("at a bridge, click a sensor again")
+    );
     let mut mended = fixtures::dual_board();
     let (cable, command) = (CableName::new("bridge_to_broker1"), CableCommand::Mend);
     let event = Event::Cable { cable, command };
     mended.trace.push_back(Arc::new(Entry { number: 2, at: Duration::from_secs(9), event }));
     app.update(&mended);
-    assert!(!app.shows_part("Cut the bridge, do it"));
+    assert!(!app.shows_part("at a bridge, click a sensor again"));
     app.update(&fixtures::dual_board());
-    assert!(!app.shows_part("Cut the bridge, do it"), "they do not come again");
+    assert!(!app.shows_part("at a bridge, click a sensor again"), "they do not come again");
 }
 
 #[test]
@@ -998,13 +989,10 @@ fn the_cluster_gets_more_and_fewer_nodes() {
     assert_eq!(app.take_commands(), [stop, power(false)]);
 }
 
-#[test]
-fn another_scenario_is_chosen_and_the_windows_close() {
-    let mut app = TestApp::docked(&fixtures::dual_board());
-    assert!(!app.shows("Open a scenario"), "there is nothing to choose from");
+pub(super) fn scenarios() -> Scenarios {
     let read = |path: &str| Folder::builtin(path).ok_or_else(|| format!("no folder {path}"));
     let (recent, lessons_done) = (vec!["gone".to_owned()], Vec::new());
-    let scenarios = Scenarios {
+    Scenarios {
         recent,
         read,
         lessons_done,
@@ -1013,9 +1001,15 @@ fn another_scenario_is_chosen_and_the_windows_close() {
         choose_folder: None,
         added_lessons: Vec::new(),
         open_lesson: |_| {},
-    };
+    }
+}
+
+#[test]
+fn another_scenario_is_chosen_and_the_windows_close() {
+    let mut app = TestApp::docked(&fixtures::dual_board());
+    assert!(!app.shows("Open a scenario"), "there is nothing to choose from");
     let next = Arc::new(OnceLock::new());
-    app.harness.state_mut().offer(scenarios, Arc::clone(&next));
+    app.harness.state_mut().offer(scenarios(), Arc::clone(&next));
     app.run_frames();
     app.menu("Dark");
     app.click("Open a scenario");
@@ -1093,4 +1087,94 @@ fn places_on_the_map_are_saved() {
     lab.set_places(places.clone());
     lab.save(&mut memory);
     assert_eq!(Lab::load(Some(&memory)).places(), &places);
+}
+
+#[test]
+fn one_click_restarts_a_program_and_show_again_plays_what_came_back() {
+    let mut lab = SimLab::builtin("dual-board");
+    let mut app = TestApp::docked(&lab.click("card2_monitor", 5).snapshot());
+    app.click("Restart the program card2_monitor");
+    app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
+    assert!(app.shows_part("Sensor 5: KO, from the retained message on sensors/all"));
+    assert!(app.shows_part("card2_monitor started: sensors 1, 2, 3 came from the retained"));
+    app.click("Show again");
+    assert!(app.shows("Click sensor 5 of card2_monitor, now unknown"));
+    app.harness.run_steps(20);
+    assert!(app.shows("Click sensor 5 of card2_monitor, now KO"));
+}
+
+#[test]
+fn show_again_begins_with_the_old_state_at_the_receivers() {
+    let mut app =
+        TestApp::docked(&SimLab::builtin("dual-board").click("card1_monitor", 2).snapshot());
+    assert!(app.shows("global_display shows sensor 2 as KO"));
+    app.click("Show again");
+    assert!(app.shows("Click sensor 2 of card1_monitor, now KO"));
+    assert!(
+        app.shows("card2_monitor shows sensor 2 as OK")
+            && app.shows("global_display shows sensor 2 as OK")
+    );
+}
+
+#[test]
+fn a_bridge_counts_what_waits_at_both_ends() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.cut("bridge_to_broker1").click("card1_monitor", 1).click("card2_monitor", 4);
+    assert!(TestApp::docked(&lab.snapshot()).shows("Select bridge_to_broker1: Cut, 2 queued"));
+}
+
+#[test]
+fn a_program_says_that_its_broker_does_not_run() {
+    let app =
+        TestApp::docked(&SimLab::builtin("dual-board").act("board1", Action::Stop).snapshot());
+    assert!(app.shows("No broker") && app.shows("its broker does not run"));
+}
+
+#[test]
+fn a_window_is_painted_again_when_its_states_get_old() {
+    let mut lab = SimLab::builtin("dual-board");
+    let snapshots = [lab.snapshot(), lab.act("card2_monitor", Action::Kill).snapshot()];
+    let [before, after] = snapshots.each_ref().map(|snapshot| {
+        ProgramWindow::find(snapshot, fixtures::clock(snapshot), &program("global_display"))
+            .expect("a program")
+    });
+    assert_eq!(before.program.state, after.program.state);
+    assert!(before.looks_like(&before) && !before.looks_like(&after));
+}
+
+#[test]
+fn a_click_on_the_verdict_opens_the_missing_message_field_by_field() {
+    let mut folder = Folder::builtin("counting").expect("a built-in scenario");
+    for text in folder.files.values_mut() {
+        *text = text.replace("topic count out 2", "topic count out 0");
+    }
+    let one = || Command::Publish { program: program("counter"), count: 1 };
+    let mut lab = SimLab::of(&folder);
+    lab.execute(one())
+        .cut("bridge_to_broker2")
+        .execute(one())
+        .mend("bridge_to_broker2")
+        .execute(one());
+    let mut app = TestApp::docked(&lab.snapshot());
+    app.click_part("1 missing, as MQTT allows");
+    assert!(app.shows_part("Payload: {\"n\": 2,") && app.shows_part("QoS: 2  Exactly once"));
+    for (packet, step) in [("PUBREC", 2), ("PUBREL", 3), ("PUBCOMP", 4)] {
+        app.click(packet);
+        assert!(app.shows_part(&format!("Type: {packet}  QoS 2, step {step} of 4")));
+    }
+}
+
+#[test]
+fn a_fault_that_waits_for_its_packet_moves_no_button() {
+    let mut lab = SimLab::builtin("dual-board");
+    let mut app = TestApp::docked(&lab.snapshot());
+    app.select("bridge_to_broker1");
+    let places = |app: &TestApp| {
+        let buttons = ["Delay the cable of", "drop it the cable of", "Kill"];
+        buttons.map(|name| app.harness.get_by_label(&format!("{name} bridge_to_broker1")).rect())
+    };
+    let before = places(&app);
+    app.click("drop it the cable of bridge_to_broker1");
+    app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
+    assert_eq!(places(&app), before);
 }

@@ -60,7 +60,7 @@ pub struct Palette {
     pub inactive: Color32,
     /// Text on [`Self::inactive`].
     pub on_inactive: Color32,
-    /// Hatching over a state that may be out of date.
+    /// Hatching around a state that may be out of date.
     pub hatch: Color32,
 }
 
@@ -80,7 +80,7 @@ const LIGHT: Palette = Palette {
     bad_fill: Color32::from_rgb(0xFD, 0xE7, 0xE5),
     inactive: Color32::from_rgb(0x15, 0x18, 0x1C),
     on_inactive: Color32::from_rgb(0xB4, 0xBE, 0xC9),
-    hatch: Color32::from_black_alpha(90),
+    hatch: Color32::from_rgb(0x6B, 0x74, 0x7E),
 };
 
 const DARK: Palette = Palette {
@@ -99,7 +99,7 @@ const DARK: Palette = Palette {
     bad_fill: Color32::from_rgb(0x42, 0x23, 0x23),
     inactive: Color32::from_rgb(0x0C, 0x0E, 0x10),
     on_inactive: Color32::from_rgb(0x96, 0xA1, 0xAD),
-    hatch: Color32::from_black_alpha(110),
+    hatch: Color32::from_rgb(0xB4, 0xBE, 0xC9),
 };
 
 /// The colours of the current theme of `ui`.
@@ -196,6 +196,25 @@ pub fn one_line(
     painter.layout_job(job)
 }
 
+/// A line of text in the largest size up to `points` at which it fits into `width`. Below three quarters of that size
+/// it is cut off.
+pub fn fitted(
+    painter: &Painter,
+    text: &str,
+    points: f32,
+    colour: Color32,
+    width: f32,
+) -> Arc<Galley> {
+    let line =
+        |part: f32| one_line(painter, text, FontId::proportional(points * part), colour, width);
+    [1.0, 0.88].into_iter().map(line).find(|galley| !galley.elided).unwrap_or_else(|| line(0.76))
+}
+
+/// "1 session", "2 sessions".
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// The font of a window's or card's title.
 pub fn title_font() -> FontId {
     FontId::new(16.0, FontFamily::Proportional)
@@ -208,6 +227,10 @@ pub fn state_font(points: f32) -> FontId {
 
 fn visuals(base: Visuals, palette: &Palette) -> Visuals {
     let mut visuals = base;
+    if cfg!(test) {
+        // Each test makes its glyphs again, and none looks at their pixels.
+        (visuals.text_options.font_hinting, visuals.text_options.subpixel_binning) = (false, false);
+    }
     visuals.panel_fill = palette.window;
     visuals.window_fill = palette.card;
     visuals.window_stroke = Stroke::new(1.0, palette.edge);

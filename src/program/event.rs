@@ -46,7 +46,7 @@ impl fmt::Display for Event {
                 f.write_str("connected with a new session")
             }
             Self::Disconnected { reason } => write!(f, "not connected: {reason}"),
-            Self::Restored => f.write_str("knows all that its broker kept for it"),
+            Self::Restored => f.write_str("has received its retained and waiting messages"),
             Self::Sensor { sensor, state, value } => {
                 let state = match (value, state) {
                     (Some(value), _) => value,

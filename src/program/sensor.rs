@@ -122,6 +122,35 @@ pub struct SensorState {
     pub needs_bridge: bool,
     /// The topic that the program follows for its state.
     pub topic: Option<Topic>,
+    /// The message that brought the state, if one did.
+    pub message: Option<StateMessage>,
+}
+
+/// For example "sensors 1, 2, 3"; empty without sensors.
+pub(crate) fn list<'a>(names: impl IntoIterator<Item = &'a SensorName>) -> String {
+    let names: Vec<_> = names.into_iter().collect();
+    let all = || names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    match &names[..] {
+        [] => String::new(),
+        [one] => one.title(),
+        many if many.iter().all(|name| name.number().is_some()) => format!("sensors {}", all()),
+        _ => all(),
+    }
+}
+
+/// The message that brought the state of a sensor.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StateMessage {
+    pub(crate) topic: Topic,
+    pub(crate) kept: Option<Kept>,
+}
+
+/// Where a broker had kept a message before a program got it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kept {
+    Retained,
+    /// It waited in the program's session.
+    Session,
 }
 
 impl SensorState {

@@ -70,6 +70,11 @@ pub struct Count {
 }
 
 impl Count {
+    /// The name, in the singular for one: "alarm".
+    pub(crate) fn noun(&self) -> &'static str {
+        self.name.strip_suffix('s').filter(|_| self.number == 1).unwrap_or(self.name)
+    }
+
     pub fn new(name: &'static str, number: u64) -> Self {
         Self { name, number, level: Level::Normal, is_minor: false }
     }
@@ -140,8 +145,9 @@ impl Shown {
         let first = counts.next()?;
         let others = counts.filter(|count| count.level > Level::Normal && !count.is_minor);
         let shown = || std::iter::once(first).chain(others.clone());
-        let text: Vec<_> =
-            shown().map(|count| format!("{} {}", group_digits(count.number), count.name)).collect();
+        let text: Vec<_> = shown()
+            .map(|count| format!("{} {}", group_digits(count.number), count.noun()))
+            .collect();
         let worst = shown().map(|count| count.level).max().unwrap_or(Level::Normal);
         Some((text.join(" · "), worst))
     }

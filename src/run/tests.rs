@@ -82,3 +82,26 @@ fn a_script_needs_snapshots_only_when_something_has_happened() {
     // Only the keep-alive packets change something. There could be 37,500 snapshots.
     assert!(snapshots < 1_000, "{snapshots}");
 }
+
+#[test]
+fn each_demo_ends_with_a_conclusion_and_with_all_parts_running() {
+    for name in crate::conf::builtin::NAMES {
+        let mut world = crate::world::fixtures::SimLab::builtin(name).0;
+        let steps = world.system().steps.clone();
+        assert!(steps.last().is_some_and(|step| step.say.is_some()), "{name}");
+        let mut player = super::player::ScriptPlayer::new(&mut world).expect("a world");
+        player
+            .play(steps, |_, step, _, failed| assert_eq!(failed, None, "{name}, step {step}"))
+            .expect("a world");
+        let snapshot = world.snapshot();
+        for (host, _) in snapshot
+            .hosts
+            .iter()
+            .zip(&snapshot.system.hosts)
+            .filter(|(view, host)| view.power || !host.spare)
+        {
+            assert!(host.nodes.iter().all(|node| node.run().is_alive()), "{name}: {}", host.name);
+        }
+        assert!(snapshot.cables.iter().all(|cable| cable.faults.is_empty()), "{name}");
+    }
+}

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The number of entries that are kept for lists.
-const MAX_NOTABLE: usize = 2_000;
+pub(crate) const MAX_NOTABLE: usize = 2_000;
 
 /// Numbers the entries of a world and keeps the last ones that are no details. An [`EntryHandler`]
 /// gets all entries.

@@ -8,10 +8,12 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 use super::Snapshot;
+use super::sim::World;
 use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
+use crate::cable::CableCommand;
 use crate::conf::Folder;
 use crate::mqtt::Message;
 use crate::program::Event as ProgramEvent;
@@ -22,6 +24,7 @@ use crate::program::{
     ConnectionState, Input, Kind, Origin, Output, ProgramState, SensorName, SensorState, Setup,
 };
 use crate::system::System;
+use crate::system::{Action, Command};
 use crate::system::{BridgeName, CableName, HostName, NodeName};
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 
@@ -224,4 +227,51 @@ fn program(
     };
     let (name, run) = (NodeName::new(name), RunState::Running);
     ProgramView { name, setup, uses_own_broker: true, run, state }
+}
+
+/// A simulated world that comes to rest after each command.
+#[derive(Clone)]
+pub struct SimLab(pub World);
+
+impl SimLab {
+    pub fn builtin(name: &str) -> Self {
+        Self::of(&Folder::builtin(name).expect("a built-in scenario"))
+    }
+
+    pub fn of(folder: &Folder) -> Self {
+        let system = System::new(&folder.name, folder.open("host").expect("a scenario"));
+        let mut world = World::new(Arc::new(system.expect("a system")), 1).expect("a world");
+        world.run_until(Duration::from_secs(8));
+        Self(world)
+    }
+
+    pub fn execute(&mut self, command: Command) -> &mut Self {
+        self.0.execute(command);
+        self.0.run_until(self.0.now() + Duration::from_secs(8));
+        self
+    }
+
+    pub fn act(&mut self, node: &str, action: Action) -> &mut Self {
+        self.execute(Command::Node { node: NodeName::new(node), action })
+    }
+
+    pub fn click(&mut self, program: &str, sensor: u8) -> &mut Self {
+        self.execute(Command::Toggle { program: NodeName::new(program), sensor: sensor.into() })
+    }
+
+    pub fn cut(&mut self, cable: &str) -> &mut Self {
+        self.execute(Command::Cable { cable: CableName::new(cable), command: CableCommand::cut() })
+    }
+
+    pub fn mend(&mut self, cable: &str) -> &mut Self {
+        self.execute(Command::Cable { cable: CableName::new(cable), command: CableCommand::Mend })
+    }
+
+    pub fn power(&mut self, board: &str, on: bool) -> &mut Self {
+        self.execute(Command::Power { board: HostName::new(board), on })
+    }
+
+    pub fn snapshot(&mut self) -> Snapshot {
+        self.0.snapshot()
+    }
 }

@@ -9,6 +9,7 @@ mod cable_events;
 mod commands;
 pub mod condition;
 mod consistency;
+pub(crate) mod crossing;
 #[cfg(test)]
 pub(crate) mod fixtures;
 #[cfg(feature = "live")]

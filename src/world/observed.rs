@@ -59,3 +59,37 @@ impl ObservedConnections {
         clients
     }
 }
+
+/// Adds what a packet shows of a broker's topics: a message that came to it, or a retained one from before its start.
+#[cfg(feature = "live")]
+pub(super) fn add_topic(
+    table: &mut crate::broker::status::TopicTable,
+    (board, broker): (&HostName, &crate::system::Broker),
+    at: Duration,
+    packet: &PacketEvent,
+) {
+    use crate::broker::topics::TopicMessage;
+    use crate::mqtt::Direction;
+    use crate::mqtt::Message;
+
+    let (Some(publish), Some(topic)) = (packet.message(), packet.topic()) else { return };
+    let connection = &packet.connection;
+    let bridge =
+        broker.settings.bridges.iter().find(|bridge| bridge.name == connection.cable.as_str());
+    let is_retained =
+        publish.retain && bridge.is_none() && packet.sender().as_board() == Some(board);
+    let (topic, at, client) =
+        if packet.receiver().as_board() == Some(board) && packet.outcome.arrived() {
+            let renamed = bridge.and_then(|bridge| bridge.rules.rename(Direction::In, topic));
+            (renamed.unwrap_or_else(|| topic.clone()), Some(at), connection.client.clone())
+        } else if is_retained && table.get(topic).is_none() {
+            (topic.clone(), None, None)
+        } else {
+            return;
+        };
+    let message = Message::new(topic, publish.payload.clone(), publish.qos, publish.retain);
+    table.publish(&message.topic, TopicMessage::new(&message, at, client));
+    if message.retain {
+        table.retain_last(&message.topic);
+    }
+}

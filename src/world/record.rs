@@ -39,7 +39,8 @@ pub(super) struct WorldRecord {
     pub(super) last_error: Option<String>,
     /// How many commands were carried out or failed.
     pub(super) commands_done: u64,
-    pub(super) lab: LabView,
+    /// Sentences about ports that are not those of the conf files.
+    pub(super) port_notes: Vec<String>,
 }
 
 impl WorldRecord {
@@ -149,7 +150,7 @@ impl WorldRecord {
             last_error: self.last_error.clone(),
             commands_done: self.commands_done,
             run_status: None,
-            lab: self.lab.clone(),
+            lab: LabView { notes: self.port_notes.clone(), topics: view::topics(system, hosts) },
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Times count from [`Snapshot::epoch`].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 pub use crate::broker::status::BridgeState;
-use crate::broker::status::{Role, WaitingMessage};
+use crate::broker::status::{Role, TopicTable, WaitingMessage};
 pub use crate::cable::CableState;
 use crate::cable::{Direction, Fault};
 use crate::mqtt::{Filter, Message, QoS};
-use crate::program::{ConnectionState, ProgramState, SensorState, Setup};
+use crate::program::{ProgramState, Setup};
 use crate::system::System;
 use crate::system::command::DiskFault;
 use crate::system::name::{BridgeName, CableName, HostName, NodeName};
@@ -62,6 +62,8 @@ pub struct Snapshot {
 pub struct LabView {
     /// Sentences about ports that are not those of the conf files.
     pub(crate) notes: Vec<String>,
+    /// The topics of the brokers that run.
+    pub(crate) topics: BTreeMap<HostName, TopicTable>,
 }
 
 /// A host. Its nodes share its power and its disk.
@@ -316,28 +318,18 @@ impl Snapshot {
         self.programs().find(|(_, program)| program.name == *name)
     }
 
-    /// Since when what a program shows of another board's sensor may be old: it gets no messages, the bridge is down, or
-    /// the programs that publish the state are away.
-    pub fn old_since(&self, program: &ProgramView, sensor: &SensorState) -> Option<Duration> {
-        let state = &program.state;
-        if sensor.of.is_none() || sensor.state.is_none() {
-            return None;
-        }
-        if let ConnectionState::Offline { since, .. } = state.connection {
-            return Some(since);
-        }
-        if let Some((false, since)) = state.bridge.filter(|_| sensor.needs_bridge) {
-            return Some(since);
-        }
-        let is_source = |other: &ProgramView| {
-            let mut topics = other.setup.facts.publishes.iter();
-            other.name != program.name
-                && topics.any(|(topic, _)| Some(topic) == sensor.topic.as_ref())
-        };
-        let mut publishers = self.programs().filter(|(_, other)| is_source(other)).peekable();
-        publishers.peek()?;
-        let is_away = |(host, other): (&HostView, &ProgramView)| !host.power || !other.is_online();
-        publishers.all(is_away).then(|| state.updated.unwrap_or_default())
+    /// How many messages wait to cross a bridge, in both directions.
+    pub(crate) fn waiting_at(&self, bridge: &BridgeView) -> usize {
+        let remote = self.brokers().filter(|(host, _)| Some(&host.name) == bridge.remote.as_ref());
+        let mut sessions = remote.flat_map(|(_, broker)| &broker.sessions);
+        let session = sessions.find(|session| session.client == bridge.name.as_str());
+        bridge.queued + session.map_or(0, |session| session.queued)
+    }
+
+    /// The broker to which a program's cable leads; none for a balancer, or a broker outside the system.
+    pub(crate) fn broker_of(&self, program: &ProgramView) -> Option<&HostName> {
+        let cable = self.cables.iter().find(|cable| cable.name.as_str() == program.name.as_str());
+        cable?.target.as_board()
     }
 
     /// A bridge and the host of its broker.

@@ -9,7 +9,7 @@ use super::snapshot::{
     CableState, CableView, HeldView, HostView, NodeView, ProgramView, RunState, SessionView,
 };
 use crate::balancer::CHECK_CLIENT;
-use crate::broker::status::{SessionStatus, Status};
+use crate::broker::status::{SessionStatus, Status, TopicTable};
 use crate::cable::{Cable, Direction};
 use crate::conf::Engine;
 use crate::mqtt::ClientId;
@@ -46,6 +46,8 @@ pub(super) struct BrokerInfo {
     pub(super) run: RunState,
     /// `None` if the broker does not run or is not native.
     pub(super) status: Option<Status>,
+    /// What the packets show of a broker without a status.
+    pub(super) observed_topics: TopicTable,
     /// Now, or when it last ran.
     pub(super) counts: BrokerCounts,
     /// The public port.
@@ -143,6 +145,16 @@ pub(super) fn hosts(
             .collect(),
     });
     views.collect()
+}
+
+/// The topics of all brokers that run.
+pub(super) fn topics(system: &System, hosts: &[HostInfo]) -> BTreeMap<HostName, TopicTable> {
+    let tables = system.brokers().filter_map(|(index, host, _)| {
+        let NodeInfo::Broker(info) = &hosts[index.host].nodes[index.node] else { return None };
+        let table = info.status.as_ref().map_or(&info.observed_topics, |status| &status.topics);
+        info.run.is_alive().then(|| (host.name.clone(), table.clone()))
+    });
+    tables.collect()
 }
 
 /// The views of these cables, each with the packets that wait there.

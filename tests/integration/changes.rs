@@ -219,3 +219,20 @@ fn a_changed_rule_of_a_bridge_breaks_no_promise() {
     check("topic # out 2", 1, false);
     check("topic sensors/all out 2 \"\" new/", 1, true);
 }
+
+#[test]
+fn a_bridge_that_is_removed_leaves_no_session() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let rule = "topic count in 2";
+    let second = format!("{rule}\nconnection second\naddress localhost:1883\ntopic # both 2");
+    let mut live =
+        live::start((*system(folder.path(), BEFORE, &second)).clone(), &folder.path().join("data"));
+    let has_session = |snapshot: &Snapshot| {
+        let mut sessions = snapshot.brokers().flat_map(|(_, broker)| &broker.sessions);
+        sessions.any(|session| session.client.ends_with("second"))
+    };
+    live.wait_until("the second bridge has a session", has_session);
+    live.execute(change_to(system(folder.path(), BEFORE, rule)));
+    live.wait_until("its session is gone", |snapshot| !has_session(snapshot));
+    live.end();
+}

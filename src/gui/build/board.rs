@@ -95,7 +95,7 @@ fn bridge_menu(
     outbox: &Outbox,
     result: &mut Result<Option<BridgeName>, String>,
 ) {
-    let hint = "This board's broker dials the other one. On the map: drag from circle to circle.";
+    let hint = "This board's broker dials the other one. On the map: drag from \"+ Bridge\" to the other board.";
     let menu = ui.menu_button("Bridge to…", |ui| {
         let others = snapshot.hosts.iter().filter(|other| other.name != host.name);
         for other in others.filter(|other| other.broker().is_some()) {

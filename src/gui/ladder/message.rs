@@ -83,6 +83,21 @@ impl MessagePackets {
         hops.collect::<Vec<_>>().join(", ")
     }
 
+    /// The numbers and names of the first packets of the handshake that `entry` is part of.
+    pub fn handshake_of(&self, log: &EntryLog, entry: &Entry) -> Vec<(u64, &'static str)> {
+        let part = |entry: &Entry| match &entry.event {
+            Event::Packet(event) => Some((handshake(event)?, event.packet()?.name())),
+            _ => None,
+        };
+        let Some((wanted, _)) = part(entry) else { return Vec::new() };
+        let all =
+            self.numbers.iter().filter_map(|number| Some((*number, part(log.get(*number)?)?)));
+        all.filter(|(_, (own, _))| *own == wanted)
+            .map(|(number, (_, name))| (number, name))
+            .take(8)
+            .collect()
+    }
+
     pub fn contains(&self, number: u64) -> bool {
         self.numbers.contains(&number)
     }

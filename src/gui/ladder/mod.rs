@@ -10,6 +10,7 @@
 //! ten and with 100,000 entries.
 
 mod draw;
+mod fields;
 mod filter;
 mod message;
 mod rows;
@@ -19,15 +20,15 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use egui::text::LayoutJob;
 use egui::{
-    Align, EventFilter, Id, Key, Label, Layout, Margin, Panel, Rect, RichText, Role, ScrollArea,
-    Sense, TextEdit, Ui, WidgetInfo, vec2,
+    EventFilter, FontId, Id, Key, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense,
+    TextFormat, Ui, WidgetInfo, vec2,
 };
 
 use super::clock::Clock;
 use super::controls;
 use super::theme::{self, Palette};
-use crate::mqtt::Packet;
 use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, remark};
 use crate::verdict::ladder::Columns;
@@ -41,9 +42,9 @@ use rows::RowList;
 /// The number of bytes of a payload that are shown in the details.
 const MAX_PAYLOAD: usize = 2_000;
 /// From this width on, the details are beside the rows; in points.
-const WIDE: f32 = 900.0;
+const WIDE: f32 = 800.0;
 /// The width of the details beside the rows, in points.
-const DETAILS_WIDTH: f32 = 300.0;
+const DETAILS_WIDTH: f32 = 380.0;
 /// The least height of the details below the rows, in points: two lines.
 const DETAILS_MIN_HEIGHT: f32 = 42.0;
 
@@ -87,18 +88,22 @@ impl LadderView {
                 let panel = Panel::right("ladder details beside").exact_size(DETAILS_WIDTH);
                 (panel, Margin { left: 8, ..Margin::ZERO })
             } else {
-                let height = (ui.available_height() * 0.25).max(DETAILS_MIN_HEIGHT);
+                let height = (ui.available_height() * 0.45).max(DETAILS_MIN_HEIGHT);
                 let panel = Panel::bottom("ladder details below").exact_size(height);
                 (panel, Margin { top: 6, ..Margin::ZERO })
             };
-            let closes = panel
+            let selected = panel
                 .frame(egui::Frame::new().inner_margin(margin))
                 .show_separator_line(false)
                 .resizable(false)
-                .show(ui, |ui| show_details(ui, palette, clock, entry, self.message.as_ref()))
+                .show(ui, |ui| {
+                    show_details(ui, &snapshot.entries, clock, entry, self.message.as_ref())
+                })
                 .inner;
-            if closes {
-                (self.selected, self.message) = (None, None);
+            match selected {
+                None => (self.selected, self.message) = (None, None),
+                Some(number) if number != entry.number => self.show_entry(number),
+                Some(_) => {}
             }
         }
         theme::card(palette).inner_margin(Margin::symmetric(4, 4)).show(ui, |ui| {
@@ -137,7 +142,7 @@ impl LadderView {
     }
 
     fn show_controls(&mut self, ui: &mut Ui) {
-        ui.horizontal(|ui| {
+        ui.horizontal_wrapped(|ui| {
             let hint = "Hold the rows in view. Otherwise, the ladder follows the newest row.\n\
                         Scrolling up holds them, too; scrolling to the end follows again.";
             ui.toggle_value(&mut self.is_held, "Hold").on_hover_text(hint);
@@ -153,10 +158,8 @@ impl LadderView {
             ] {
                 ui.toggle_value(shown, text).on_hover_text(hint);
             }
-            let edit = TextEdit::singleline(&mut self.words).hint_text("Filter…");
-            let edit = ui.add(edit.desired_width(ui.available_width().clamp(60.0, 320.0)));
-            edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Filter packets"));
-            if edit.on_hover_text(FILTER_HINT).changed() {
+            if controls::filter(ui, &mut self.words, "packets").on_hover_text(FILTER_HINT).changed()
+            {
                 self.filter.set_words(&self.words);
             }
         });
@@ -344,39 +347,62 @@ impl LadderView {
     }
 }
 
-/// Shows the whole packet or event. Returns whether the user closes it.
+/// Shows the whole packet or event. Returns the entry that is selected then; none if the user closes it.
 fn show_details(
     ui: &mut Ui,
-    palette: &Palette,
+    log: &EntryLog,
     clock: Clock,
     entry: &Entry,
     message: Option<&MessagePackets>,
-) -> bool {
-    let mut more = format!("{}, entry {}", clock.hms_milli(entry.at), entry.number);
-    if let Event::Packet(packet) = &entry.event {
-        let ms = entry.at.saturating_sub(packet.received_at).as_secs_f64() * 1_000.0;
-        let (cable, size) = (&packet.connection.cable, packet.bytes.len());
-        more = format!("{more}, {size} bytes, {ms:.1} ms in the cable of {cable}");
-        if let Some(Packet::Publish(publish)) = packet.packet() {
-            more = format!("{more}\n{}", payload(&publish.payload));
+) -> Option<u64> {
+    let mut selected = Some(entry.number);
+    ui.horizontal_wrapped(|ui| {
+        ui.spacing_mut().item_spacing.x = 4.0;
+        if controls::labeled_button(ui, "Close", "details").clicked() {
+            selected = None;
         }
+        for (number, name) in message.iter().flat_map(|message| message.handshake_of(log, entry)) {
+            let button = ui.add(
+                egui::Button::new(RichText::new(name).small()).selected(number == entry.number),
+            );
+            if button.on_hover_text("A packet of the same handshake").clicked() {
+                selected = Some(number);
+            }
+        }
+    });
+    let area =
+        ScrollArea::vertical().id_salt(("details", entry.number)).auto_shrink([false, false]);
+    area.min_scrolled_height(0.0).show(ui, |ui| {
+        ui.spacing_mut().item_spacing.y = 2.0;
+        ui.add(Label::new(RichText::new(text(&entry.event)).strong()).wrap());
+        let mut more = format!("{}, entry {}", clock.hms_milli(entry.at), entry.number);
+        if let Event::Packet(event) = &entry.event {
+            for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
+            {
+                show_field(ui, field);
+            }
+            let ms = entry.at.saturating_sub(event.received_at).as_secs_f64() * 1_000.0;
+            let (cable, size) = (&event.connection.cable, event.bytes.len());
+            more = format!("{more}, {size} bytes, {ms:.1} ms in the cable of {cable}");
+        }
+        if let Some(message) = message {
+            more = format!("Way: {}\n{more}", message.way());
+        }
+        ui.add(Label::new(RichText::new(more).small().weak()).wrap());
+    });
+    selected
+}
+
+fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
+    let (palette, mut job) = (theme::palette(ui), LayoutJob::default());
+    for (text, colour) in [
+        (format!("{name}: "), palette.text),
+        (value, palette.accent),
+        (format!("  {meaning}"), palette.weak),
+    ] {
+        job.append(&text, 0.0, TextFormat::simple(FontId::proportional(12.5), colour));
     }
-    if let Some(message) = message {
-        more = format!("Way: {}\n{more}", message.way());
-    }
-    ui.with_layout(Layout::right_to_left(Align::Min), |ui| {
-        let closes = controls::labeled_button(ui, "Close", "details").clicked();
-        let area = ScrollArea::vertical().id_salt("details").auto_shrink([false, false]);
-        area.min_scrolled_height(0.0).show(ui, |ui| {
-            ui.with_layout(Layout::top_down(Align::Min), |ui| {
-                ui.spacing_mut().item_spacing.y = 2.0;
-                ui.add(Label::new(RichText::new(text(&entry.event)).strong()).wrap());
-                ui.add(Label::new(RichText::new(more).small().color(palette.weak)).wrap());
-            });
-        });
-        closes
-    })
-    .inner
+    ui.add(Label::new(job).wrap());
 }
 
 /// "board1 -> board2: PUBLISH 1 a QoS 2, dropped (drop)".

@@ -12,7 +12,7 @@ use crate::broker;
 use crate::cable::{CableCommand, Direction};
 use crate::gui::fixtures;
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
-use crate::mqtt::{ClientId, PacketId, Properties, QoS, Topic, codec};
+use crate::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
 use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 

@@ -1,17 +1,17 @@
 //! What the cards of the map say, how large they are, and how they are painted. Sizes do not depend
-//! on texts: a longer text is cut off.
+//! on texts: a longer text gets smaller, and then is cut off.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use egui::{Color32, FontId, Pos2, Rect, Stroke, StrokeKind, Vec2, pos2, vec2};
+use egui::{Color32, Pos2, Rect, Stroke, StrokeKind, Vec2, pos2, vec2};
 
 use super::layout::Link;
 use super::traffic::{Received, Traffic};
-use super::{Canvas, Selection};
+use super::{Canvas, Selection, new_bridge};
 use crate::broker::status::Role;
 use crate::gui::cable_details::rule_parts;
 use crate::gui::event_text::Level;
-use crate::gui::{events, inspector, symbol, theme};
+use crate::gui::{events, inspector, sensor, symbol, theme};
 use crate::mqtt::Filter;
 use crate::program::{self, ConnectionState, SensorState};
 use crate::system::{self, BridgeName, CableName, HostName, NodeName, Target};
@@ -76,6 +76,11 @@ pub struct ShownSensor {
 }
 
 impl ShownSensor {
+    /// Whether a number and a symbol say all.
+    fn is_small(&self) -> bool {
+        self.state.text.is_none() && self.state.name.number().is_some()
+    }
+
     /// Whether it can be clicked.
     pub fn is_own(&self) -> bool {
         self.state.of.is_none()
@@ -93,7 +98,8 @@ impl HostCard {
         cut: &BTreeSet<&str>,
         is_tile: bool,
     ) -> Self {
-        let rows = host.nodes.iter().map(|node| HostRow::new(snapshot, host, node, traffic, cut));
+        let rows =
+            host.nodes.iter().map(|node| HostRow::new(snapshot, host, node, traffic, cut, is_tile));
         let clients = with_clients.then(|| HostRow::of_clients(snapshot, host));
         let mut rows: Vec<HostRow> = rows.chain(clients).collect();
         let mut summary = None;
@@ -102,7 +108,7 @@ impl HostCard {
             let values: Vec<_> = sensors.map(|sensor| sensor.state.words().to_owned()).collect();
             let is_wrong = |row: &&HostRow| matches!(row.state.1, Level::Bad | Level::Warn);
             let wrong = rows.iter().find(is_wrong).map(|row| row.state.clone());
-            let good = if values.is_empty() { "Runs".to_owned() } else { values.join(" · ") };
+            let good = if values.is_empty() { "Running".to_owned() } else { values.join(" · ") };
             summary = Some(wrong.unwrap_or((good, Level::Good)));
             rows.clear();
         }
@@ -149,7 +155,9 @@ impl HostCard {
         canvas.frame(rect, fill, marked, 10.0);
         let title =
             if self.power { self.title.clone() } else { format!("{}: no power", self.title) };
-        let room = rect.width() - 2.0 * LANE - if self.has_broker { 12.0 } else { 0.0 };
+        let room = rect.width()
+            - 2.0 * LANE
+            - if self.has_broker { new_bridge::SIZE.x - 8.0 } else { 0.0 };
         canvas.text(rect.min + vec2(LANE, 6.0), room, 15.0, palette.text, &title);
         if let Some(summary) = &self.summary {
             canvas.state_line(rect.min + vec2(LANE, 26.0), room, summary);
@@ -164,6 +172,7 @@ impl HostRow {
         node: &NodeView,
         traffic: &Traffic,
         cut: &BTreeSet<&str>,
+        is_tile: bool,
     ) -> Self {
         let mut got = None;
         let (title, mut state, sensors) = match node {
@@ -171,7 +180,7 @@ impl HostRow {
                 let queued = inspector::queued_text(broker.counts.queued);
                 let state = match broker.role {
                     Some(role) => (format!("{role}{queued}"), role_level(role)),
-                    None if !broker.reports_status => ("Runs".to_owned(), Level::Good),
+                    None if !broker.reports_status => ("Running".to_owned(), Level::Good),
                     None => (format!("{} retained{queued}", broker.counts.retained), Level::Good),
                 };
                 (format!("Broker :{}", broker.port), state, Vec::new())
@@ -180,8 +189,11 @@ impl HostRow {
                 let state = &program.state;
                 let all = state.own_sensors.iter().chain(&state.remote_sensors);
                 let sensors = all.map(|sensor| ShownSensor {
-                    is_old: snapshot.old_since(program, sensor).is_some(),
-                    state: sensor.clone(),
+                    is_old: !is_tile && snapshot.old_since(program, sensor).is_some(),
+                    state: traffic
+                        .earlier_state(&program.name, &sensor.name)
+                        .unwrap_or(sensor)
+                        .clone(),
                 });
                 let sensors = sensors.collect();
                 let facts = &program.setup.facts;
@@ -196,7 +208,8 @@ impl HostRow {
             }
             NodeView::Balancer(balancer) => {
                 let clients: usize = balancer.targets.iter().map(|target| target.clients).sum();
-                let state = (format!("{clients} connections forwarded"), Level::Good);
+                let state =
+                    (format!("{} forwarded", theme::counted(clients, "connection")), Level::Good);
                 (format!("Balancer :{}", balancer.port), state, Vec::new())
             }
         };
@@ -274,8 +287,8 @@ impl HostRow {
     fn sensor_places(&self, width: f32) -> impl Iterator<Item = (&ShownSensor, Rect)> {
         let (mut at, mut was_own) = (pos2(8.0, 0.0), true);
         self.sensors.iter().map(move |sensor| {
-            let is_small = sensor.state.text.is_none() && sensor.state.name.number().is_some();
-            let size = if is_small { SENSOR } else { vec2((width - 22.0) / 2.0, SENSOR.y) };
+            let size =
+                if sensor.is_small() { SENSOR } else { vec2((width - 22.0) / 2.0, SENSOR.y + 4.0) };
             let is_first_lamp =
                 std::mem::replace(&mut was_own, sensor.is_own()) && !sensor.is_own();
             if at.x > 8.0 && (is_first_lamp || at.x + size.x > width - 7.0) {
@@ -366,7 +379,7 @@ pub fn cables(snapshot: &Snapshot, traffic: &Traffic) -> Vec<CableCard> {
         let bridge = snapshot.bridge_of(&cable.name).map(|(_, bridge)| bridge);
         let connected = is_connected(snapshot, cable, bridge);
         let lost = traffic.lost(&cable.name);
-        let card = || CableCard::new(cable, bridge, connected, (from, to), lost);
+        let card = || CableCard::new(snapshot, cable, bridge, connected, (from, to), lost);
         (bridge.is_some() || to != Some(from)).then(card)
     });
     let mut all: Vec<CableCard> = Vec::new();
@@ -436,6 +449,7 @@ pub fn possible_links(snapshot: &Snapshot, cables: &[CableCard]) -> Vec<Link> {
 
 impl CableCard {
     fn new(
+        snapshot: &Snapshot,
         cable: &CableView,
         bridge: Option<&BridgeView>,
         is_connected: bool,
@@ -443,7 +457,7 @@ impl CableCard {
         lost: u64,
     ) -> Self {
         let state = bridge.map_or(cable.state, |bridge| bridge.cable);
-        let queued = inspector::queued_text(bridge.map_or(0, |bridge| bridge.queued));
+        let queued = inspector::queued_text(bridge.map_or(0, |bridge| snapshot.waiting_at(bridge)));
         let detail = match (state, is_connected) {
             (CableState::Cut, _) => (format!("Cut{queued}"), Level::Bad),
             (CableState::Silent, _) => (format!("Cut silently{queued}"), Level::Bad),
@@ -544,10 +558,14 @@ impl CableCard {
         let parts = [("Held", u64::try_from(held).unwrap_or(u64::MAX)), ("Lost", lost)];
         let parts = parts.iter().filter(|(_, count)| *count > 0);
         let parts: Vec<_> = parts.map(|(what, count)| format!("{what}: {count}")).collect();
-        canvas.text(at, room, 11.5, palette.warn, &parts.join(" · "));
-        at.y += LINE;
-        let room = room - BUTTON.x - 6.0;
-        canvas.state_line(at + vec2(0.0, 4.0), room, &self.detail);
+        canvas.state_line(at, room, &self.detail);
+        canvas.text(
+            at + vec2(0.0, LINE + 4.0),
+            room - BUTTON.x - 6.0,
+            11.5,
+            palette.warn,
+            &parts.join(" · "),
+        );
     }
 }
 
@@ -594,7 +612,7 @@ pub fn line_between(host: Rect, card: Rect) -> (Pos2, Pos2) {
 
 impl Canvas<'_> {
     /// `radius` is that of the corners, at zoom 1.
-    fn frame(self, rect: Rect, fill: Color32, marked: bool, radius: f32) {
+    pub fn frame(self, rect: Rect, fill: Color32, marked: bool, radius: f32) {
         let Self { painter, palette, view } = self;
         let stroke =
             if marked { Stroke::new(2.0, palette.accent) } else { Stroke::new(1.0, palette.edge) };
@@ -615,45 +633,50 @@ impl Canvas<'_> {
         self.text(at + vec2(12.0, 1.0), room - 12.0, 11.5, colour, words);
     }
 
-    fn text_width(self, points: f32, words: &str) -> f32 {
-        let font = FontId::proportional(points * self.view.zoom);
-        let galley = self.painter.layout_no_wrap(words.to_owned(), font, Color32::PLACEHOLDER);
-        galley.size().x / self.view.zoom
-    }
-
-    /// A line of text, cut off where the room ends.
-    fn text(self, at: Pos2, room: f32, points: f32, colour: Color32, words: &str) {
+    /// A line of text, smaller if there is not enough room.
+    pub fn text(self, at: Pos2, room: f32, points: f32, colour: Color32, words: &str) {
         let Self { painter, view, .. } = self;
-        let font = FontId::proportional(points * view.zoom);
-        let galley = theme::one_line(painter, words, font, colour, room * view.zoom);
+        let galley = theme::fitted(painter, words, points * view.zoom, colour, room * view.zoom);
         painter.galley(view.point(at), galley, colour);
     }
 
     /// A sensor: its name, its colour, and its symbol or its value.
     pub fn sensor(self, shown: &ShownSensor, rect: Rect, marked: bool) {
         let sensor = &shown.state;
-        // A lamp is round, a button is not.
-        let radius = if shown.is_own() { 4.0 } else { 12.0 };
-        self.frame(rect, theme::state_fill(sensor.state), marked, radius);
-        if shown.is_old {
-            symbol::hatch(self.painter, self.view.rect(rect.shrink(2.0)), self.palette.hatch);
-        }
-        let at = rect.min + vec2(4.0, 5.0);
-        // The value is whole, and the name has the rest of the line.
-        let value_width = if let Some(value) = &sensor.text {
-            let room = rect.width() - 8.0;
-            let width = self.text_width(12.0, value).min(room);
-            self.text(pos2(rect.right() - 4.0 - width, at.y), room, 12.0, theme::ON_STATE, value);
-            width
+        let Self { painter, palette, view } = self;
+        let (place, fill) = (view.rect(rect), theme::state_fill(sensor.state));
+        let colour = if shown.is_own() {
+            sensor::paint_button(
+                painter,
+                place,
+                theme::hover_fill(fill, marked, false),
+                2.5 * view.zoom,
+            );
+            theme::ON_STATE
         } else {
-            let centre = self.view.point(pos2(rect.right() - 9.0, rect.center().y));
-            let size = 9.0 * self.view.zoom;
-            symbol::state(self.painter, sensor.state, centre, size, theme::ON_STATE);
-            10.0
+            sensor::paint_tile(
+                painter,
+                palette,
+                place,
+                sensor.state,
+                shown.is_old.then_some(2.5 * view.zoom),
+            );
+            palette.text
         };
-        let room = rect.width() - 8.0 - value_width;
-        if room > 8.0 {
-            self.text(at, room, 12.0, theme::ON_STATE, sensor.name.as_str());
+        if marked {
+            painter.rect_stroke(place, 4.0, Stroke::new(2.0, palette.accent), StrokeKind::Outside);
+        }
+        let centre = view.point(pos2(rect.right() - 10.0, rect.center().y - 0.5));
+        if !shown.is_own() {
+            painter.circle_filled(centre, 7.0 * view.zoom, fill);
+        }
+        symbol::state(painter, sensor.state, centre, 8.0 * view.zoom, theme::ON_STATE);
+        if shown.is_small() {
+            self.text(rect.min + vec2(4.0, 5.0), 12.0, 12.0, colour, sensor.name.as_str());
+        } else {
+            let room = rect.width() - 24.0;
+            self.text(rect.min + vec2(5.0, 1.5), room, 10.5, colour, sensor.name.as_str());
+            self.text(rect.min + vec2(5.0, 13.5), room, 11.5, colour, sensor.words());
         }
     }
 }

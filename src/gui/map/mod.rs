@@ -22,22 +22,26 @@ use egui::{
     WidgetInfo, pos2,
 };
 
+pub use self::cards::shown_hosts;
 use self::cards::{CableCard, HostCard, HostRow};
 use self::layout::{Flow, Link};
 use self::new_bridge::NewBridge;
 use self::traffic::Traffic;
+pub use self::traffic::way;
 use super::controls;
 use super::outbox::Outbox;
 use super::theme::{self, Palette};
 use crate::cable::CableCommand;
 use crate::system::{CableName, Command, HostName, NodeName};
+use crate::trace::{Entry, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, HostView};
 
-const ZOOM: std::ops::RangeInclusive<f32> = 0.4..=2.0;
+const ZOOM: std::ops::RangeInclusive<f32> = 0.2..=2.0;
 /// A small system is not enlarged more than this to fill the map.
 const MAX_FIT: f32 = 1.25;
-const MARGIN: f32 = 14.0;
+const READABLE_ZOOM: f32 = 0.85;
+const MARGIN: f32 = 4.0;
 /// With more hosts than this, each is only a tile.
 const MANY: usize = 8;
 
@@ -210,6 +214,14 @@ fn bounds(hosts: &[Rect], cables: &[Rect]) -> Rect {
     all.unwrap_or(Rect::from_min_size(Pos2::ZERO, cards::EMPTY))
 }
 
+/// The height that a wide map of this system needs, so that its texts can be read.
+pub fn readable_height(snapshot: &Snapshot, width: f32) -> f32 {
+    let screen = Vec2::new(width, width / 3.0);
+    let places =
+        Places::new(snapshot, &BTreeMap::new(), &BTreeSet::new(), &Traffic::default(), screen);
+    places.bounds.height() * READABLE_ZOOM + 2.0 * MARGIN
+}
+
 /// Paints the whole system into `screen`, without buttons.
 pub fn picture(ui: &Ui, snapshot: &Snapshot, screen: Rect) {
     let places = Places::new(
@@ -246,8 +258,9 @@ impl Map {
         way: Option<&BTreeSet<CableName>>,
         outbox: &Outbox,
     ) {
-        let screen = ui.available_rect_before_wrap();
-        ui.advance_cursor_after_rect(screen);
+        let all = ui.available_rect_before_wrap();
+        ui.advance_cursor_after_rect(all);
+        let screen = all.with_max_y(all.bottom() - self.buttons(ui, all, snapshot, outbox));
         for host in &snapshot.hosts {
             if !self.with_clients.contains(&host.name) && cards::has_clients(snapshot, host) {
                 self.with_clients.insert(host.name.clone());
@@ -278,7 +291,6 @@ impl Map {
         }
         self.new_bridge.finish(ui, canvas, hosts, host_rects);
         self.traffic.show(ui, canvas, &routes);
-        self.buttons(ui, screen, snapshot, outbox);
     }
 
     /// Moves and zooms the view with the pointer.
@@ -339,7 +351,7 @@ impl Map {
         }
         card.paint(canvas, rect, is_selected || response.has_focus());
         if self.can_build && card.has_broker {
-            self.new_bridge.circle(ui, canvas, card, rect);
+            self.new_bridge.button(ui, canvas, card, rect);
         }
         for (row, row_rect) in card.rows(rect) {
             let id = ui.scope_id().with(("node", &card.name, &row.selection));
@@ -425,21 +437,35 @@ impl Map {
         &self.traffic.last_hop
     }
 
-    /// The button that shows the packets of the last click or message again.
-    pub fn show_again_button(&mut self, ui: &mut Ui, snapshot: &Snapshot) {
-        let hint = "Show the packets of the last click or message again, slowly (S)";
+    /// The button that shows the packets of the last click or message again, or what came back after `start`. Returns whether it
+    /// was used.
+    pub fn show_again_button(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        start: Option<&Entry>,
+    ) -> bool {
+        let hint = "Show the packets of the last start, click or message again, slowly (S)";
         let decisive = self.decisive.and_then(|number| snapshot.entries.since(number).next());
         let last = || traffic::first_again(snapshot).filter(|last| last.number > self.since);
         let first = decisive.or_else(last);
-        let is_possible = first.is_some();
+        let is_possible = first.is_some() || start.is_some();
         let button = controls::fixed_button(ui, 0.0, "Show again", "", is_possible);
         let is_typing = ui.ctx().text_edit_focused();
         let key = !is_typing && ui.input(|input| input.key_pressed(Key::S));
-        if let Some(first) = first
-            && (button.on_hover_text(hint).clicked() || key)
+        let is_used = is_possible && (button.on_hover_text(hint).clicked() || key);
+        if is_used
+            && !start.is_some_and(|start| self.traffic.show_restore(ui, snapshot, start))
+            && let Some(first) = first
         {
             self.traffic.show_from(ui, snapshot, first, self.decisive.is_some());
         }
+        is_used
+    }
+
+    /// Lights up the hops of a message.
+    pub fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[&PacketEvent]) {
+        self.traffic.show_hops(ui, snapshot, hops);
     }
 
     /// Shows the packet with this number in the trace again, slowly, and what followed it.
@@ -456,8 +482,8 @@ impl Map {
         self.traffic.stop();
     }
 
-    /// The buttons in the lower left corner.
-    fn buttons(&mut self, ui: &mut Ui, screen: Rect, snapshot: &Snapshot, outbox: &Outbox) {
+    /// The buttons below the map. Returns the height that they need: none while the map is as it opened.
+    fn buttons(&mut self, ui: &mut Ui, screen: Rect, snapshot: &Snapshot, outbox: &Outbox) -> f32 {
         let row = Rect::from_min_max(
             pos2(screen.left() + 4.0, screen.bottom() - 28.0),
             pos2(screen.right(), screen.bottom() - 4.0),
@@ -466,12 +492,16 @@ impl Map {
         child.horizontal(|ui| {
             let hint = "Show the whole system. Scroll with Ctrl to zoom, drag to move. (double \
                         click on the map)";
-            if controls::labeled_button(ui, "Fit", "the map").on_hover_text(hint).clicked() {
+            let is_moved = self.view.is_some() || !self.places.is_empty();
+            if is_moved
+                && controls::labeled_button(ui, "Fit", "the map").on_hover_text(hint).clicked()
+            {
                 self.view = None;
                 self.places.clear();
             }
             cluster::size(ui, snapshot, outbox);
         });
+        if child.min_rect().width() > 1.0 { screen.bottom() - row.top() } else { 0.0 }
     }
 }
 
@@ -485,19 +515,20 @@ fn sensors(ui: &Ui, canvas: Canvas<'_>, row: &HostRow, rect: Rect, outbox: &Outb
         let id = ui.scope_id().with(("sensor", &row.name, &sensor.name));
         let response = ui.interact(canvas.view.visible(rect), id, sense);
         let (title, now) = (sensor.name.title(), sensor.words());
+        let [origin, _] = super::sensor::origin_words(sensor);
         let capitalized = theme::capitalized(&title);
         let old = if shown.is_old { "; this may be old" } else { "" };
         let (role, label, hint) = if shown.is_own() {
             let label = format!("Click {title} of {}, now {now}", row.name);
             let hint = if row.runs {
-                format!("{capitalized} is {now}. Click to change it.")
+                format!("{capitalized} is {now}, {origin}. Click to change it.")
             } else {
                 format!("{} does not run. Click, and start it beside the map.", row.name)
             };
             (Role::Button, label, hint)
         } else {
             let label = format!("{} shows {title} as {now}{old}", row.name);
-            (Role::Label, label.clone(), label)
+            (Role::Label, label.clone(), format!("{label} ({origin})"))
         };
         response.widget_info(|| WidgetInfo::labeled(role, true, &label));
         let marked = shown.is_own() && (response.hovered() || response.has_focus());

@@ -1,4 +1,4 @@
-//! Draws a new bridge: from the circle of one board to another board, by dragging or with two clicks.
+//! Draws a new bridge: from the button of one board to another board, by dragging or with two clicks.
 
 use egui::{Key, Pos2, Rect, Role, Sense, Stroke, Ui, WidgetInfo, pos2, vec2};
 
@@ -6,8 +6,8 @@ use super::Canvas;
 use super::cards::HostCard;
 use crate::system::HostName;
 
-/// The size of a circle's place, in points.
-const SIZE: f32 = 24.0;
+/// The size of a board's button, in points.
+pub const SIZE: egui::Vec2 = vec2(64.0, 20.0);
 
 #[derive(Debug, Default)]
 pub struct NewBridge {
@@ -30,10 +30,9 @@ impl NewBridge {
         self.drawn = from.map(|from| (from, host.clone()));
     }
 
-    /// The circle of a board whose card is at `rect`.
-    pub fn circle(&mut self, ui: &Ui, canvas: Canvas<'_>, card: &HostCard, rect: Rect) {
-        let place =
-            Rect::from_center_size(pos2(rect.right() - 15.0, rect.top() + 14.0), vec2(SIZE, SIZE));
+    /// The button of a board whose card is at `rect`.
+    pub fn button(&mut self, ui: &Ui, canvas: Canvas<'_>, card: &HostCard, rect: Rect) {
+        let place = Rect::from_min_size(pos2(rect.right() - 6.0 - SIZE.x, rect.top() + 4.0), SIZE);
         let id = ui.scope_id().with(("new bridge", &card.name));
         let response = ui.interact(canvas.view.visible(place), id, Sense::click_and_drag());
         let (text, hint) = if self.is_open() {
@@ -62,9 +61,11 @@ impl NewBridge {
         }
         let is_marked =
             response.hovered() || response.has_focus() || self.from.as_ref() == Some(&card.name);
-        let colour = if is_marked { canvas.palette.accent } else { canvas.palette.weak };
-        let (centre, zoom) = (canvas.view.point(place.center()), canvas.view.zoom);
-        canvas.painter.circle_stroke(centre, 5.0 * zoom, Stroke::new(2.0 * zoom, colour));
+        canvas.frame(place, ui.visuals().widgets.inactive.bg_fill, is_marked, 5.0);
+        let is_end = self.from.as_ref().is_some_and(|from| *from != card.name);
+        let words = if is_end { "To here" } else { "+ Bridge" };
+        canvas.text(place.min + vec2(8.0, 3.0), SIZE.x - 10.0, 12.0, canvas.palette.text, words);
+        let centre = canvas.view.point(place.center());
         let pointer =
             ui.ctx().pointer_hover_pos().filter(|_| self.from.as_ref() == Some(&card.name));
         if let Some(pointer) = pointer {

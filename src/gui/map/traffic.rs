@@ -11,14 +11,16 @@ use egui::{Align2, FontId, Pos2, Shape, Stroke, Ui, vec2};
 use super::Canvas;
 use crate::cable::Direction;
 use crate::gui::ladder::packet_colour;
+use crate::gui::restore;
 use crate::gui::theme::NARROW;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{Packet, PacketKind, Topic};
 use crate::program::count::CountMessage;
 use crate::program::fence::is_internal;
-use crate::program::{self, Origin};
+use crate::program::sensor::Kept;
+use crate::program::{self, Origin, SensorName, SensorState};
 use crate::system::{Action, CableName, NodeName, System};
-use crate::trace::{Entry, Event, PacketEvent, payload_preview};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_preview};
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
 
@@ -64,6 +66,8 @@ pub struct Traffic {
     pub last_hop: String,
     /// When a message that is shown again arrives, in egui's time. Before that, the map does not say who got it.
     arrivals: BTreeMap<CableName, f64>,
+    /// What sensors showed before the messages that are shown again, and until when they show it.
+    earlier: BTreeMap<(NodeName, SensorName), (SensorState, f64)>,
     /// The time of this frame.
     now: f64,
     system: Arc<System>,
@@ -80,7 +84,17 @@ pub struct Received {
 impl Received {
     /// "got garden/door open, live"
     pub fn text(&self) -> String {
-        format!("got {} {}, {}", self.topic, payload_text(&self.payload), self.how)
+        format!("got {}, {}", message_text(&self.topic, &self.payload), self.how)
+    }
+}
+
+/// The topic, and the payload if there is room for it on the map.
+fn message_text(topic: &Topic, payload: &[u8]) -> String {
+    let payload = payload_text(payload);
+    if payload.chars().count() > LABEL_CHARS {
+        topic.to_string()
+    } else {
+        format!("{topic} {payload}")
     }
 }
 
@@ -140,6 +154,9 @@ impl Traffic {
                 Event::Node { node, action: Action::Start | Action::Restart } => {
                     self.received.remove(&CableName::new(node.as_str()));
                 }
+                Event::Program { program, event: program::Event::Sensor { sensor, .. } } => {
+                    self.earlier.remove(&(program.clone(), sensor.clone()));
+                }
                 _ => {}
             }
         }
@@ -152,6 +169,12 @@ impl Traffic {
     pub fn received(&self, cable: &CableName) -> Option<&Received> {
         let is_shown = self.arrivals.get(cable).is_none_or(|arrival| *arrival <= self.now);
         self.received.get(cable).filter(|_| is_shown)
+    }
+
+    /// What a sensor showed before the message that is on its way to it again.
+    pub fn earlier_state(&self, program: &NodeName, sensor: &SensorName) -> Option<&SensorState> {
+        let (state, until) = self.earlier.get(&(program.clone(), sensor.clone()))?;
+        (self.now < *until).then_some(state)
     }
 
     /// How many messages a cable has lost.
@@ -274,64 +297,121 @@ impl Traffic {
                 events.push(event);
             }
         }
+        self.play(ui, snapshot, first, events.into_iter().map(|event| (event, "")), is_lesson);
+    }
+
+    /// Shows again what the brokers brought back after a start. Returns false if that was nothing.
+    pub fn show_restore(&mut self, ui: &Ui, snapshot: &Snapshot, start: &Entry) -> bool {
+        let events = restore::kept_messages(snapshot, start).map(|(kept, event)| {
+            let how = match kept {
+                Kept::Retained => ", retained",
+                // Packets do not tell whether a bridge sends a retained message or one that waited.
+                Kept::Session if event.receiver().as_board().is_some() => ", stored",
+                Kept::Session => ", from the session",
+            };
+            (event, how)
+        });
+        self.play(ui, snapshot, start, events, true);
+        !self.dots.is_empty()
+    }
+
+    /// Lets the packets after `first` move one after the other, each with a remark. `is_short` limits the time for all.
+    fn play<'a>(
+        &mut self,
+        ui: &Ui,
+        snapshot: &Snapshot,
+        first: &Entry,
+        events: impl Iterator<Item = (&'a PacketEvent, &'a str)>,
+        is_short: bool,
+    ) {
         let mut start = ui.input(|input| input.time);
         self.stop();
         let mut dots = Vec::new();
-        for event in events.into_iter().take(MAX_SHOWN_AGAIN) {
+        for (event, remark) in events.take(MAX_SHOWN_AGAIN) {
             let Some(mut dot) = Dot::new(event) else { continue };
             let is_message = dot.kind == PacketKind::PUBLISH;
             (dot.label, dot.text) = if is_message {
-                (hop_label(event), Some(hop_text(snapshot, event)))
+                (hop_label(event).map(|label| label + remark), Some(hop_text(snapshot, event)))
             } else {
                 (Some(dot.kind.to_string()), None)
             };
             dot.takes = if is_message || dots.is_empty() { SLOWLY.0 } else { SLOWLY.1 };
             dot.lit = if is_message { LIT.0 } else { 0.0 };
-            dots.push(dot);
+            dots.push((dot, event));
         }
-        let takes: f64 = dots.iter().map(|dot| dot.takes).sum();
-        let faster = if is_lesson { (LONGEST / takes).min(1.0) } else { 1.0 };
-        for mut dot in dots {
+        let takes: f64 = dots.iter().map(|(dot, _)| dot.takes).sum();
+        let faster = if is_short { (LONGEST / takes).min(1.0) } else { 1.0 };
+        for (mut dot, event) in dots {
             dot.takes *= faster;
             dot.start = start;
             start += dot.takes;
             if dot.kind == PacketKind::PUBLISH && dot.direction == Direction::In {
                 self.arrivals.insert(dot.cable.clone(), start);
+                self.hold_states(snapshot, first, event, start);
             }
             self.dots.push(dot);
         }
         ui.ctx().request_repaint();
     }
 
+    /// The sensors that a message is about show their states from before `first`, until it arrives.
+    fn hold_states(
+        &mut self,
+        snapshot: &Snapshot,
+        first: &Entry,
+        event: &PacketEvent,
+        arrival: f64,
+    ) {
+        let Endpoint::Program(name) = event.receiver() else { return };
+        let Some((host, program)) = snapshot.program(name) else { return };
+        for sensor in program.state.sensors() {
+            let is_brought = sensor
+                .message
+                .as_ref()
+                .is_some_and(|message| Some(&message.topic) == event.topic());
+            if !is_brought || sensor.origin.is_some_and(|(_, at)| at < first.at) {
+                continue;
+            }
+            let mut before =
+                snapshot.trace.iter().rev().filter(|entry| entry.number <= first.number);
+            let earlier = before.find_map(|entry| match &entry.event {
+                Event::Program {
+                    program,
+                    event: program::Event::Sensor { sensor: own, state, value },
+                } if (program, own) == (name, &sensor.name) => {
+                    Some((*state, value.as_deref().map(Arc::from)))
+                }
+                Event::Node { node, action: Action::Start | Action::Restart } if node == name => {
+                    Some((None, None))
+                }
+                Event::Power { board, .. } if *board == host.name => Some((None, None)),
+                _ => None,
+            });
+            let (state, text) = earlier.unwrap_or_default();
+            let earlier = SensorState { state, text, ..sensor.clone() };
+            self.earlier.entry((name.clone(), sensor.name.clone())).or_insert((earlier, arrival));
+        }
+    }
+
     /// Nothing moves any more.
     pub fn stop(&mut self) {
         self.dots.clear();
         self.arrivals.clear();
+        self.earlier.clear();
     }
 
     /// Lights up the whole way of the message that a program received last, hop by hop.
     pub fn show_way(&mut self, ui: &Ui, snapshot: &Snapshot, program: &CableName) {
         let Some(received) = self.received.get(program).cloned() else { return };
-        let mut hops: Vec<&PacketEvent> = Vec::new();
-        for entry in snapshot.entries.iter().rev() {
-            let Event::Packet(event) = &entry.event else { continue };
-            let Some(Packet::Publish(publish)) = event.packet() else { continue };
-            // Bridges can rename the topic, but the payload stays.
-            let is_it = publish.payload == received.payload && event.outcome.arrived();
-            let leads_on = hops.last().map_or(event.connection.cable == *program, |next| {
-                event.receiver() == next.sender()
-            });
-            if !is_it || !leads_on {
-                continue;
-            }
-            hops.push(event);
-            if event.sender().as_board().is_none() {
-                break;
-            }
-        }
+        let receiver = Endpoint::Program(NodeName::new(program.as_str()));
+        self.show_hops(ui, snapshot, &way(snapshot, &receiver, &received.topic, &received.payload));
+    }
+
+    /// Lights up these hops, one after the other.
+    pub fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[&PacketEvent]) {
         let mut start = ui.input(|input| input.time);
         self.stop();
-        for event in hops.into_iter().rev() {
+        for event in hops {
             let Some(mut dot) = Dot::new(event) else { continue };
             (dot.label, dot.text) = (hop_label(event), Some(hop_text(snapshot, event)));
             (dot.start, dot.takes, dot.lit) = (start, SLOWLY.1, LIT.1);
@@ -342,12 +422,50 @@ impl Traffic {
     }
 }
 
+/// The hops by which the last message that begins with `payload` came to `receiver`, as far as the trace has them.
+pub fn way<'a>(
+    snapshot: &'a Snapshot,
+    receiver: &Endpoint,
+    topic: &Topic,
+    payload: &[u8],
+) -> Vec<&'a PacketEvent> {
+    let mut hops: Vec<&PacketEvent> = Vec::new();
+    let crossings = snapshot.crossings();
+    // The topic at the receiver of the next hop back.
+    let mut topic = topic.clone();
+    for entry in snapshot.entries.iter().rev() {
+        let Event::Packet(event) = &entry.event else { continue };
+        let is_it = event.message().is_some_and(|publish| publish.payload.starts_with(payload));
+        if !is_it
+            || !event.outcome.arrived()
+            || event.receiver() != hops.last().map_or(receiver, |next| next.sender())
+        {
+            continue;
+        }
+        let crossing = crossings.iter().find(|crossing| {
+            crossing.bridge.name == event.connection.cable.as_str()
+                && Some(crossing.to) == event.receiver().as_board()
+        });
+        let before = crossing
+            .and_then(|crossing| crossing.backward(&topic))
+            .unwrap_or_else(|| topic.clone());
+        if ![Some(&topic), Some(&before)].contains(&event.topic()) {
+            continue;
+        }
+        topic = before;
+        hops.push(event);
+        if event.sender().as_board().is_none() || hops.len() == MAX_SHOWN_AGAIN {
+            break;
+        }
+    }
+    hops.reverse();
+    hops
+}
+
 /// "garden/door open, QoS 2"; none if it is no message.
 fn hop_label(event: &PacketEvent) -> Option<String> {
     let publish = event.message()?;
-    let payload = payload_text(&publish.payload);
-    let payload = if payload.chars().count() > LABEL_CHARS { "…" } else { &payload };
-    Some(format!("{} {payload}, {}", event.topic()?, publish.qos))
+    Some(format!("{}, {}", message_text(event.topic()?, &publish.payload), publish.qos))
 }
 
 /// "garden/door open reached ben, QoS 2".
@@ -360,7 +478,7 @@ fn hop_text(snapshot: &Snapshot, event: &PacketEvent) -> String {
         Some(board) => format!("the broker of {board}"),
         None => event.receiver().to_string(),
     };
-    format!("{topic} {} reached {receiver}, {}", payload_text(&publish.payload), publish.qos)
+    format!("{} reached {receiver}, {}", message_text(topic, &publish.payload), publish.qos)
 }
 
 /// The entry of the last click on a sensor, or of the last message; none if its packets are not known any more.

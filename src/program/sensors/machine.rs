@@ -27,7 +27,9 @@ use crate::defect::{self, Defect};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::clicks::Clicks;
 use crate::program::fence::Fence;
-use crate::program::sensor::{Origin, SensorName, SensorState, plain_text};
+use crate::program::sensor::{
+    self, Kept, Origin, SensorName, SensorState, StateMessage, plain_text,
+};
 use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Token};
 use crate::random::next_simple;
 
@@ -44,6 +46,7 @@ pub struct Sensors {
     values: Vec<Option<Value>>,
     topics: Vec<TopicState>,
     fence: Fence,
+    backlog: Backlog,
     /// Where the broker reports whether its bridge is connected.
     bridge_topic: Option<Topic>,
     /// What it reported last.
@@ -56,11 +59,20 @@ pub struct Sensors {
     random: u64,
 }
 
+/// The messages that waited in the session. A broker sends the first of them before SUBACK, and all before the retained
+/// messages and the fence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Backlog {
+    Possible,
+    Arriving,
+    Over,
+}
+
 /// What is known of one topic.
 #[derive(Debug, Clone, Default)]
 struct TopicState {
-    /// The last value of each sensor, from all messages. Null never overwrites a value.
-    known: BTreeMap<usize, Value>,
+    /// The last value of each sensor, and where the first message with it was kept. Null never overwrites a value.
+    known: BTreeMap<usize, (Value, Option<Kept>)>,
     was_heard: bool,
     /// Whether it must be published as soon as possible.
     must_publish: bool,
@@ -96,6 +108,7 @@ impl Sensors {
             topics: vec![TopicState::default(); settings.topics.len()],
             fence: Fence::new(settings.client_id.as_str(), seed),
             bridge_topic: bridge_topic.filter(|_| settings.hears_bridge),
+            backlog: Backlog::Over,
             bridge: None,
             clicks: Clicks::default(),
             published: 0,
@@ -125,6 +138,7 @@ impl Sensors {
         self.values[place] = Some(value);
         if let Some(shown) = self.shown(place) {
             (shown.state, shown.text, shown.origin) = (state, text, Some((origin, now)));
+            shown.message = None;
         }
         self.publish_soon(|topic| topic.has(place));
     }
@@ -142,7 +156,10 @@ impl Sensors {
         for (place, sensor) in settings.sensors.iter().enumerate() {
             let topics = settings.topics.iter().zip(&self.topics);
             let mut topics = topics.filter(|(topic, _)| topic.has(place));
-            let known = |(_, state): (_, &TopicState)| state.known.get(&place).cloned();
+            let known = |(topic, state): (&SensorTopic, &TopicState)| {
+                let (value, kept) = state.known.get(&place)?.clone();
+                Some((value, Some(StateMessage { topic: topic.topic.clone(), kept })))
+            };
             let is_known = self.values[place].is_some();
             let found = if sensor.is_own() {
                 let all_heard = || {
@@ -150,24 +167,38 @@ impl Sensors {
                     topics.all(|(topic, state)| topic.from.is_none() || state.was_heard)
                 };
                 let kept = topics.clone().find_map(known).map(|value| (value, Origin::Restored));
-                let start = || all_heard().then(|| (sensor.start.clone(), Origin::Assumed));
+                let start = || all_heard().then(|| ((sensor.start.clone(), None), Origin::Assumed));
                 if is_known { None } else { kept.or_else(start) }
             } else {
                 let first = topics.next().and_then(known);
                 let other = || if is_known { None } else { topics.find_map(known) };
                 first.or_else(other).map(|value| (value, origin))
             };
-            if let Some((value, origin)) =
-                found.filter(|(value, _)| self.values[place].as_ref() != Some(value))
+            if let Some(((value, message), origin)) =
+                found.filter(|((value, _), _)| self.values[place].as_ref() != Some(value))
             {
                 self.set(place, value, origin, now);
+                if let Some(shown) = self.shown(place) {
+                    shown.message = message;
+                }
                 self.state.updated = Some(now);
             }
         }
         self.state.restored |= self.state.own_sensors.iter().all(|sensor| sensor.state.is_some());
     }
 
-    fn receive(&mut self, now: Duration, topic: &Topic, payload: &Bytes) {
+    /// Where the broker had kept the message that comes now.
+    fn kept(&mut self, retain: bool) -> Option<Kept> {
+        if retain || self.fence.is_back || self.backlog == Backlog::Over {
+            self.backlog = Backlog::Over;
+            return retain.then_some(Kept::Retained);
+        }
+        self.backlog = Backlog::Arriving;
+        Some(Kept::Session)
+    }
+
+    fn receive(&mut self, now: Duration, topic: &Topic, payload: &Bytes, retain: bool) {
+        let kept = self.kept(retain);
         if *topic == self.fence.topic {
             if self.fence.receive(payload) {
                 self.merge(now, Origin::Restored);
@@ -189,9 +220,14 @@ impl Sensors {
         let rules = &settings.topics[at];
         match payload::parse(payload, rules, &settings.sensors, settings.is_strict) {
             Ok(found) => {
-                let known =
-                    found.iter().filter_map(|(place, value)| Some(((*place)?, value.clone())));
-                self.topics[at].known.extend(known);
+                let known = &mut self.topics[at].known;
+                for (place, value) in &found {
+                    if let Some(place) = place
+                        && known.get(place).is_none_or(|(old, _)| old != value)
+                    {
+                        known.insert(*place, (value.clone(), kept));
+                    }
+                }
                 self.topics[at].was_heard = true;
                 if self.fence.is_back {
                     self.merge(now, Origin::Live);
@@ -311,6 +347,7 @@ impl Sensors {
     fn connected(&mut self, now: Duration, session_present: bool) -> Output {
         self.fence.reset();
         self.state.connection = ConnectionState::Online { since: now, session_present };
+        self.backlog = if session_present { Backlog::Possible } else { Backlog::Over };
         self.publish_soon(|_| true);
         if self.settings.forgets || defect::is_planted(Defect::PublishesDefaults) {
             for (place, sensor) in Arc::clone(&self.settings).sensors.iter().enumerate() {
@@ -400,11 +437,16 @@ impl Program for Sensors {
                 self.fence.reset();
             }
             Input::Subscribed => {
+                if self.backlog == Backlog::Possible {
+                    self.backlog = Backlog::Over;
+                }
                 let (topic, text) = (self.fence.topic.clone(), self.fence.text());
                 let fence = Message::new(topic, text, QoS::ExactlyOnce, false);
                 output = Some(Output::Publish(self.fence.token(), fence));
             }
-            Input::Message { topic, payload, .. } => self.receive(now, &topic, &payload),
+            Input::Message { topic, payload, retain } => {
+                self.receive(now, &topic, &payload, retain)
+            }
             Input::Acknowledged(token) if Fence::is_token(token) => {}
             Input::Acknowledged(token) => self.clicks.sent(token),
             Input::Toggle(name) => self.change(now, &name, None),
@@ -473,14 +515,6 @@ fn source(topic: &SensorTopic) -> String {
     format!("{}{from}", topic.topic)
 }
 
-/// For example "sensors 1, 2, 3"; empty without sensors.
 fn list<'a>(sensors: impl Iterator<Item = &'a SensorState>) -> String {
-    let names: Vec<_> = sensors.map(|sensor| &sensor.name).collect();
-    let all = || names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    match &names[..] {
-        [] => String::new(),
-        [one] => one.title(),
-        many if many.iter().all(|name| name.number().is_some()) => format!("sensors {}", all()),
-        _ => all(),
-    }
+    sensor::list(sensors.map(|sensor| &sensor.name))
 }

@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
+use crate::broker::status::TopicTable;
 use crate::broker::{Access, Address, BridgeNumber, Settings, StoredState};
 use crate::conf::Engine;
 use crate::engine::{
@@ -32,6 +33,8 @@ pub struct BrokerNode {
     pub run: RunState,
     /// How much it holds, or held when it last ran.
     pub counts: BrokerCounts,
+    /// What the packets since its start show, if it is not native.
+    pub observed_topics: TopicTable,
     /// The cable at its public ports.
     pub front: FrontCable,
     /// In the order of the settings.
@@ -79,6 +82,7 @@ impl BrokerNode {
             running: None,
             run: RunState::Stopped,
             counts: BrokerCounts::default(),
+            observed_topics: TopicTable::default(),
             front: FrontCable::new(host.as_str(), dialer(), &observers),
             bridges,
             link: link.transpose()?,
@@ -101,6 +105,7 @@ impl BrokerNode {
         if self.running.is_some() {
             return;
         }
+        self.observed_topics = TopicTable::default();
         match self.open(broker, disk, context).await {
             Ok(running) => {
                 if let RunningBroker::Native(handle) = &running {

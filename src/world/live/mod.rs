@@ -49,13 +49,18 @@ use super::commands::{execute, start_everything, stop_everything};
 use super::record::WorldRecord;
 use super::running::{MAX_WAITING_COMMANDS, RunningWorld};
 use super::snapshot::Snapshot;
+use crate::mqtt::ClientId;
 use crate::net::{Clock, ConnectionCounter};
-use crate::system::{Command, HostName, NodeIndex, System};
+use crate::system::{Command, HostName, NodeIndex, NodeName, System, Target};
 use crate::trace::{BridgeFacts, EntryHandler, Event};
 use crate::world::snapshot_sender::SnapshotSender;
 
 /// The time between two snapshots: windows paint again for each.
 const SNAPSHOT_EVERY: Duration = Duration::from_millis(30);
+
+/// The first snapshot after a command waits so long, so that it has the reaction of a program. Otherwise the windows
+/// would paint a frame without news before they show a click.
+const REACTION_TIME: Duration = Duration::from_millis(5);
 
 /// The time between two looks at the reports. To wake the world for each report would cost more
 /// than to carry a packet.
@@ -140,6 +145,22 @@ async fn next_report(
     reports.recv().await
 }
 
+/// The sessions that the bridges and programs of a system can have: the broker, and the client id.
+fn sessions(system: &System) -> BTreeSet<(NodeName, ClientId)> {
+    let bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+    let of_bridges = bridges.flat_map(|bridge| {
+        bridge.addresses.iter().map(|address| (system.broker_at(address), &bridge.remote_clientid))
+    });
+    let of_programs = system.programs().flat_map(|(.., program)| {
+        program.targets().map(|target| (target.clone(), &program.setup.facts.session.client_id))
+    });
+    let all = of_bridges.chain(of_programs).filter_map(|(target, client)| match target {
+        Target::Node(broker) => Some((broker, client.clone())),
+        Target::Outside(_) => None,
+    });
+    all.collect()
+}
+
 /// What nodes need to start.
 struct WorldContext<'a> {
     system: &'a System,
@@ -160,6 +181,8 @@ struct World {
     /// cable: nats-server has its own protocol for them.
     nats_nodes: BTreeMap<HostName, broker::NatsNode>,
     observers: ObserverFactory,
+    /// The sessions of bridges and programs that were removed from the system, until they are ended.
+    left_sessions: BTreeSet<(NodeName, ClientId)>,
     ports: PortChoice,
     report_sender: ReportSender,
     reports: mpsc::Receiver<WorldReport>,
@@ -192,6 +215,7 @@ impl World {
             epoch: OffsetDateTime::UNIX_EPOCH.to_offset(offset),
             hosts: Vec::new(),
             nats_nodes: BTreeMap::new(),
+            left_sessions: BTreeSet::new(),
             observers,
             ports: if auto_ports { PortChoice::Free } else { ports },
             report_sender,
@@ -265,6 +289,7 @@ impl World {
             self.record_now(Event::AccessLists(lists));
         }
         self.record_now(Event::Bridges(BridgeFacts::of(&system)));
+        self.left_sessions = &(&self.left_sessions | &sessions(&old_system)) - &sessions(&system);
         self.system = system;
         for index in self.system.indexes() {
             if let Some(target) = self.node(index).target() {
@@ -290,7 +315,7 @@ impl World {
             let note = format!("{} {note}.", self.system.hosts[index.host].title);
             tracing::warn!("{note}");
             self.record_now(Event::Note(note.clone()));
-            self.record.lab.notes.push(note);
+            self.record.port_notes.push(note);
         }
     }
 
@@ -306,6 +331,9 @@ impl World {
                     None | Some(Command::Quit) => break,
                     Some(command) => {
                         execute(&mut self, command).await;
+                        if !dirty {
+                            next_snapshot = next_snapshot.max(Instant::now() + REACTION_TIME);
+                        }
                         dirty = true;
                     }
                 },

@@ -1,7 +1,8 @@
 //! The public ports of a broker or balancer of the live world.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::time::Duration;
 
 use crate::broker::AccessRules;
 use crate::net;
@@ -97,8 +98,19 @@ impl PublicPorts {
     fn bind(&mut self, index: usize) -> Result<TcpListener, net::BindError> {
         let address = self.listen[index];
         let (ip, port) = (address.ip(), address.port());
-        let why = match net::bind(address) {
-            result if self.choice != PortChoice::ConfOrFree => return result,
+        if self.choice != PortChoice::ConfOrFree {
+            return net::bind(address);
+        }
+        // Windows and macOS would let this listener take the local clients of one that listens on all addresses.
+        let answers = !cfg!(target_os = "linux")
+            && ip.is_loopback()
+            && TcpStream::connect_timeout(&address, Duration::from_millis(50)).is_ok();
+        let bound = if answers {
+            Err(net::BindError::Taken { address, owner: None })
+        } else {
+            net::bind(address)
+        };
+        let why = match bound {
             Err(net::BindError::Taken { owner: Some(owner), .. }) => format!("{owner} has"),
             Err(net::BindError::Taken { .. }) => "another program has".to_owned(),
             // Windows also says this about a port that another program has reserved.

@@ -58,7 +58,7 @@ fn states_and_sessions_are_found_again_at_other_ports() {
     let note = &snapshot.lab.notes[0];
     assert!(note.starts_with(&format!("Board 1 listens on port {free}, because ")), "{note}");
     assert!(note.ends_with(&format!(" port {port}.")), "{note}");
-    let program = crate::system::NodeName::new("card1_monitor");
+    let program = NodeName::new("card1_monitor");
     world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
     world.end();

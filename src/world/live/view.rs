@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::World;
 use super::host::{Host, Node};
+use crate::broker::Input;
 use crate::broker::status::Status;
+use crate::conf::Engine;
 use crate::engine;
 use crate::engine::{RunningBroker, mosquitto};
 use crate::mqtt::ClientId;
@@ -12,11 +14,12 @@ use crate::net::{CableEvent, CableEventKind, DiskState, Target};
 use crate::system::DiskFault;
 use crate::system::{NodeIndex, Role};
 use crate::trace::{CableEnds, Event};
-use crate::world::cable_events;
+use crate::world::backend::WorldBackend;
 use crate::world::commands::watch_fuse;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::{CableView, Snapshot};
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
+use crate::world::{cable_events, observed};
 
 /// The time between two preliminary verdicts.
 const JUDGE_EVERY: Duration = Duration::from_millis(250);
@@ -54,6 +57,22 @@ impl World {
     }
 
     fn add(&mut self, at: Duration, event: Event) {
+        if let Event::Packet(packet) = &event
+            && packet.message().is_some()
+        {
+            for (index, host, broker) in self.system.brokers() {
+                if broker.engine != Engine::Native
+                    && let Node::Broker(node) = &mut self.hosts[index.host].nodes[index.node]
+                {
+                    observed::add_topic(
+                        &mut node.observed_topics,
+                        (&host.name, broker),
+                        at,
+                        packet,
+                    );
+                }
+            }
+        }
         let entry = self.record.add(at, event);
         if let Some(entries) = &mut self.entries {
             entries(&entry);
@@ -138,13 +157,29 @@ impl World {
             engine: engine::name_and_version(&settings.engine),
             run: broker.run.clone(),
             status,
+            observed_topics: broker.observed_topics.clone(),
             counts: broker.counts,
             port: broker.ports.address().port(),
         };
         if has_ended {
             self.set_target(index, &Target::Nowhere);
         }
+        if let Some(status) = &info.status {
+            self.end_left_sessions(index, status);
+        }
         info
+    }
+
+    /// Ends the sessions that removed bridges and programs have left at a broker. Messages would wait there for ever.
+    fn end_left_sessions(&mut self, broker: NodeIndex, status: &Status) {
+        for session in status.sessions.iter().filter(|session| !session.connected) {
+            let key = (self.system.node(broker).name.clone(), session.client.clone());
+            if let Some((_, client)) = self.left_sessions.take(&key)
+                && let Err(why) = self.send_to_broker(broker, Input::EndSession { client })
+            {
+                tracing::debug!(why, "the session of {} is left", session.client);
+            }
+        }
     }
 
     fn cable_views(&self) -> Vec<CableView> {

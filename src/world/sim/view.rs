@@ -1,6 +1,7 @@
 //! Makes the views of a simulated world's snapshot.
 
 use super::world::{Node, NodeKind, World};
+use crate::broker::status::TopicTable;
 use crate::system::Role;
 use crate::world::snapshot::CableView;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
@@ -21,6 +22,7 @@ impl World {
                     engine: broker.engine.to_string(),
                     run: run.clone(),
                     status,
+                    observed_topics: TopicTable::default(),
                     counts: *counts,
                     port: broker.listen.first().map_or(0, std::net::SocketAddr::port),
                 }))

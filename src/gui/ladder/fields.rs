@@ -1,0 +1,276 @@
+//! The fields of a packet, each with what it means. It knows no window.
+
+use super::payload;
+use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
+use crate::mqtt::{Packet, Property, QoS, Reason, Topic};
+
+/// The name, the value, and what that means.
+pub type Field = (&'static str, String, &'static str);
+
+const ID: &str = "Pairs a packet with its answers, between these two ends only.";
+
+/// `topic` is that of a PUBLISH, which may have only an alias for it.
+pub fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
+    let mut fields = vec![("Type", packet.name().to_owned(), purpose(packet))];
+    let properties = match packet {
+        Packet::Connect(connect) => {
+            fields.extend(of_connect(connect));
+            &connect.properties
+        }
+        Packet::ConnAck(answer) => {
+            let meanings = [
+                "The session is new.",
+                "The broker has kept the subscriptions and the waiting messages.",
+            ];
+            fields.extend([
+                flag("Session present", answer.session_present, meanings),
+                reason(answer.reason),
+            ]);
+            &answer.properties
+        }
+        Packet::Publish(publish) => {
+            fields.extend(of_publish(publish, topic.unwrap_or(&publish.topic)));
+            &publish.properties
+        }
+        Packet::PubAck(ack) | Packet::PubRec(ack) | Packet::PubRel(ack) | Packet::PubComp(ack) => {
+            fields.push(("Packet id", ack.id.to_string(), ID));
+            fields.extend((ack.reason != Reason::Success).then(|| reason(ack.reason)));
+            &ack.properties
+        }
+        Packet::Subscribe(subscribe) => {
+            fields.push(("Packet id", subscribe.id.to_string(), ID));
+            for (filter, options) in &subscribe.filters {
+                let meaning =
+                    "The wanted topics and their highest QoS. + is one level, # all that follow.";
+                fields.push(("Filter", format!("{filter}, {}", options.qos), meaning));
+                let flags = [
+                    (options.no_local, "No local", "The client does not get its own messages."),
+                    (
+                        options.retain_as_published,
+                        "Retain as published",
+                        "Live messages keep their retain flag.",
+                    ),
+                ];
+                fields.extend(
+                    flags
+                        .iter()
+                        .filter(|(is_set, ..)| *is_set)
+                        .map(|(_, name, meaning)| (*name, "1".to_owned(), *meaning)),
+                );
+                let handling = options.retain_handling as u8;
+                let meaning = "1: retained messages only for a new subscription. 2: none.";
+                fields.extend(
+                    (handling > 0).then(|| ("Retain handling", handling.to_string(), meaning)),
+                );
+            }
+            &subscribe.properties
+        }
+        Packet::Unsubscribe(unsubscribe) => {
+            fields.push(("Packet id", unsubscribe.id.to_string(), ID));
+            fields.extend(
+                unsubscribe
+                    .filters
+                    .iter()
+                    .map(|filter| ("Filter", filter.to_string(), "The subscription that ends.")),
+            );
+            &unsubscribe.properties
+        }
+        Packet::SubAck(answers) | Packet::UnsubAck(answers) => {
+            fields.push(("Packet id", answers.id.to_string(), ID));
+            fields.extend(answers.reasons.iter().map(|code| {
+                ("Reason", code.to_string(), "The answer for one filter, in their order.")
+            }));
+            &answers.properties
+        }
+        Packet::Disconnect(notice) | Packet::Auth(notice) => {
+            fields.extend((notice.reason != Reason::Success).then(|| reason(notice.reason)));
+            &notice.properties
+        }
+        Packet::PingReq | Packet::PingResp => return fields,
+    };
+    fields.extend(properties.iter().map(property));
+    fields
+}
+
+fn purpose(packet: &Packet) -> &'static str {
+    match packet {
+        Packet::Connect(_) => "A client or a bridge asks the broker for a session.",
+        Packet::ConnAck(_) => "The broker accepts or refuses the connection.",
+        Packet::Publish(_) => "Carries a message.",
+        Packet::PubAck(_) => "Ends QoS 1: the receiver has the message.",
+        Packet::PubRec(_) => {
+            "QoS 2, step 2 of 4: the receiver has the message, and ignores copies with this id."
+        }
+        Packet::PubRel(_) => "QoS 2, step 3 of 4: the sender will not send the message again.",
+        Packet::PubComp(_) => "QoS 2, step 4 of 4: the packet id is free again.",
+        Packet::Subscribe(_) => {
+            "Asks for the messages of some topics, and for their retained ones."
+        }
+        Packet::SubAck(_) => "The broker grants or refuses each subscription.",
+        Packet::Unsubscribe(_) => "Ends subscriptions.",
+        Packet::UnsubAck(_) => "The broker answers UNSUBSCRIBE.",
+        Packet::PingReq => "The client shows that it is alive.",
+        Packet::PingResp => "The broker shows that it is alive.",
+        Packet::Disconnect(_) => "Ends the connection on purpose.",
+        Packet::Auth(_) => "One step of a login that needs several.",
+    }
+}
+
+/// `meanings` are those of 0 and 1.
+fn flag(name: &'static str, is_set: bool, meanings: [&'static str; 2]) -> Field {
+    (name, u8::from(is_set).to_string(), meanings[usize::from(is_set)])
+}
+
+fn reason(code: Reason) -> Field {
+    ("Reason", code.to_string(), if code.is_error() { "Why it failed." } else { "No error." })
+}
+
+fn of_connect(connect: &Connect) -> Vec<Field> {
+    let clean = if connect.level == ProtocolLevel::V5 { "Clean start" } else { "Clean session" };
+    let mut fields = vec![
+        ("Version", connect.level.as_str().to_owned(), "The version of MQTT."),
+        ("Client id", connect.client_id.to_string(), "The broker finds the session by it."),
+        flag(
+            clean,
+            connect.clean_start,
+            ["An earlier session goes on.", "An earlier session is discarded."],
+        ),
+        (
+            "Keep-alive",
+            format!("{} s", connect.keep_alive_s),
+            "After 1.5 times as long without a packet, the broker disconnects. 0: never.",
+        ),
+    ];
+    fields.extend(connect.bridge.then(|| {
+        (
+            "Bridge",
+            "1".to_owned(),
+            "It gets no echo of its messages, and they keep their retain flag.",
+        )
+    }));
+    fields.extend(connect.will.iter().map(|will| {
+        let text = format!("{} {}", will.message.topic, payload(&will.message.payload));
+        ("Will", text, "The broker publishes it if the connection ends without DISCONNECT.")
+    }));
+    fields.extend(
+        connect
+            .username
+            .iter()
+            .map(|name| ("User name", name.clone(), "For the password file and the access list.")),
+    );
+    fields.extend(
+        connect
+            .password
+            .iter()
+            .map(|_| ("Password", "(hidden)".to_owned(), "Without TLS it is sent as plain text.")),
+    );
+    fields
+}
+
+fn of_publish(publish: &Publish, topic: &Topic) -> Vec<Field> {
+    let qos = match publish.qos {
+        QoS::AtMostOnce => "At most once: no answer comes.",
+        QoS::AtLeastOnce => "At least once: PUBACK follows.",
+        QoS::ExactlyOnce => "Exactly once: PUBREC, PUBREL and PUBCOMP follow.",
+    };
+    let retained = "To a broker: keep it for later subscribers. To a subscriber: it was kept.";
+    let mut fields = vec![
+        ("Topic", topic.to_string(), "Subscriptions are matched with it."),
+        ("QoS", publish.qos.level().to_string(), qos),
+        flag("Retain", publish.retain, ["It goes to existing subscriptions only.", retained]),
+        flag(
+            "DUP",
+            publish.dup,
+            ["Not marked as a repetition.", "Sent again, because no answer came."],
+        ),
+    ];
+    fields.extend(publish.packet_id.map(|id| ("Packet id", id.to_string(), ID)));
+    let deletes = publish.retain && publish.payload.is_empty();
+    let meaning =
+        if deletes { "Empty: it deletes the retained message." } else { "Brokers do not read it." };
+    fields.push(("Payload", payload(&publish.payload), meaning));
+    fields
+}
+
+fn property(property: Property<'_>) -> Field {
+    use Property as P;
+    let field = |name, value: &dyn ToString, meaning| (name, value.to_string(), meaning);
+    let offered = "Whether the broker offers this.";
+    match property {
+        P::PayloadFormatIndicator(value) => field("Payload format", &value, "1: text. 0: bytes."),
+        P::MessageExpiryInterval(value) => {
+            field("Message expiry", &value, "Seconds until it is dropped.")
+        }
+        P::ContentType(value) => field("Content type", &value, "The format of the payload."),
+        P::ResponseTopic(value) => field("Response topic", &value, "Where the answer goes."),
+        P::CorrelationData(value) => {
+            field("Correlation", &payload(value), "Comes back with the answer.")
+        }
+        P::SubscriptionIdentifier(value) => {
+            field("Subscription id", &value, "Names a subscription.")
+        }
+        P::SessionExpiryInterval(value) => {
+            field("Session expiry", &value, "Seconds that the session outlives the connection.")
+        }
+        P::AssignedClientIdentifier(value) => field("Client id", &value, "The broker chose it."),
+        P::ServerKeepAlive(value) => field("Keep-alive", &value, "Replaces the client's."),
+        P::AuthenticationMethod(value) => field("Login method", &value, "The kind of login."),
+        P::AuthenticationData(_) => field("Login data", &"(hidden)", "For the login method."),
+        P::RequestProblemInformation(value) => {
+            field("Problem information", &value, "1: reason strings are wanted.")
+        }
+        P::WillDelayInterval(value) => {
+            field("Will delay", &value, "Seconds until the will is published.")
+        }
+        P::RequestResponseInformation(value) => {
+            field("Response information", &value, "1: it is wanted.")
+        }
+        P::ResponseInformation(value) => {
+            field("Response information", &value, "A base for response topics.")
+        }
+        P::ServerReference(value) => field("Server reference", &value, "Another broker to use."),
+        P::ReasonString(value) => field("Reason string", &value, "The reason, for people."),
+        P::ReceiveMaximum(value) => {
+            field("Receive maximum", &value, "So many messages may be in flight to this sender.")
+        }
+        P::TopicAliasMaximum(value) => {
+            field("Topic alias maximum", &value, "The highest alias that it accepts.")
+        }
+        P::TopicAlias(value) => field("Topic alias", &value, "Stands for the topic."),
+        P::MaximumQos(value) => {
+            field("Maximum QoS", &value, "The highest that the broker accepts.")
+        }
+        P::RetainAvailable(value) => field("Retain available", &value, offered),
+        P::MaximumPacketSize(value) => field("Maximum packet size", &value, "In bytes."),
+        P::WildcardSubscriptionAvailable(value) => field("Wildcards", &value, offered),
+        P::SubscriptionIdentifierAvailable(value) => field("Subscription ids", &value, offered),
+        P::SharedSubscriptionAvailable(value) => field("Shared subscriptions", &value, offered),
+        P::UserProperty(name, value) => ("User property", format!("{name}: {value}"), "Free text."),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mqtt::Properties;
+
+    #[test]
+    fn a_connect_has_its_fields_and_no_secret() {
+        let connect = Connect {
+            username: Some("ann".to_owned()),
+            password: Some("secret".into()),
+            properties: Properties::of(&[
+                Property::SessionExpiryInterval(60),
+                Property::AuthenticationData(b"secret"),
+            ]),
+            ..Connect::unknown(ProtocolLevel::V5)
+        };
+        let fields = of(&Packet::Connect(Box::new(connect)), None);
+        let values: Vec<_> =
+            fields.iter().skip(5).map(|(name, value, _)| format!("{name} {value}")).collect();
+        assert_eq!(
+            values,
+            ["User name ann", "Password (hidden)", "Session expiry 60", "Login data (hidden)"]
+        );
+    }
+}

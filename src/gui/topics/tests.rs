@@ -1,0 +1,99 @@
+//! The tree of topics, with the snapshots of simulated worlds.
+
+use super::*;
+use crate::gui::fixtures::SimLab;
+use crate::gui::tests::TestApp;
+use crate::system::{Action, NodeName};
+
+const BRIDGE: &str = "bridge_to_broker1";
+
+fn differing(lab: &mut SimLab) -> Vec<String> {
+    Tree::of(&lab.snapshot())
+        .differences
+        .keys()
+        .map(|(host, topic)| format!("{host} {topic}"))
+        .collect()
+}
+
+fn publish(program: &str, topic: &str, payload: &str, retain: bool) -> Command {
+    let message = Message::new(
+        Topic::parse(topic).expect("a topic"),
+        payload.to_owned(),
+        QoS::ExactlyOnce,
+        retain,
+    );
+    Command::Message { program: NodeName::new(program), message }
+}
+
+#[test]
+fn a_cut_bridge_makes_differences_and_a_mended_one_removes_them() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.execute(publish("card1_monitor", "no/rule", "stays here", true));
+    assert!(differing(lab.cut(BRIDGE)).is_empty());
+    assert_eq!(
+        differing(lab.click("card1_monitor", 1)),
+        ["board1 sensors/card1", "board2 sensors/card1"]
+    );
+    assert_eq!(differing(lab.click("card2_monitor", 4)).len(), 4);
+    assert!(differing(lab.mend(BRIDGE)).is_empty());
+}
+
+#[test]
+fn new_topics_deletions_and_messages_that_are_not_retained_differ_too() {
+    let mut lab = SimLab::builtin("greenhouse");
+    for (payload, retain) in [("new", true), ("", true), ("live", false)] {
+        lab.cut("to_tank").execute(publish("water", "tank/x", payload, retain));
+        assert!(differing(&mut lab).contains(&"house tank/x".to_owned()), "{payload}");
+        assert!(!differing(lab.mend("to_tank")).contains(&"house tank/x".to_owned()), "{payload}");
+    }
+}
+
+#[test]
+fn a_value_says_where_it_is_from_and_can_be_followed_and_deleted() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.click("card1_monitor", 2)
+        .cut(BRIDGE)
+        .click("card1_monitor", 1)
+        .act("board1", Action::Restart);
+    let mut app = TestApp::docked(&lab.snapshot());
+    app.click("Larger");
+    for text in [
+        "The brokers differ in 1 of 2 topics",
+        "retained, QoS 2, read from disk, over bridge_to_broker1",
+        "retained, QoS 2, 00:00:08, over bridge_to_broker1",
+        "waiting in the session of bridge_to_broker1",
+    ] {
+        assert!(app.shows_part(text), "{text}");
+    }
+    app.click_part("waiting for bridge_to_broker1");
+    assert!(app.shows("sensors/card1, QoS 2: queued"));
+    app.click_part("sensors/card1 at board2: ");
+    assert!(app.shows(
+        "The message of 00:00:08 on sensors/card1 went from card1_monitor to board1 to board2."
+    ));
+    app.click("Delete sensors/card1");
+    assert_eq!(app.take_commands(), [publish("card2_monitor", "sensors/card1", "", true)]);
+}
+
+#[test]
+fn ten_thousand_topics_are_in_branches_and_can_be_filtered() {
+    let mut snapshot = SimLab::builtin("dual-board").snapshot();
+    let table = snapshot.lab.topics.values_mut().next().expect("a broker");
+    for n in 0..10_000 {
+        let topic =
+            Topic::parse(&format!("plant/line{}/part{}", n / 100, n % 100)).expect("a topic");
+        let message = Message::new(topic.clone(), n.to_string(), QoS::AtMostOnce, false);
+        table.publish(&topic, crate::broker::topics::TopicMessage::new(&message, None, None));
+    }
+    let tree = Tree::of(&snapshot);
+    let rows = |choice: Choice| tree.rows(&choice).len();
+    assert_eq!(rows(Choice::default()), 1 + 3, "plant/ is closed, sensors/ is open");
+    assert_eq!(rows(Choice { filter: "plant/+/part7".to_owned(), ..Choice::default() }), 1 + 100);
+    assert_eq!(rows(Choice { only_differences: true, ..Choice::default() }), 0);
+    let mut app = TestApp::docked(&snapshot);
+    for button in ["Larger", "plant/", "plant/line0/"] {
+        app.click(button);
+    }
+    assert!(app.shows_part("plant/line0/part1 at board1: 1"));
+    assert!(!app.shows_part("plant/line0/part99 at"), "only visible rows are laid out");
+}

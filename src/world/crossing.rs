@@ -1,0 +1,263 @@
+//! The ways of messages from broker to broker at the moment of a snapshot, and which shown states may be old because
+//! a way is broken.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use super::snapshot::{BridgeState, CableState, ProgramView, RunState, Snapshot};
+use crate::broker::BridgeSettings;
+use crate::mqtt::{Direction, Topic};
+use crate::program::{ConnectionState, SensorState};
+use crate::system::HostName;
+
+/// Prefixes in a loop of bridges can make topics without end, so a search stops after so many.
+const MAX_SOURCES: usize = 1_000;
+/// Through how many programs a state is followed back to its sensor.
+const MAX_RELAYS: usize = 3;
+
+/// One direction of a bridge.
+pub(crate) struct Crossing<'a> {
+    pub from: &'a HostName,
+    pub to: &'a HostName,
+    pub bridge: &'a BridgeSettings,
+    direction: Direction,
+    /// Whether messages pass now.
+    pub works: bool,
+}
+
+impl Crossing<'_> {
+    /// Whether a retained message is retained after the bridge, too.
+    pub fn keeps_retain(&self) -> bool {
+        self.direction == Direction::In || self.bridge.outgoing_retain
+    }
+
+    pub fn has_rules(&self) -> bool {
+        self.bridge.rules.kept(self.direction).next().is_some()
+    }
+
+    /// The name of a topic after the bridge; none if no rule forwards it.
+    pub fn forward(&self, topic: &Topic) -> Option<Topic> {
+        Some(self.bridge.rules.forward(self.direction, topic)?.1)
+    }
+
+    /// The name of a topic before the bridge; none if no rule brings it.
+    pub fn backward(&self, topic: &Topic) -> Option<Topic> {
+        let arrives = |source: &Topic| self.forward(source).as_ref() == Some(topic);
+        let rules = self.bridge.rules.kept(self.direction).filter(|(_, rule)| rule.has_prefix());
+        let renamed = rules.filter_map(|(_, rule)| {
+            let (local, remote) = (rule.local_prefix(), rule.remote_prefix());
+            let (before, after) =
+                if self.direction == Direction::In { (remote, local) } else { (local, remote) };
+            Topic::parse(&format!("{before}{}", topic.as_str().strip_prefix(after)?)).ok()
+        });
+        std::iter::once(topic.clone()).chain(renamed).find(arrives)
+    }
+}
+
+impl Snapshot {
+    /// Both directions of each bridge between two brokers of the system, sorted by where they lead.
+    pub(crate) fn crossings(&self) -> Vec<Crossing<'_>> {
+        let down = self.brokers().filter(|(_, broker)| broker.run != RunState::Running);
+        let down: BTreeSet<_> = down.map(|(host, _)| &host.name).collect();
+        let mut all = Vec::new();
+        for ((host, view), (.., broker)) in self.brokers().zip(self.system.brokers()) {
+            for (view, bridge) in view.bridges.iter().zip(&broker.settings.bridges) {
+                let (local, Some(remote)) = (&host.name, &view.remote) else { continue };
+                let works = matches!(view.state, BridgeState::Connected { .. })
+                    && view.cable == CableState::Whole
+                    && !down.contains(local)
+                    && !down.contains(remote);
+                all.push(Crossing {
+                    from: local,
+                    to: remote,
+                    bridge,
+                    direction: Direction::Out,
+                    works,
+                });
+                all.push(Crossing {
+                    from: remote,
+                    to: local,
+                    bridge,
+                    direction: Direction::In,
+                    works,
+                });
+            }
+        }
+        all.sort_by_key(|crossing| crossing.to);
+        all
+    }
+
+    /// Since when what a program shows of another board's sensor may be old: it gets no messages, a bridge on the way is
+    /// down, or the programs that publish the state are away.
+    pub fn old_since(&self, program: &ProgramView, sensor: &SensorState) -> Option<Duration> {
+        let state = &program.state;
+        if sensor.of.is_none() || sensor.state.is_none() {
+            return None;
+        }
+        if let ConnectionState::Offline { since, .. } = state.connection {
+            return Some(since);
+        }
+        let Some(topic) = &sensor.topic else {
+            return state
+                .bridge
+                .filter(|(is_up, _)| !is_up && sensor.needs_bridge)
+                .map(|(_, since)| since);
+        };
+        let crossings = self.crossings();
+        let mut nodes = self.hosts.iter().flat_map(|host| &host.nodes);
+        let is_healthy = crossings.iter().all(|crossing| crossing.works)
+            && self.cables.iter().all(|cable| cable.state == CableState::Whole)
+            && nodes.all(|node| *node.run() == RunState::Running)
+            && self.programs().all(|(_, other)| other.is_online());
+        let is_fresh =
+            is_healthy || self.is_fresh(&crossings, (program, sensor, topic), MAX_RELAYS);
+        (!is_fresh).then(|| sensor.origin.map_or(Duration::ZERO, |(_, at)| at))
+    }
+
+    /// Whether a change of the sensor would reach the program now.
+    fn is_fresh(
+        &self,
+        crossings: &[Crossing<'_>],
+        (program, sensor, topic): (&ProgramView, &SensorState, &Topic),
+        relays: usize,
+    ) -> bool {
+        if !self.is_reachable(program) {
+            return false;
+        }
+        let broker = self.broker_of(program);
+        let [all, reached] =
+            [false, true].map(|must_work| sources(crossings, broker, topic, must_work));
+        let publishes = |other: &ProgramView, sources: &Sources<'_>| {
+            let mut brokers =
+                other.setup.facts.publishes.iter().filter_map(|(topic, _)| sources.get(topic));
+            // Behind a balancer, a program may be at any broker.
+            brokers.any(|brokers| {
+                broker.and(self.broker_of(other)).is_none_or(|own| brokers.contains(own))
+            })
+        };
+        let others =
+            self.programs().map(|(_, other)| other).filter(|other| other.name != program.name);
+        let mut publishers = others.filter(|other| publishes(other, &all)).peekable();
+        if publishers.peek().is_none() {
+            // A client outside the system publishes it, at any of these brokers.
+            return all == reached || !sensor.needs_bridge;
+        }
+        publishers.any(|other| {
+            let relayed = other.state.remote_sensors.iter().find(|own| own.name == sensor.name);
+            let relayed = relayed
+                .filter(|_| relays > 0)
+                .and_then(|own| Some((other, own, own.topic.as_ref()?)));
+            self.is_reachable(other)
+                && publishes(other, &reached)
+                && relayed.is_none_or(|relayed| self.is_fresh(crossings, relayed, relays - 1))
+        })
+    }
+
+    /// Whether packets pass between a program and its broker.
+    fn is_reachable(&self, program: &ProgramView) -> bool {
+        let mut cables =
+            self.cables.iter().filter(|cable| cable.name.as_str() == program.name.as_str());
+        let own = self.broker_of(program);
+        let mut brokers = self.brokers().filter(|(host, _)| Some(&host.name) == own);
+        program.run == RunState::Running
+            && program.is_online()
+            && cables.all(|cable| cable.state == CableState::Whole)
+            && brokers.all(|(_, broker)| broker.run == RunState::Running)
+    }
+}
+
+/// Topics, each with the brokers at which it can be published.
+type Sources<'a> = BTreeMap<Topic, BTreeSet<&'a HostName>>;
+
+/// From where messages come to this topic at this broker, with these two themselves.
+fn sources<'a>(
+    crossings: &[Crossing<'a>],
+    broker: Option<&'a HostName>,
+    topic: &Topic,
+    must_work: bool,
+) -> Sources<'a> {
+    let mut found = Sources::from([(topic.clone(), broker.into_iter().collect())]);
+    let mut next: VecDeque<_> =
+        broker.map(|broker| (broker, topic.clone(), false)).into_iter().collect();
+    for _ in 0..MAX_SOURCES {
+        let Some((host, topic, goes_to_peer)) = next.pop_front() else { break };
+        let first = crossings.partition_point(|crossing| crossing.to < host);
+        for crossing in crossings[first..].iter().take_while(|crossing| crossing.to == host) {
+            // A peer does not pass on what it has from another peer.
+            if (crossing.works || !must_work)
+                && !(goes_to_peer && crossing.bridge.peer)
+                && let Some(topic) = crossing.backward(&topic)
+                && found.entry(topic.clone()).or_default().insert(crossing.from)
+            {
+                next.push_back((crossing.from, topic, crossing.bridge.peer));
+            }
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::conf::Folder;
+    use crate::system::Action;
+    use crate::world::fixtures::SimLab;
+
+    /// The sensors that a program shows as old.
+    fn old(lab: &mut SimLab, program: &str) -> String {
+        let snapshot = lab.snapshot();
+        let (_, program) =
+            snapshot.programs().find(|(_, own)| own.name.as_str() == program).expect("a program");
+        let old =
+            program.state.sensors().filter(|sensor| snapshot.old_since(program, sensor).is_some());
+        old.map(|sensor| sensor.name.as_str()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn only_states_behind_a_cut_bridge_are_old() {
+        for (system, bridge, program, expected) in [
+            ("greenhouse", "to_greenhouse", "panel", "temperature humidity window"),
+            ("greenhouse", "to_tank", "panel", "level pump"),
+            ("dual-board", "bridge_to_broker1", "card2_monitor", "1 2 3"),
+            ("dual-board", "bridge_to_broker1", "global_display", "1 2 3"),
+        ] {
+            let mut lab = SimLab::builtin(system);
+            assert_eq!(old(&mut lab, program), "");
+            assert_eq!(old(lab.cut(bridge), program), expected);
+            assert_eq!(old(lab.mend(bridge), program), "");
+        }
+    }
+
+    #[test]
+    fn states_are_old_also_if_their_own_broker_dials_and_renames_them() {
+        let mut folder = Folder::builtin("greenhouse").expect("a built-in scenario");
+        for text in folder.files.values_mut() {
+            *text = text.replace("topic tank/+ in 2", "topic unused in 2");
+            *text = text.replace("\"tank/state\", publish", "\"own/state\", publish");
+        }
+        let bridge = "\nconnection up\naddress localhost:1885\ntopic state out 2 own/ tank/\n";
+        folder.files.get_mut("tank.conf").expect("a conf file").push_str(bridge);
+        let mut lab = SimLab::of(&folder);
+        assert_eq!(old(lab.cut("to_tank"), "panel"), "");
+        assert_eq!(old(lab.cut("up"), "panel"), "level pump");
+    }
+
+    #[test]
+    fn a_state_that_another_program_passes_on_is_old_without_its_sensor() {
+        let mut lab = SimLab::builtin("dual-board");
+        assert_eq!(old(lab.act("card1_monitor", Action::Kill), "global_display"), "1 2 3");
+        assert_eq!(old(lab.act("card2_monitor", Action::Freeze), "global_display"), "1 2 3 4 5 6");
+    }
+
+    #[test]
+    fn all_states_are_old_at_a_frozen_broker() {
+        let mut lab = SimLab::builtin("dual-board");
+        assert_eq!(old(lab.act("board2", Action::Freeze), "global_display"), "1 2 3 4 5 6");
+    }
+
+    #[test]
+    fn no_state_of_a_healthy_system_is_old() {
+        for system in ["cluster", "gateway"] {
+            assert_eq!(old(&mut SimLab::builtin(system), "global_display"), "", "{system}");
+        }
+    }
+}
