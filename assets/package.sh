@@ -21,7 +21,11 @@ if [ "${1:-}" = --windows ]; then
         exit 1
     fi
     assets/web.sh
-    if [ $# -eq 1 ]; then assets/build-for.sh x86_64-pc-windows-gnu --profile dist --bin twinboard; fi
+    if [ $# -eq 1 ]; then
+        # MinGW's linker fails if one object file has more than 10 MB of names.
+        assets/build-for.sh x86_64-pc-windows-gnu --profile dist --bin twinboard \
+            --config profile.dist.package.twinboard.codegen-units=16
+    fi
     name=twinboard_${version}_windows
     rm -rf "${out:?}/$name" "$out/$name.zip"
     copy_documents "$out/$name"
