@@ -640,7 +640,7 @@ impl Lab {
         inner.horizontal_top(|ui| {
             let buttons = Layout::left_to_right(Align::Center);
             ui.allocate_ui_with_layout(row, buttons, |ui| {
-                notice = self.notice(ui, snapshot, clock, outbox)
+                notice = self.notice(ui, snapshot, clock, outbox);
             });
             if !is_narrow {
                 ui.vertical(|ui| notice_text(ui, &notice.0));

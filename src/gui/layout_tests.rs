@@ -70,7 +70,7 @@ fn faults(ctx: &Context, size: Vec2, mut show: impl FnMut(&mut Ui)) -> Vec<Strin
     for _ in 0..3 {
         let input = RawInput { screen_rect: Some(window), ..RawInput::default() };
         let mut output = ctx.run_ui(input, |ui| {
-            drop(CentralPanel::default().frame(theme::window_frame()).show(ui, &mut show))
+            CentralPanel::default().frame(theme::window_frame()).show(ui, &mut show);
         });
         output.textures_delta.clear();
         shapes = std::mem::take(&mut output.shapes);

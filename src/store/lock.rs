@@ -85,7 +85,8 @@ impl Drop for Lock {
     /// still have a copy of the handle.
     fn drop(&mut self) {
         if let Err(error) = self.0.unlock() {
-            tracing::warn!("the lock of a store could not be released: {error}");
+            // Wine always reports this. The lock ends with the file at the latest.
+            tracing::debug!("the lock of a store could not be released: {error}");
         }
     }
 }

@@ -137,12 +137,12 @@ impl Snapshot {
         };
         let others =
             self.programs().map(|(_, other)| other).filter(|other| other.name != program.name);
-        let mut publishers = others.filter(|other| publishes(other, &all)).peekable();
-        if publishers.peek().is_none() {
+        let mut senders = others.filter(|other| publishes(other, &all)).peekable();
+        if senders.peek().is_none() {
             // A client outside the system publishes it, at any of these brokers.
             return all == reached || !sensor.needs_bridge;
         }
-        publishers.any(|other| {
+        senders.any(|other| {
             let relayed = other.state.remote_sensors.iter().find(|own| own.name == sensor.name);
             let relayed = relayed
                 .filter(|_| relays > 0)

@@ -32,7 +32,6 @@ pub(super) struct HostInfo {
 }
 
 #[derive(Debug, Clone)]
-#[expect(clippy::large_enum_variant, reason = "there are few of them, and they stay in their list")]
 pub(super) enum NodeInfo {
     Broker(BrokerInfo),
     Program { run: RunState, state: ProgramState },

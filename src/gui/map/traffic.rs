@@ -403,8 +403,8 @@ impl Traffic {
     /// Lights up the whole way of the message that a program received last, hop by hop.
     pub fn show_way(&mut self, ui: &Ui, snapshot: &Snapshot, program: &CableName) {
         let Some(received) = self.received.get(program).cloned() else { return };
-        let receiver = Endpoint::Program(NodeName::new(program.as_str()));
-        self.show_hops(ui, snapshot, &way(snapshot, &receiver, &received.topic, &received.payload));
+        let end = Endpoint::Program(NodeName::new(program.as_str()));
+        self.show_hops(ui, snapshot, &way(snapshot, &end, &received.topic, &received.payload));
     }
 
     /// Lights up these hops, one after the other.

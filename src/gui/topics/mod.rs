@@ -336,13 +336,8 @@ impl Topics {
                 );
             }
             let Some(state) = cell::state(snapshot, &place) else { continue };
-            let hint = |ui: &mut Ui| {
-                drop(ui.label(format!(
-                    "{}\nClick to see its way.",
-                    ladder::payload(&state.last.payload)
-                )))
-            };
-            if response.on_hover_ui(hint).clicked() {
+            let hint = format!("{}\nClick to see its way.", ladder::payload(&state.last.payload));
+            if response.on_hover_text(hint).clicked() {
                 clicked = Some(place);
             }
         }

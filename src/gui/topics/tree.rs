@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::topics::{TopicMessage, TopicState};
+use crate::broker::topics::{TopicMessage, TopicState, TopicTable};
 use crate::mqtt::Topic;
 use crate::program::fence::is_internal;
 use crate::system::HostName;
@@ -56,7 +56,7 @@ impl Tree {
     pub fn of(snapshot: &Snapshot) -> Self {
         let tables = &snapshot.lab.topics;
         let all =
-            tables.values().flat_map(|table| table.iter()).filter(|(topic, _)| !is_internal(topic));
+            tables.values().flat_map(TopicTable::iter).filter(|(topic, _)| !is_internal(topic));
         let mut tree = Self {
             topics: all.map(|(topic, _)| (topic.clone(), false)).collect(),
             ..Self::default()
