@@ -25,13 +25,13 @@ click() {
 }
 
 picture() {
-    xdotool mousemove 1310 1060
+    xdotool mousemove 600 45
     import -window root "$work/picture.png"
     convert "$work/picture.png" +dither -colors 128 "$1"
 }
 
 export DISPLAY=:$((200 + RANDOM % 200))
-start Xvfb "$DISPLAY" -screen 0 1320x1070x24
+start Xvfb "$DISPLAY" -screen 0 1280x720x24
 sleep 1
 start openbox
 sleep 0.5
@@ -40,31 +40,34 @@ sleep 0.5
 cp -r broker-configs/counting "$work/counting"
 sed -i 's/^topic count out 2/topic count out 0/' "$work/counting/board1.conf"
 sed -i 's/rate = 0/rate = 10/' "$work/counting/scenario.toml"
-start "$program" "$work/counting" --data "$work/data" --ports auto --one-window
-sleep 6
-cut=(736 396)
-click "${cut[@]}" 3
-click "${cut[@]}" 8
-click "${cut[@]}" 3
-# The tally of board 2.
-click 895 380 1
+start "$program" "$work/counting" --data "$work/data"
+sleep 4
+cut=(716 247)
+click "${cut[@]}" 2
+click "${cut[@]}" 6
+click "${cut[@]}" 2
 picture assets/cut-bridge.png
 kill "${processes[-1]}"
-sleep 2
+sleep 1
 
-start "$program" sim dual-board --seed 1 --windows --one-window
-sleep 6
+XDG_DATA_HOME=$work start "$program" sim dual-board --seed 1 --windows
+sleep 8
 picture assets/simulated-time.png
 kill "${processes[-1]}"
-sleep 2
+sleep 1
 
-# A click on sensor 2 of the map, and then on "Show again".
-start "$program" dual-board --data "$work/dual-board" --ports auto --one-window
-sleep 6
-click 123 812 2
-click 55 995 0
-for number in {10..44}; do
-    import -window root -crop 800x310+30+625 +repage "$work/click$number.ppm"
+# A click on sensor 2, and then on "Show again".
+start "$program" dual-board --data "$work/data"
+sleep 4
+click 1110 100 2
+click 60 665 0
+for number in {10..54}; do
+    import -window root -crop 930x320+5+60 +repage "$work/click$number.ppm"
     sleep 0.2
 done
 convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 48 -layers optimize assets/click.gif
+
+# "Restart" in the window of board 2.
+sleep 10
+click 1234 284 2
+picture assets/dual-board.png

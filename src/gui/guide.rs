@@ -146,7 +146,7 @@ fn next_hint(snapshot: &Snapshot) -> Option<String> {
     }
     let programs = || snapshot.programs().map(|(_, program)| program);
     let sensors = || programs().flat_map(|program| &program.state.own_sensors);
-    let counters = || programs().filter(|program| program.setup.can("publish"));
+    let counters = || snapshot.programs().filter(|(_, program)| program.setup.can("publish"));
     let with_sensors = programs().find(|program| !program.state.own_sensors.is_empty());
     let (first, again, was_tried) = match (with_sensors, counters().next()) {
         (Some(program), _) => (
@@ -154,13 +154,10 @@ fn next_hint(snapshot: &Snapshot) -> Option<String> {
             "click a sensor again",
             sensors().any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
         ),
-        (None, Some(counter)) => (
-            format!(
-                "Click \"{}\" on the map, and then \"Publish one\" in the tab Selected.",
-                counter.name
-            ),
+        (None, Some((host, counter))) => (
+            format!("In {}, click \"{}\", and then \"Publish one\".", host.title, counter.name),
             "publish again",
-            counters().any(|program| program.state.shown.number("published") != Some(0)),
+            counters().any(|(_, program)| program.state.shown.number("published") != Some(0)),
         ),
         (None, None) => (
             "Click a broker, and then \"Add client\".".to_owned(),
