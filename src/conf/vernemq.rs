@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! vmq_bridge.tcp.north = 10.0.0.5:1883              connection north
-//! vmq_bridge.tcp.north.topic.1 = # out 1 "" a/ -->  address 10.0.0.5:1883
+//! vmq_bridge.tcp.north.topic.1 = * out 1 "" a/ -->  address 10.0.0.5:1883
 //!                                                   topic # out 1 "" a/
 //! ```
 //!
@@ -108,7 +108,12 @@ fn bridge(name: &str, entries: &[&Entry<'_>]) -> Vec<(usize, String)> {
                 let version = if value == "3" { "mqttv31" } else { "mqttv311" };
                 format!("bridge_protocol_version {version}")
             }
-            topic if topic.starts_with("topic.") => format!("topic {value}"),
+            topic if topic.starts_with("topic.") => {
+                // In VerneMQ's file `#` begins a comment, so patterns have `*` for it.
+                let (pattern, rest) =
+                    value.split_at(value.find(char::is_whitespace).unwrap_or(value.len()));
+                format!("topic {}{rest}", pattern.replace('*', "#"))
+            }
             other => match OPTIONS.iter().find(|(known, _)| *known == other) {
                 Some((_, mosquitto)) => format!("{mosquitto} {value}"),
                 // The reader of conf files reports it.
@@ -167,5 +172,14 @@ mod tests {
             "{error}"
         );
         assert!(error.contains("vernemq.conf:11: `sideways` is no direction"), "{error}");
+    }
+
+    #[test]
+    fn a_star_in_a_pattern_stands_for_all_levels() {
+        for (pattern, expected) in [("*", "#"), ("a/*", "a/#"), ("+/b/*", "+/b/#")] {
+            let conf = Config::parse("vernemq.conf", &TEXT.replace("a/#", pattern), "host")
+                .expect("no mistake");
+            assert_eq!(conf.settings.bridges[0].rules[0].pattern(), expected);
+        }
     }
 }
