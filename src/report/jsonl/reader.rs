@@ -55,9 +55,12 @@ impl<R: BufRead> Reader<R> {
         let mut reader = Self { from, header, line: 0, text: Vec::new(), broken: false };
         let header = match reader.next_line(MAX_HEADER_BYTES) {
             Ok(false) => Err("the file is empty; write a trace with --trace".to_owned()),
-            Ok(true) | Err(ReadError::Truncated { .. }) => std::str::from_utf8(&reader.text)
+            Ok(true) if matches!(reader.text[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => {
+                Err("the file is in UTF-16: save it as UTF-8".to_owned())
+            }
+            Ok(true) => std::str::from_utf8(&reader.text)
                 .map_err(|_| "this is no trace: its first line is no text".to_owned())
-                .and_then(Header::parse),
+                .and_then(|line| Header::parse(line.trim_start_matches('\u{feff}'))),
             Err(unreadable) => return Err(unreadable),
         };
         reader.header = header.map_err(|why| ReadError::Line { line: 1, why })?;
@@ -68,19 +71,13 @@ impl<R: BufRead> Reader<R> {
         &self.header
     }
 
-    /// Reads the next line, without its line feed. False at the end of the file.
+    /// Reads the next line. False at the end of the file.
     fn next_line(&mut self, max_bytes: u64) -> Result<bool, ReadError> {
         self.text.clear();
         self.line += 1;
         let read = (&mut self.from).take(max_bytes).read_until(b'\n', &mut self.text);
         let read = read.map_err(|why| ReadError::Unreadable { line: self.line, why })?;
-        if read == 0 {
-            return Ok(false);
-        }
-        match self.text.pop() {
-            Some(b'\n') => Ok(true),
-            _ => Err(ReadError::Truncated { line: self.line }),
-        }
+        Ok(read > 0)
     }
 
     fn entry(&mut self) -> Result<Option<Entry>, ReadError> {
@@ -88,7 +85,10 @@ impl<R: BufRead> Reader<R> {
             if self.text.iter().all(u8::is_ascii_whitespace) {
                 continue;
             }
-            let read = serde_json::from_slice(&self.text).map_err(|error| {
+            let read = serde_json::from_slice(self.text.trim_ascii_end()).map_err(|error| {
+                if !self.text.ends_with(b"\n") {
+                    return ReadError::Truncated { line: self.line };
+                }
                 let why = format!(
                     "this is no entry of a trace: {error}; correct or delete the line, or read the \
                      file with the twinboard that wrote it"

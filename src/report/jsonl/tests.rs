@@ -154,3 +154,26 @@ fn a_recorded_file_has_all_entries() {
     let error = Recorder::start(&nowhere, format, false).expect_err("no such folder").to_string();
     assert!(error.contains("no/such/folder cannot be written"), "{error}");
 }
+
+#[test]
+fn a_trace_that_an_editor_has_saved_is_read() {
+    let header = String::from_utf8(written(Header::new("x", 0), &[])).expect("text");
+    let clean = header + "{\"number\":1,\"at\":{\"secs\":1,\"nanos\":2},\"note\":\"x\"}\n";
+    let read = |text: &str| -> Vec<_> {
+        Reader::new(text.as_bytes())
+            .expect("a header")
+            .map(|entry| entry.expect("an entry"))
+            .collect()
+    };
+    assert_eq!(read(&clean).len(), 1);
+    for saved in [
+        &format!("\u{feff}{clean}"),
+        clean.trim_end(),
+        &clean.replace('\n', "\r\n"),
+        &format!("{clean} "),
+    ] {
+        assert_eq!(read(saved), read(&clean), "{saved:?}");
+    }
+    let error = Reader::new(&b"\xff\xfe{\0"[..]).expect_err("no UTF-8").to_string();
+    assert!(error.contains("UTF-16"), "{error}");
+}
