@@ -116,7 +116,7 @@ fn run_text(run: &str) -> anyhow::Result<String> {
     let path = Path::new(run);
     // Any version: the link of a newer or damaged version must not be reported as a missing file.
     let string = run.rsplit('#').next().unwrap_or(run);
-    if string.starts_with("tb") && string.contains(':') && !path.exists() {
+    if RunSpec::find_string(string).is_some() && !path.exists() {
         return Ok(string.to_owned());
     }
     text_file::read(path).with_context(|| format!("{run} cannot be read"))

@@ -25,6 +25,7 @@ pub mod remote;
 pub mod save;
 pub mod scenario;
 pub mod text_file;
+pub(crate) mod toml_error;
 mod vernemq;
 mod without_scenario;
 mod without_secrets;

@@ -141,6 +141,10 @@ pub trait Program: CloneProgram + Send + Sync {
     fn deadline(&self) -> Option<Duration> {
         None
     }
+    /// The values that a sensor can have, in words, if [`Input::Set`] cannot give it this one.
+    fn refuses(&self, _sensor: &SensorName, _value: &Value) -> Option<String> {
+        None
+    }
     /// What the program's window may show.
     fn state(&self) -> &ProgramState;
 }

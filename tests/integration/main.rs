@@ -40,4 +40,5 @@ mod sim;
 mod standby;
 mod store_trouble;
 mod tidy;
+mod values;
 mod watch;

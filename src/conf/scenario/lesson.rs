@@ -15,6 +15,7 @@ use super::read::{ScenarioReader, known_key};
 use super::{Expectation, Scenario, Step};
 use crate::conf::engine::Engine;
 use crate::conf::error::ConfError;
+use crate::conf::toml_error;
 use crate::mqtt::{Filter, PacketKind};
 
 /// The name of the file.
@@ -246,7 +247,7 @@ impl ScenarioReader<'_> {
                 // Without valid TOML, the order is not the fault.
                 let is_toml = toml::from_str::<toml::Table>(block).is_ok();
                 let help = known_key(error.message()).or(is_toml.then(|| help.to_owned()));
-                self.add_mistake(at, error.message(), help);
+                self.add_mistake(at, toml_error::cause(block, &error), help);
                 return None;
             }
         };

@@ -17,6 +17,7 @@ use crate::conf::engine::Engine;
 use crate::conf::error::{ConfError, Mistake, shown_line};
 use crate::conf::mosquitto::parse_address;
 use crate::conf::nearest::nearest;
+use crate::conf::toml_error;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::program::keys::parse_seconds;
 use crate::program::sensors::describe_shown;
@@ -61,7 +62,7 @@ pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
         let help = error.message().contains("missing field `title`").then(|| {
             "write a line `title = \"…\"` above the first `[[board]]`: it is the title of the window".to_owned()
         });
-        check.add_mistake(at, error.message(), help);
+        check.add_mistake(at, toml_error::cause(text, &error), help);
         ConfError { mistakes: std::mem::take(&mut check.mistakes) }
     })?;
     if let Some(board) = raw.board.iter().flatten().nth(MAX_BOARDS) {
@@ -153,7 +154,7 @@ impl ScenarioReader<'_> {
     }
 
     pub(super) fn add_mistake(&mut self, at: usize, what: impl Into<String>, help: Option<String>) {
-        let (what, line) = (what.into(), self.line_number(at));
+        let (what, line) = (toml_error::plain(&what.into()), self.line_number(at));
         let help = help.or_else(|| known_key(&what));
         let (file, text) = (self.file.to_owned(), shown_line(self.text, line));
         self.mistakes.push(Mistake { file, line: Some(line), text, help, ..Mistake::new(what) });
@@ -392,6 +393,9 @@ impl ScenarioReader<'_> {
                     let help = "write `ok = false`, or `to = 21.5`";
                     let what = "this needs the new state, or the new value";
                     self.add_mistake(at, what, Some(help.to_owned()));
+                } else if let Some(value) = to {
+                    // Not `ok`: saved random schedules have `ok = false` for sensors without a KO value, too.
+                    self.check_value(at, program, sensor, value);
                 }
             }
             StepAction::Stop(target)
@@ -536,6 +540,20 @@ impl ScenarioReader<'_> {
         let known: Vec<_> = known.map(|(name, _)| format!("`{name}`")).collect();
         let help = (!known.is_empty()).then(|| format!("there is {}", known.join(", ")));
         self.add_mistake(at, what, help);
+    }
+
+    fn check_value(
+        &mut self,
+        at: usize,
+        program: &str,
+        sensor: &SensorName,
+        value: &serde_json::Value,
+    ) {
+        let setup = self.programs.get(program).and_then(Option::as_ref);
+        if let Some(values) = setup.and_then(|setup| setup.start(0, None).refuses(sensor, value)) {
+            let what = format!("{} of `{program}` cannot be {value}", sensor.title());
+            self.add_mistake(at, what, Some(format!("`to` can be {values}")));
+        }
     }
 
     fn check_button(&mut self, at: usize, program: &str, sensor: &SensorName) {

@@ -449,7 +449,7 @@ fn settings_of_counters_and_tallies_are_read() {
     wrong("kind = 'counter', rate = -1", "`rate` is 0 to 10000 per second, not -1");
     wrong("kind = 'counter', rate = 20000", "`rate` is 0 to 10000 per second, not 20000");
     wrong("kind = 'counter', rate = nan", "not NaN");
-    wrong("kind = 'counter', rate = 'fast'", "expected f64");
+    wrong("kind = 'counter', rate = 'fast'", "this must be a number, not the text \"fast\"");
     wrong("kind = 'counter', topic = 'a/#'", "must not contain + or #");
     wrong("kind = 'counter', colour = 'red'", "a counter has no `colour`");
     wrong("kind = 'tally', topic = 'a#'", "# must stand alone");

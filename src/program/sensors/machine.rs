@@ -445,7 +445,7 @@ impl Program for Sensors {
                 output = Some(Output::Publish(self.fence.token(), fence));
             }
             Input::Message { topic, payload, retain } => {
-                self.receive(now, &topic, &payload, retain)
+                self.receive(now, &topic, &payload, retain);
             }
             Input::Acknowledged(token) if Fence::is_token(token) => {}
             Input::Acknowledged(token) => self.clicks.sent(token),
@@ -463,22 +463,61 @@ impl Program for Sensors {
         self.due.iter().flatten().min().copied()
     }
 
+    fn refuses(&self, name: &SensorName, value: &Value) -> Option<String> {
+        let sensor =
+            self.settings.sensors.iter().find(|sensor| sensor.name == *name && sensor.is_own())?;
+        sensor.value_for(value).is_none().then(|| match &sensor.values {
+            Values::Switch => "\"OK\" or \"KO\"".to_owned(),
+            Values::Range { least, most, .. } => format!("a number from {least} to {most}"),
+            Values::List(values) => {
+                values.iter().map(Value::to_string).collect::<Vec<_>>().join(" or ")
+            }
+        })
+    }
+
     fn state(&self) -> &ProgramState {
         &self.state
     }
 }
 
 impl Sensor {
-    /// The value for a command. True and false stand for a value that is OK or not; none if there is no such value.
+    /// The value for a command; none if the sensor cannot have it. Letter case, quotes around a number and a decimal comma
+    /// do not matter. "OK" and true stand for a value that is OK, "KO" and false for one that is not.
     fn value_for(&self, wanted: &Value) -> Option<Value> {
-        let Some(ok) = wanted.as_bool().filter(|_| self.values != Values::Switch) else {
-            return Some(wanted.clone());
+        let word = |value: &Value| plain_text(value).trim().to_lowercase();
+        let text = word(wanted);
+        let number = text.replace(',', ".").parse::<serde_json::Number>().ok();
+        let amount = number.as_ref().and_then(serde_json::Number::as_f64);
+        let named = match &self.values {
+            Values::Range { least, most, .. }
+                if amount.is_some_and(|amount| (*least..=*most).contains(&amount)) =>
+            {
+                number.map(Value::Number)
+            }
+            Values::List(values) if !wanted.is_boolean() => {
+                let is_like = |value: &&Value| {
+                    word(value) == text || amount.is_some() && value.as_f64() == amount
+                };
+                values
+                    .iter()
+                    .find(|value| *value == wanted)
+                    .or(values.iter().find(is_like))
+                    .cloned()
+            }
+            _ => None,
+        };
+        let ok = match text.as_str() {
+            "ok" | "true" if named.is_none() => true,
+            "ko" | "false" if named.is_none() => false,
+            _ => return named,
         };
         let candidates = match &self.values {
-            Values::Switch => Vec::new(),
+            Values::Switch => vec![ok.into()],
             Values::List(values) => values.clone(),
             Values::Range { least, most, step } => {
-                [(least + most) / 2.0, *most, *least].map(|value| rounded(value, *step)).into()
+                let usual =
+                    [(least + most) / 2.0, *most, *least].map(|value| rounded(value, *step));
+                usual.into_iter().chain(self.ok.iter().cloned()).collect()
             }
         };
         candidates.into_iter().find(|value| self.is_ok(value) == ok)

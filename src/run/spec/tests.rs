@@ -114,7 +114,7 @@ fn errors_say_what_is_wrong() {
         "step 1 by hand: a step by hand cannot be a wait",
     );
     let files = "run = 1\nscenario = 'mine'\n[files]\n'scenario.toml' = 'title = 1'";
-    check(files, "scenario.toml:1: invalid type");
+    check(files, "scenario.toml:1: this must be");
 }
 
 #[test]
@@ -160,4 +160,23 @@ fn a_run_opens_although_its_built_in_scenario_has_changed() {
     };
     timeline.go_to_first_moment();
     assert_eq!(open(&format!("{run}checksum = {}\n", timeline.checksum())), None);
+}
+
+#[test]
+fn a_link_opens_with_the_punctuation_of_a_chat_around_it() {
+    let spec = RunSpec::new(Folder::builtin("dual-board").expect("a built-in scenario"), 7);
+    let string = spec.to_compact_string().expect("a string");
+    for form in [
+        "<LINK>",
+        "(LINK).",
+        "“LINK”",
+        "\u{feff}LINK\u{200b}\r\n",
+        "[the run](LINK)",
+        "`LINK`,",
+        "LINK!",
+    ] {
+        let text = form.replace("LINK", &format!("http://lab:8000/#{string}"));
+        assert_eq!(RunSpec::read(&text).map(|read| read.seed).ok(), Some(7), "{form}");
+    }
+    assert_eq!(RunSpec::read(&format!("\"{string}\"")).map(|read| read.seed).ok(), Some(7));
 }

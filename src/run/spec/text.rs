@@ -37,6 +37,7 @@ use toml::Table;
 use super::{ManualStep, RunSpec, RunSpecError, Source, digest, open};
 use crate::conf::scenario::Step;
 use crate::conf::scenario::write::quoted;
+use crate::conf::toml_error;
 use crate::conf::{CheckedScenario, Folder, text_file};
 use crate::random::Random;
 use crate::run::timeline::Moment;
@@ -105,20 +106,26 @@ impl RunSpec {
     /// # Errors
     /// When the text is not a valid run.
     pub fn read(text: &str) -> Result<Self, RunSpecError> {
-        let trimmed = text.trim_start();
-        // The link of a web page ends with the string.
-        let link = trimmed.strip_prefix("http").and_then(|link| link.split_once('#'));
-        let trimmed = link.map_or(trimmed, |(_, run)| run);
-        if let Some((version, _)) = trimmed.strip_prefix("tb").and_then(|rest| rest.split_once(':'))
-            && !version.is_empty()
-            && version.bytes().all(|byte| byte.is_ascii_digit())
-        {
-            let Some(letters) = trimmed.strip_prefix(PREFIX) else {
-                return Err(RunSpecError::Version(version.to_owned()));
-            };
-            return body(&decompress(letters)?);
+        let Some((version, letters)) = Self::find_string(text) else { return body(text) };
+        if format!("tb{version}:") != PREFIX {
+            return Err(RunSpecError::Version(version.to_owned()));
         }
-        body(text)
+        body(&decompress(letters)?)
+    }
+
+    /// The version and the letters of a compact string, alone or at the end of a link. Chats and mails put brackets,
+    /// quotes or a full stop around it.
+    pub(crate) fn find_string(text: &str) -> Option<(&str, &str)> {
+        // A comment of a run's file begins with `#`.
+        let text =
+            text.trim_start_matches(|letter: char| !letter.is_alphanumeric() && letter != '#');
+        let link =
+            text.split_once('#').filter(|(page, _)| !page.is_empty() && !page.contains('\n'));
+        let (version, rest) =
+            link.map_or(text, |(_, run)| run).strip_prefix("tb")?.split_once(':')?;
+        let is_end = |letter: char| letter.is_ascii_punctuation() && !matches!(letter, '-' | '_');
+        let is_number = !version.is_empty() && version.bytes().all(|byte| byte.is_ascii_digit());
+        is_number.then(|| (version, rest.split(is_end).next().unwrap_or(rest)))
     }
 
     fn body(&self) -> Result<String, RunSpecError> {
@@ -174,14 +181,16 @@ fn literal(text: &str) -> String {
 /// Decodes the part after the prefix. Ignores white space, because mail programs wrap long lines.
 fn decompress(letters: &str) -> Result<String, RunSpecError> {
     let damaged = |why: String| RunSpecError::Damaged(why);
-    let letters: String = letters.chars().filter(|letter| !letter.is_whitespace()).collect();
+    let letters: String = letters.chars().filter(char::is_ascii_graphic).collect();
     let bytes = URL_SAFE_NO_PAD.decode(letters).map_err(|why| damaged(why.to_string()))?;
     text_file::read_from(ZlibDecoder::new(&*bytes)).map_err(|why| damaged(why.to_string()))
 }
 
 fn body(text: &str) -> Result<RunSpec, RunSpecError> {
-    let invalid =
-        |why: &toml::de::Error| RunSpecError::Invalid(why.to_string().trim_end().to_owned());
+    let invalid = |why: &toml::de::Error| {
+        let with_place = why.to_string().replace(why.message(), &toml_error::cause(text, why));
+        RunSpecError::Invalid(with_place.trim_end().to_owned())
+    };
     let table: Table = toml::from_str(text).map_err(|why| invalid(&why))?;
     match table.get("run") {
         Some(toml::Value::Integer(version)) if u64::try_from(*version) == Ok(VERSION) => {}

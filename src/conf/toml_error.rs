@@ -1,0 +1,129 @@
+//! Puts the errors of the TOML reader into the words of the manual, and names characters that word processors and
+//! chats have put into a file. It knows no keys.
+
+/// What is wrong with `text`.
+pub(crate) fn cause(text: &str, error: &toml::de::Error) -> String {
+    let is_toml = || text.parse::<toml::Table>().is_ok();
+    let character = error.span().and_then(|span| odd_character(text, span.start));
+    character.filter(|_| !is_toml()).unwrap_or_else(|| plain(error.message()))
+}
+
+/// The first character in the line around `at` that only looks right.
+fn odd_character(text: &str, at: usize) -> Option<String> {
+    let start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
+    let line = text[start..].lines().next()?;
+    let line: Vec<char> =
+        if start == 0 { line.trim_start_matches('\u{feff}') } else { line }.chars().collect();
+    let (mut quote, mut lists) = (None, 0);
+    for (index, &letter) in line.iter().enumerate() {
+        let is_digit = |index: usize| line.get(index).is_some_and(char::is_ascii_digit);
+        let (name, advice) = match letter {
+            '“' | '”' | '„' | '‘' | '’' | '‚' | '«' | '»'
+                if quote.is_none_or(|open| !line[index..].contains(&open)) =>
+            {
+                (format!("the typographic quote {letter}"), "write a straight \"")
+            }
+            _ if quote.is_some() => {
+                quote
+                    .take_if(|open| *open == letter && (letter == '\'' || line[index - 1] != '\\'));
+                continue;
+            }
+            '#' => break,
+            ',' if lists == 0 && is_digit(index.wrapping_sub(1)) && is_digit(index + 1) => {
+                ("a decimal comma".to_owned(), "write a point")
+            }
+            '–' | '—' | '−' => (format!("the dash {letter}"), "write -"),
+            '\u{a0}' | '\u{202f}' => ("a no-break space".to_owned(), "write a normal space"),
+            '\u{ad}' | '\u{2000}'..='\u{200f}' | '\u{2060}' | '\u{3000}' | '\u{feff}' => {
+                (format!("the invisible character U+{:04X}", u32::from(letter)), "delete it")
+            }
+            _ => {
+                quote = Some(letter).filter(|letter| matches!(letter, '"' | '\''));
+                lists += i32::from(letter == '[') - i32::from(letter == ']');
+                continue;
+            }
+        };
+        return Some(format!("column {} has {name}: {advice}", index + 1));
+    }
+    None
+}
+
+/// Rewrites a message such as "invalid type: string "30", expected u64". Other messages stay as they are.
+pub(crate) fn plain(message: &str) -> String {
+    let starts = ["invalid type: ", "invalid value: ", "invalid length "];
+    let parts = starts.into_iter().find_map(|start| message.split_once(start));
+    let parts = parts.and_then(|(before, rest)| Some((before, rest.rsplit_once(", expected ")?)));
+    let Some((before, (found, expected))) = parts else { return message.to_owned() };
+    // A second line can name the key.
+    let (expected, key) = expected.split_once('\n').unwrap_or((expected, ""));
+    let expected = match expected {
+        "u8" => "a whole number from 0 to 255",
+        "u16" => "a whole number from 0 to 65535",
+        "u32" => "a whole number from 0 to 4294967295",
+        "u64" | "usize" => "a whole number, 0 or more",
+        "i32" | "i64" => "a whole number",
+        "f32" | "f64" => "a number",
+        "a boolean" => "true or false",
+        "a string" => "a text in quotes",
+        "a sequence" => "a list in [ ]",
+        "a tuple of size 2" | "an array of length 2" => "a list of two values, such as [10, 40]",
+        "fewer elements in array" => "a shorter list",
+        other if other == "a map" || other.starts_with("struct ") => "a table, such as { key = 1 }",
+        other => other,
+    };
+    let found = match found {
+        "sequence" => "a list".to_owned(),
+        "map" => "a table".to_owned(),
+        count if count.parse::<usize>().is_ok() => format!("a list of {count}"),
+        other => match other.strip_prefix("string ") {
+            Some(text) => format!("the text {text}"),
+            None => other[other.find('`').unwrap_or(0)..].to_owned(),
+        },
+    };
+    let subject = key.trim().strip_prefix("in ").unwrap_or("this");
+    format!("{before}{subject} must be {expected}, not {found}")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::conf::Folder;
+
+    /// The error of the greenhouse, after one change of its files.
+    fn error(old: &str, new: &str) -> String {
+        let mut folder = Folder::builtin("greenhouse").expect("a built-in scenario");
+        for text in folder.files.values_mut() {
+            *text = text.replacen(old, new, 1);
+        }
+        folder.open("host").err().map(|error| error.to_string()).unwrap_or_default()
+    }
+
+    #[test]
+    fn errors_name_the_character_or_the_kind_of_value() {
+        for (old, new, expected) in [
+            ("\"Greenhouse\"", "“Greenhouse”", "column 9 has the typographic quote “"),
+            ("\"Greenhouse\"", "\"Greenhouse”", "column 20 has the typographic quote ”"),
+            ("title = ", "title\u{a0}= ", "column 6 has a no-break space"),
+            ("title = ", "\u{200b}title = ", "column 1 has the invisible character U+200B"),
+            ("[10, 40], step = 0.5", "[10,40], step = 0,5", "column 67 has a decimal comma"),
+            ("[10, 40]", "[–10, 40]", "has the dash –"),
+            ("within = 30", "within = 1.5", "must be a whole number, 0 or more, not `1.5`"),
+            ("within = 30", "within = \"30\"", "0 or more, not the text \"30\""),
+            (
+                "[10, 40]",
+                "\"10 to 40\"",
+                "must be a list of two values, such as [10, 40], not the text",
+            ),
+            ("[10, 40]", "[10]", "such as [10, 40], not a list of 1"),
+            ("publish = true", "publish = \"yes\"", "must be true or false"),
+            ("{ name = \"pump\" }", "\"pump\"", "must be a table"),
+        ] {
+            let error = error(old, new);
+            assert!(error.contains(expected), "{new}: {error}");
+        }
+        assert_eq!(
+            error("\"Greenhouse\"", "\"“Green”\u{a0}house – 1,5\""),
+            "",
+            "texts can have all characters"
+        );
+    }
+}
