@@ -68,6 +68,6 @@ done
 convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 48 -layers optimize assets/click.gif
 
 # "Restart" in the window of board 2.
-sleep 10
+sleep 18
 click 1234 284 2
 picture assets/dual-board.png

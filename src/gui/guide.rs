@@ -18,6 +18,7 @@ use crate::program::Origin;
 use crate::run::script::{Script, ScriptAction};
 use crate::trace::Event;
 use crate::world::Snapshot;
+use crate::world::condition::holds;
 
 /// How long a sentence of the demo stays before the next step.
 const READING_TIME: Duration = Duration::from_secs(4);
@@ -43,6 +44,10 @@ pub struct Guide {
     pub is_done: bool,
     demo: Option<Demo>,
     help_is_open: bool,
+    /// Whether a simulated run played its script in the last frame.
+    played_script: bool,
+    /// How many commands were done when that script ended as expected.
+    concluded_at: Option<u64>,
 }
 
 impl Guide {
@@ -75,6 +80,31 @@ impl Guide {
         let notice = demo.show(ui, clock);
         self.demo.take_if(|_| ends);
         Some(notice)
+    }
+
+    /// Notices the end of a simulated run's script. Returns whether it played until this frame.
+    pub fn follow_script(&mut self, snapshot: &Snapshot) -> bool {
+        let plays = snapshot.run_status.as_ref().is_some_and(|run| run.script.is_some());
+        let played = std::mem::replace(&mut self.played_script, plays);
+        if played && !plays {
+            let mut expected = snapshot.system.expectations.iter();
+            self.concluded_at = expected
+                .all(|own| holds(&own.condition, snapshot))
+                .then_some(snapshot.commands_done);
+        }
+        played
+    }
+
+    /// Shows how far a simulated run has played its script, and returns the sentence of the step. The last one stays
+    /// until the next command.
+    pub fn script_sentence(&self, ui: &mut Ui, snapshot: &Snapshot) -> Option<Notice> {
+        let steps = &snapshot.system.steps;
+        let end = (self.concluded_at == Some(snapshot.commands_done))
+            .then_some((steps.len(), steps.len()));
+        let (done, all) = snapshot.run_status.as_ref()?.script.or(end)?;
+        let say = steps.iter().take(done + 1).rev().find_map(|step| step.say.clone())?;
+        ui.label(RichText::new(format!("{done} of {all}")).small().weak());
+        Some((say, theme::palette(ui).warn_fill))
     }
 
     /// Shows the buttons of the next hint, and returns it.
@@ -120,15 +150,6 @@ impl Guide {
             self.help_is_open = false;
         }
     }
-}
-
-/// Shows how far a simulated run has played its script, and returns the sentence of the step.
-pub fn script_sentence(ui: &mut Ui, snapshot: &Snapshot) -> Option<Notice> {
-    let (done, all) = snapshot.run_status.as_ref()?.script?;
-    let steps = snapshot.system.steps.iter().take(done + 1);
-    let say = steps.rev().find_map(|step| step.say.clone())?;
-    ui.label(RichText::new(format!("{done} of {all}")).small().weak());
-    Some((say, theme::palette(ui).warn_fill))
 }
 
 /// Whether the system has a script that can be played now. A simulated run plays it by itself.

@@ -71,8 +71,6 @@ pub struct Lab {
     map: Map,
     /// What the map needed at first.
     map_height: Option<f32>,
-    /// Whether a simulated run played its script in the last frame.
-    played_script: bool,
     fresh_start: FreshStart,
     guide: Guide,
     lesson: Option<LessonPage>,
@@ -677,10 +675,8 @@ impl Lab {
         self.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
         let (ports, errors): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|(title, _)| title == PORT);
-        let script = snapshot.run_status.as_ref().and_then(|run| run.script);
         // A script has sentences of its own for what it starts.
-        let plays_script = script.is_some_and(|(done, all)| done < all);
-        self.restore.is_dismissed |= std::mem::replace(&mut self.played_script, plays_script);
+        self.restore.is_dismissed |= self.guide.follow_script(snapshot);
         let restored = restored.filter(|_| !self.restore.is_dismissed);
         self.error(ui, &errors)
             .or_else(|| self.change(ui, outbox))
@@ -693,7 +689,7 @@ impl Lab {
                 Some((text, ui.visuals().selection.bg_fill))
             })
             .or_else(|| self.error(ui, &ports))
-            .or_else(|| guide::script_sentence(ui, snapshot))
+            .or_else(|| self.guide.script_sentence(ui, snapshot))
             .or_else(|| self.guide.hint(ui, snapshot, clock))
             .unwrap_or_else(|| (self.map.last_hop().to_owned(), Color32::TRANSPARENT))
     }

@@ -1178,3 +1178,24 @@ fn a_fault_that_waits_for_its_packet_moves_no_button() {
     app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
     assert_eq!(places(&app), before);
 }
+
+#[test]
+fn the_conclusion_of_a_simulated_script_stays_if_it_is_true() {
+    let mut lab = SimLab::builtin("dual-board");
+    let failed = lab.snapshot();
+    let expected = lab
+        .click("card1_monitor", 1)
+        .click("card1_monitor", 3)
+        .click("card2_monitor", 5)
+        .snapshot();
+    let mut app = TestApp::docked(&failed);
+    for (end, is_shown) in [(failed, false), (expected, true)] {
+        for script in [Some((2, 5)), None] {
+            app.update(&Snapshot {
+                run_status: Some(RunStatus { script, ..fixtures::run_status() }),
+                ..end.clone()
+            });
+        }
+        assert_eq!(app.shows_part("no state was lost"), is_shown);
+    }
+}
