@@ -13,7 +13,9 @@ use crate::bench::error::LoadError;
 use crate::bench::process_usage;
 
 /// How long a broker may send nothing before a run fails.
-pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
+pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(10 * SLOWDOWN);
+/// Without optimization the load and the broker are so many times slower, and silence means less.
+pub(super) const SLOWDOWN: u64 = if crate::IS_OPTIMIZED { 1 } else { 10 };
 /// How often the stop flag is checked.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Long enough that no run needs PINGREQ. Some brokers refuse 0.

@@ -15,7 +15,7 @@ const MAX_ON_THE_WAY: u64 = 50_000;
 /// How many messages are sent one at a time before the measurement.
 const WARM_UP: u64 = 100;
 /// After this time a message of QoS 0 that is sent alone is lost.
-const LOST_AFTER: Duration = Duration::from_secs(1);
+const LOST_AFTER: Duration = Duration::from_secs(super::context::SLOWDOWN);
 /// More latencies than a run has. Their memory is allocated before the measurement.
 const MAX_SAMPLES: usize = 1 << 20;
 /// How long a message may wait at most before it is sent, with a rate.

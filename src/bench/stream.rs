@@ -14,7 +14,7 @@ use crate::bench::results::{LoadResult, Measurement};
 
 const FILTER: &str = "load/#";
 /// If no message arrives for this time, those in flight are lost.
-const LOST_AFTER: Duration = Duration::from_secs(2);
+const LOST_AFTER: Duration = Duration::from_secs(2 * super::context::SLOWDOWN);
 /// How often a probe is sent until one arrives.
 const PROBE_EVERY: Duration = Duration::from_millis(20);
 

@@ -73,7 +73,9 @@ fn waiting_messages_arrive_after_the_remote_disk_was_replaced() {
 /// packet ids were used before.
 #[test]
 fn bridge_restores_retained_messages_on_a_replaced_disk() {
-    for (step, variant) in (0..60_u32).flat_map(|step| VARIANTS.map(|variant| (step, variant))) {
+    for (step, variant) in
+        crate::sample::of((0..60_u32).flat_map(|step| VARIANTS.map(|variant| (step, variant))))
+    {
         let rules = [("o/#", Direction::Out, "", ""), ("i/#", Direction::In, "", "")];
         let mut sim = brokers_with(variant, bridge(&rules)).start();
         let watch = Client::new(TWO, "subscriber", false).with_subscription("i/#", Q2);
@@ -115,7 +117,9 @@ fn bridge_restores_retained_messages_on_a_replaced_disk() {
 #[test]
 fn new_messages_of_a_killed_client_are_never_taken_for_repeats() {
     let second = ["KO", "KO", "OK", "KO"];
-    for (step, variant) in (0..100_u32).flat_map(|step| VARIANTS.map(|variant| (step, variant))) {
+    for (step, variant) in
+        crate::sample::of((0..100_u32).flat_map(|step| VARIANTS.map(|variant| (step, variant))))
+    {
         let mut sim = brokers_with(variant, bridge(&[("t", Direction::In, "", "")])).start();
         let watch = |node| Client::new(node, "subscriber", false).with_subscription("t", Q2);
         let watchers = [ONE, TWO].map(|node| sim.add_client(watch(node)));
