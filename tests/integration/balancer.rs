@@ -227,7 +227,7 @@ fn a_broker_with_passwords_gets_clients() {
     broker.start();
     let (port, http, file) = (free_port(), free_port(), folder.path().join("balancer.toml"));
     let text = format!(
-        "listen = \"127.0.0.1:{port}\"\nhttp = \"127.0.0.1:{http}\"\ncheck_every = 0.1\n\
+        "listen = \"127.0.0.1:{port}\"\nhttp = \"127.0.0.1:{http}\"\ncheck_every = 1\n\
          [[broker]]\nname = \"one\"\naddress = \"{}\"\n",
         broker.address()
     );
@@ -261,7 +261,7 @@ fn the_command_gives_clients_to_brokers_that_are_well() {
         format!("[[broker]]\nname = \"{name}\"\naddress = \"{}\"\n", broker.address())
     };
     let text = format!(
-        "listen = \"127.0.0.1:{port}\"\nhttp = \"127.0.0.1:{http}\"\ncheck_every = 0.1\n{}{}",
+        "listen = \"127.0.0.1:{port}\"\nhttp = \"127.0.0.1:{http}\"\ncheck_every = 1\n{}{}",
         broker("one", &one),
         broker("two", &two)
     );

@@ -555,9 +555,9 @@ async fn a_balancer_has_tls_on_both_sides() {
             brokers: vec![BalancedBroker { name: "one".to_owned(), connector, tls: own }],
             translator: ends_tls.then(|| translator(&tls)).flatten(),
             round_robin: false,
-            check_every: Duration::from_millis(100),
+            // The first check begins at once, and this is its time limit, too.
+            check_every: Duration::from_secs(30),
             http: Some(listener),
-            // On a busy machine, a check can be late.
             on_change: Arc::new(|_| {}),
         });
         let balancer = balancer.expect("a port");
