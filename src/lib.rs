@@ -28,6 +28,7 @@
 //! freeze          stops the tasks of a node without ending them
 //! child_process   starts processes that only this program ends
 //! random          random numbers that can be repeated
+//! manual          compares tables of the manual with the code, in tests
 //! sample          how much of a long search the tests try
 //! defect          mistakes that tests plant, to see that they are found
 //! ```
@@ -142,9 +143,9 @@
 //!
 //! # How to add an option of mosquitto.conf
 //!
-//! 1. `conf/mosquitto/names.rs`: its name, in the list of the supported options.
+//! 1. `conf/mosquitto/options.rs`: its row in the table. `TWINBOARD_WRITE_MANUAL=1 cargo test manual` updates the manual.
 //! 2. `broker/settings.rs`: a field of [`broker::Limits`], or of `BridgeSettings`.
-//! 3. `conf/mosquitto/general.rs`, `listener.rs` or `bridge.rs`: how it is read.
+//! 3. `conf/mosquitto/general.rs`, `listener.rs` or `bridge.rs`: which field its value sets.
 //! 4. `broker/accept.rs`, `publish.rs` or `subscribe.rs`: where the broker obeys it.
 //!
 //! # How to add a kind of program
@@ -213,6 +214,8 @@ pub mod engine;
 mod freeze;
 pub mod gui;
 pub mod lint;
+#[cfg(test)]
+mod manual;
 pub mod mqtt;
 #[cfg(feature = "live")]
 pub mod net;

@@ -83,7 +83,8 @@ pub fn balancer(args: &Balancer) -> anyhow::Result<ExitCode> {
 fn read(path: &Path) -> anyhow::Result<Config> {
     let file = path.display();
     let text = text_file::read(path).with_context(|| format!("{file} cannot be read"))?;
-    let config: Config = toml::from_str(&text).with_context(|| file.to_string())?;
+    let config: Config = crate::conf::toml_error::parse(&file.to_string(), &text)
+        .map_err(crate::conf::ConfError::from)?;
     ensure!(
         !config.broker.is_empty(),
         "{file} has no broker: add a [[broker]] with name and address"

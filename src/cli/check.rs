@@ -11,6 +11,7 @@ use crate::conf::mosquitto::{self, Config};
 use crate::conf::{Folder, Mistake};
 use crate::lint::{self, CHECKS, Finding, Node, Severity, System};
 use crate::mqtt::Topic;
+use crate::net::tls;
 use crate::report;
 
 /// Find problems in conf files and scenarios before you run them.
@@ -107,6 +108,40 @@ pub fn conf_files(folder: &Path) -> System {
     checked.confs
 }
 
+/// Adds the notes that need the library for TLS.
+fn check_certificates(conf: &mut Config) {
+    let listeners = conf
+        .listeners
+        .iter()
+        .filter_map(|own| Some((&own.transport.tls.as_ref()?.certificate, own.line, true)));
+    let bridges = conf.settings.bridges.iter().zip(&conf.lines.bridges);
+    let bridges = bridges.filter_map(|(own, lines)| {
+        Some((own.tls.as_ref()?.certificate.as_ref()?, lines.connection, false))
+    });
+    let all = listeners.chain(bridges).filter(|(files, ..)| {
+        [&files.chain, &files.key].into_iter().chain(&files.issuers).all(|path| path.is_file())
+    });
+    let notes = all.filter_map(|(files, line, stops)| {
+        let what = format!(
+            "the key in {} does not belong to the certificate in {}",
+            files.key.display(),
+            files.chain.display()
+        );
+        let help = "use the key with which the certificate was made";
+        let note = match (tls::has_wrong_key(files), stops) {
+            (true, true) => Mistake::refused(what, help),
+            (true, false) => Mistake::misleading(what, help),
+            (false, _) => {
+                Mistake::misleading(tls::expiry_warning(&files.chain)?, "get a new certificate")
+            }
+        };
+        let (file, line) = conf.at(line);
+        Some(Mistake { file: file.to_owned(), line: Some(line), ..note })
+    });
+    let notes: Vec<_> = notes.collect();
+    conf.notes.extend(notes);
+}
+
 /// The files that were read so far.
 #[derive(Default)]
 struct CheckedFiles {
@@ -188,7 +223,12 @@ impl CheckedFiles {
 
     /// The brokers that belong together.
     fn systems(self) -> Vec<System> {
-        std::iter::once(self.confs).chain(self.scenarios).collect()
+        let mut systems: Vec<_> = std::iter::once(self.confs).chain(self.scenarios).collect();
+        systems
+            .iter_mut()
+            .flat_map(|system| &mut system.nodes)
+            .for_each(|node| check_certificates(&mut node.conf));
+        systems
     }
 
     fn findings(self) -> (Vec<Finding>, usize) {

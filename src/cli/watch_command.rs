@@ -4,6 +4,7 @@ use serde::Deserialize;
 
 use crate::cable::fault::NAMES;
 use crate::cable::{CableCommand, Fault};
+use crate::conf::{characters, toml_error};
 
 /// The answer to `help`.
 pub const HELP: &str = r#"  fault drop = { packet = "PUBREC" }       set a fault at all cables
@@ -81,8 +82,11 @@ pub fn fault(text: &str) -> Result<Fault, String> {
     struct FaultLine {
         fault: Fault,
     }
-    let line: FaultLine = toml::from_str(&format!("fault = {{ {text} }}"))
-        .map_err(|error| format!("`{text}` is no fault: {}", error.message()))?;
+    let line: FaultLine = toml::from_str(&format!("fault = {{ {text} }}")).map_err(|error| {
+        let cause =
+            characters::first_odd(text).unwrap_or_else(|| toml_error::plain(error.message()));
+        format!("`{text}` is no fault: {cause}")
+    })?;
     Ok(line.fault)
 }
 

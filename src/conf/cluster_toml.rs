@@ -16,6 +16,7 @@ use serde::Deserialize;
 
 use super::error::Mistake;
 use super::mosquitto::{DEFAULT_PORT, GOSSIP_PORT};
+use super::toml_error;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -52,12 +53,9 @@ fn gossip_address() -> SocketAddr {
 /// # Errors
 /// When it is no TOML, or has other keys.
 pub(super) fn as_conf(file: &str, text: &str) -> Result<String, Mistake> {
-    let [node] = toml::from_str::<File>(text)
-        .map_err(|error| {
-            let help = "only `[[cluster]]` is read from TOML: write the rest as a mosquitto.conf";
-            Mistake::of_file(file, error.to_string().trim_end().to_owned(), help)
-        })?
-        .cluster;
+    let help = "only `[[cluster]]` is read from TOML: write the rest as a mosquitto.conf";
+    let [node] =
+        toml_error::parse::<File>(file, text).map_err(|error| error.with_help(help))?.cluster;
     let mut lines = vec![format!("listener {DEFAULT_PORT}"), "allow_anonymous true".to_owned()];
     if node.enabled {
         if let Some(address) = node.peer_addr {
@@ -108,6 +106,6 @@ mod tests {
         };
         check("[[cluster]]\nnode = \"a\"\n", "unknown field `node`");
         check("[server]\n", "only `[[cluster]]` is read");
-        check("[[cluster]]\nseeds = 1\n", "invalid type");
+        check("[[cluster]]\nseeds = 1\n", "a.toml:2: this must be a list");
     }
 }

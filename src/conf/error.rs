@@ -19,10 +19,12 @@ pub enum MistakeKind {
     Unsupported,
     /// A note: with this listener, no client can connect.
     RefusesAll,
-    /// A note: mosquitto accepts the line, but it does not do what it seems to do.
+    /// Mosquitto accepts the line, but it does not do what it seems to do.
     Misleading,
     /// An empty pattern in a `topic` line, without both prefixes.
     EmptyPattern,
+    /// A note: mosquitto does not start with the line, though Twinboard's broker can read it.
+    Refused,
 }
 
 /// A mistake in a file.
@@ -50,6 +52,39 @@ impl Mistake {
     /// A mistake that is not in a single line.
     pub fn of_file(file: &str, what: impl Into<String>, help: impl Into<String>) -> Self {
         Self { file: file.to_owned(), ..Self::new(what).with_help(help) }
+    }
+
+    pub(crate) fn misleading(what: impl Into<String>, help: impl Into<String>) -> Self {
+        Self::new(what).with_help(help).with_kind(MistakeKind::Misleading)
+    }
+
+    pub(crate) fn refused(what: impl Into<String>, help: impl Into<String>) -> Self {
+        Self::new(what).with_help(help).only_in_mosquitto()
+    }
+
+    /// The same as a note for a broker that starts with the line.
+    pub(super) fn only_in_mosquitto(self) -> Self {
+        if self.kind != MistakeKind::Invalid {
+            return self;
+        }
+        Self {
+            message: format!("mosquitto 2.1 does not start: {}", self.message),
+            kind: MistakeKind::Refused,
+            ..self
+        }
+    }
+
+    /// Whether mosquitto does not start because of it. It must be no hint of `Config::notes`.
+    pub(crate) fn stops_mosquitto(&self) -> bool {
+        matches!(self.kind, MistakeKind::Invalid | MistakeKind::EmptyPattern | MistakeKind::Refused)
+    }
+
+    /// Adds the character that causes it, as `characters` describes it.
+    pub(super) fn with_cause(self, cause: Option<String>) -> Self {
+        let Some((what, advice)) = cause.as_ref().and_then(|cause| cause.split_once(": ")) else {
+            return self;
+        };
+        Self { message: format!("{}; {what}", self.message), ..self.with_help(advice) }
     }
 
     pub(super) fn with_help(self, help: impl Into<String>) -> Self {

@@ -334,7 +334,7 @@ impl Folder {
                     let joined = include::join(&text.file, &text.text, &others);
                     let mut read = read_for(&board.engine, &text.file, &joined, host, &others);
                     if let Some(folder) = &text.folder {
-                        read.0.find_certificates_in(folder);
+                        read.0.find_certificates(|path| folder.join(path));
                     }
                     mistakes.extend(read.1);
                     (text.text, text.origins) = (joined.text, joined.origins);
@@ -767,8 +767,9 @@ mod tests {
         let choice = ["one=mosquitto".parse().expect("a choice")];
         let opened = read.open_with("host", &choice).expect("a scenario for mosquitto");
         let notes: Vec<_> = opened.confs[0].notes.iter().map(ToString::to_string).collect();
-        assert_eq!(notes.len(), 1, "{notes:?}");
-        assert!(notes[0].contains("one.conf:4: `new_option` is not known here: mosquitto decides"));
+        assert_eq!(notes.len(), 2, "{notes:?}");
+        assert!(notes[0].contains("`users` cannot be read"));
+        assert!(notes[1].contains("one.conf:4: `new_option` is not known here: mosquitto decides"));
         assert_eq!(opened.texts[0].text, one);
         assert_eq!(opened.texts[0].folder.as_deref(), Some(temp_folder.path()));
     }

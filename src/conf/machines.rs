@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use super::Folder;
 use super::folder::SCENARIO_FILE;
-use super::mosquitto::{Config, DEFAULT_PORT, HOST, Line, is_own_option};
+use super::mosquitto::{Config, DEFAULT_PORT, Document, HOST, bridge_address, is_own_option};
 use super::scenario::{Board, Scenario};
 use crate::broker::Address;
 
@@ -84,46 +84,38 @@ impl Folder {
 }
 
 fn machine_conf(own: &Machine, text: &str, all: &[Machine]) -> String {
-    let mut new = format!("# The broker of {}, at {}.\n", own.board.title, own.address);
-    let text = text.trim_start_matches('\u{feff}');
-    let lines = || text.lines().filter_map(|raw| Line::parse(0, raw));
-    let has = |option: &str| lines().any(|line| line.option == option);
-    if has("persistence") && !has("persistence_location") {
-        new.push_str(&format!(
-            "# The folder of Debian's package. Other systems may have another one.\n{STATE}\n"
-        ));
+    let mut document = Document::without_marks(text);
+    let mut top = vec![format!("# The broker of {}, at {}.", own.board.title, own.address)];
+    if document.has("persistence") && !document.has("persistence_location") {
+        top.extend(
+            ["# The folder of Debian's package. Other systems may have another one.", STATE]
+                .map(str::to_owned),
+        );
     }
-    if !(has("listener") || has("port")) {
-        new.push_str(&format!("listener {}\n", own.address.port));
+    if own.config.listeners.is_empty() {
+        top.push(format!("listener {}", own.address.port));
     }
-    for raw in text.lines() {
-        let Some(line) = Line::parse(0, raw) else {
-            new.push_str(&format!("{raw}\n"));
-            continue;
-        };
-        let port = |word: &str| Some(own.address_of(word.parse().ok()?)?.port);
-        let first = line.words().next().unwrap_or_default();
-        let changed = match line.option {
-            "listener" | "port" => port(first).map(|port| format!("{} {port}", line.option)),
-            "bind_address" if line.value == "127.0.0.1" => {
-                Some(format!("# Only in the lab: {}", line.text))
+    document.edit(|entry| {
+        Some(vec![match entry.name() {
+            "listener" | "port" => {
+                let port = own.address_of(entry.port()?)?.port;
+                entry.with_words(|at, _| {
+                    Some(if at == 0 { port.to_string() } else { String::new() })
+                })
             }
-            "address" | "addresses" => {
-                let words = line.words().map(|word| {
-                    let address = super::mosquitto::address(word).ok().filter(Address::is_loopback);
-                    let real =
-                        address.and_then(|at| all.iter().find_map(|own| own.address_of(at.port)));
-                    real.map_or_else(|| word.to_owned(), |real| real.to_string())
-                });
-                Some(format!("{} {}", line.option, words.collect::<Vec<_>>().join(" ")))
+            "bind_address" if entry.text() == "127.0.0.1" => {
+                format!("# Only in the lab: {}", entry.line.text)
             }
-            option if is_own_option(option) => Some(format!("# Only in Twinboard: {}", line.text)),
-            _ => None,
-        };
-        new.push_str(&changed.unwrap_or_else(|| raw.to_owned()));
-        new.push('\n');
-    }
-    new
+            "address" => entry.with_words(|_, word| {
+                let address = bridge_address(word).filter(Address::is_loopback)?;
+                Some(all.iter().find_map(|own| own.address_of(address.port))?.to_string())
+            }),
+            option if is_own_option(option) => format!("# Only in Twinboard: {}", entry.line.text),
+            _ => return None,
+        }])
+    });
+    document.insert(0, top);
+    document.to_string()
 }
 
 #[cfg(test)]

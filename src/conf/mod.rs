@@ -11,6 +11,7 @@
 //! programs and bridges are plain strings here.
 
 pub mod builtin;
+pub(crate) mod characters;
 mod cluster_toml;
 pub mod compatibility;
 pub mod edit;

@@ -20,12 +20,17 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// # Errors
 /// As [`read`].
 pub fn read_from(from: impl Read) -> io::Result<String> {
+    decode(bytes(from)?).map_err(io::Error::other)
+}
+
+/// The bytes of a file that is not too large.
+pub(super) fn bytes(from: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > MAX_BYTES {
         return Err(io::Error::other(format!("it has more than {} MB", MAX_BYTES / 1_000_000)));
     }
-    decode(bytes).map_err(io::Error::other)
+    Ok(bytes)
 }
 
 fn decode(bytes: Vec<u8>) -> Result<String, String> {

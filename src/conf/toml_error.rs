@@ -1,6 +1,18 @@
 //! Puts the errors of the TOML reader into the words of the manual, and names characters that word processors and
 //! chats have put into a file. It knows no keys.
 
+use super::characters::{describe, is_typographic_quote};
+use super::error::Mistake;
+
+/// Parses a file.
+pub(crate) fn parse<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> Result<T, Mistake> {
+    toml::from_str(text).map_err(|error| {
+        let line =
+            error.span().and_then(|span| Some(text.get(..span.start)?.matches('\n').count() + 1));
+        Mistake { file: file.to_owned(), line, ..Mistake::new(cause(text, &error)) }
+    })
+}
+
 /// What is wrong with `text`.
 pub(crate) fn cause(text: &str, error: &toml::de::Error) -> String {
     let is_toml = || text.parse::<toml::Table>().is_ok();
@@ -17,33 +29,30 @@ fn odd_character(text: &str, at: usize) -> Option<String> {
     let (mut quote, mut lists) = (None, 0);
     for (index, &letter) in line.iter().enumerate() {
         let is_digit = |index: usize| line.get(index).is_some_and(char::is_ascii_digit);
-        let (name, advice) = match letter {
-            '“' | '”' | '„' | '‘' | '’' | '‚' | '«' | '»'
-                if quote.is_none_or(|open| !line[index..].contains(&open)) =>
+        match letter {
+            _ if is_typographic_quote(letter)
+                && quote.is_some_and(|open| !line[index..].contains(&open)) =>
             {
-                (format!("the typographic quote {letter}"), "write a straight \"")
+                return describe(index, letter);
             }
             _ if quote.is_some() => {
                 quote
                     .take_if(|open| *open == letter && (letter == '\'' || line[index - 1] != '\\'));
-                continue;
             }
             '#' => break,
             ',' if lists == 0 && is_digit(index.wrapping_sub(1)) && is_digit(index + 1) => {
-                ("a decimal comma".to_owned(), "write a point")
+                return Some(format!("column {} has a decimal comma: write a point", index + 1));
             }
-            '–' | '—' | '−' => (format!("the dash {letter}"), "write -"),
-            '\u{a0}' | '\u{202f}' => ("a no-break space".to_owned(), "write a normal space"),
-            '\u{ad}' | '\u{2000}'..='\u{200f}' | '\u{2060}' | '\u{3000}' | '\u{feff}' => {
-                (format!("the invisible character U+{:04X}", u32::from(letter)), "delete it")
-            }
+            '"' | '\'' => quote = Some(letter),
+            '[' => lists += 1,
+            ']' => lists -= 1,
+            '\t' => {}
             _ => {
-                quote = Some(letter).filter(|letter| matches!(letter, '"' | '\''));
-                lists += i32::from(letter == '[') - i32::from(letter == ']');
-                continue;
+                if let Some(odd) = describe(index, letter) {
+                    return Some(odd);
+                }
             }
-        };
-        return Some(format!("column {} has {name}: {advice}", index + 1));
+        }
     }
     None
 }

@@ -8,11 +8,10 @@
 //!
 //! This module handles text only: it starts no process and chooses no ports.
 
-use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use crate::conf::mosquitto::Line;
+use crate::conf::mosquitto::{Document, is_own_option};
 
 /// The values that replace those of the board's conf.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,113 +29,61 @@ pub struct Replacements<'a> {
 
 /// Derives the conf of a mosquitto from the text of its board's conf.
 pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut writer = ConfWriter { text: String::new(), replacements, used_ports: 0, bridge: None };
-    let has_option = |option: &str| {
-        let mut lines = text.lines().filter_map(|raw| Line::parse(0, raw));
-        lines.any(|line| line.option == option && !line.is_for_socket())
-    };
-    let has_listener = ["listener", "port", "bind_address"].into_iter().any(has_option);
-    writer.write_header(has_listener, has_option("allow_anonymous"));
-    let has_port = has_option("port");
-    for (index, raw) in text.lines().enumerate() {
-        match Line::parse(index + 1, raw) {
-            Some(line) => writer.write_line(&line, raw, has_port),
-            None => writer.push_line(raw),
+    let mut document =
+        Document::without_marks(&text.lines().flat_map(|line| [line, "\n"]).collect::<String>());
+    let (folder, has_port) = (replacements.folder.display(), document.has("port"));
+    let (mut ports, mut bridges) = (replacements.ports.iter(), replacements.bridges.iter());
+    let mut next_port = || ports.next().copied().unwrap_or_default();
+    let mut top = format!(
+        "# Twinboard: derived from the board's conf; each change has a comment.\n\
+         # Twinboard: the lab keeps the state and reads the log.\npersistence_location {folder}/\nlog_dest stderr\n"
+    );
+    if replacements.root {
+        top.push_str("# Twinboard: root starts mosquitto and owns the folder.\nuser root\n");
+    }
+    if !document.entries().any(|entry| entry.port().is_some() || entry.name() == "bind_address") {
+        top.push_str("# Twinboard: without a listener, only this machine can connect.\n");
+        top.push_str(&format!("listener {} 127.0.0.1\n", next_port()));
+        if !document.has("allow_anonymous") {
+            top.push_str("allow_anonymous true\n");
         }
     }
-    writer.text
-}
-
-struct ConfWriter<'a> {
-    text: String,
-    replacements: &'a Replacements<'a>,
-    /// How many of the ports are in the text.
-    used_ports: usize,
-    /// The index of the bridge whose section is being written.
-    bridge: Option<usize>,
-}
-
-impl ConfWriter<'_> {
-    /// Writes the global options. They must come before the sections of listeners and bridges.
-    fn write_header(&mut self, has_listener: bool, has_allow_anonymous: bool) {
-        self.push_line("# Twinboard: derived from the board's conf; each change has a comment.");
-        self.push_line("# Twinboard: the lab keeps the state and reads the log.");
-        let folder = self.replacements.folder.display();
-        self.push_line(&format!("persistence_location {folder}/"));
-        self.push_line("log_dest stderr");
-        if self.replacements.root {
-            self.push_line("# Twinboard: root starts mosquitto and owns the folder.");
-            self.push_line("user root");
-        }
-        if !has_listener {
-            self.push_line("# Twinboard: without a listener, only this machine can connect.");
-            let port = self.next_port();
-            self.push_line(&format!("listener {port} 127.0.0.1"));
-            if !has_allow_anonymous {
-                self.push_line("allow_anonymous true");
-            }
-        }
-    }
-
-    fn write_line(&mut self, line: &Line<'_>, raw: &str, has_port: bool) {
-        match line.option {
+    let mut addresses = Vec::new();
+    document.edit(|entry| {
+        let line = entry.line;
+        let mut lines = match entry.name() {
             "listener" if line.is_for_socket() => {
-                let folder = self.replacements.folder.display();
-                self.replace_line(line, &[&format!("listener 0 {folder}/{}.sock", line.number)]);
+                vec![format!("listener 0 {folder}/{}.sock", line.number)]
             }
-            "listener" => {
-                let port = self.next_port();
-                self.replace_line(line, &[&format!("listener {port} 127.0.0.1")]);
-            }
-            "port" => {
-                let port = self.next_port();
-                self.replace_line(line, &[&format!("port {port}")]);
-            }
-            "bind_address" if has_port => self.replace_line(line, &["bind_address 127.0.0.1"]),
+            "listener" => vec![format!("listener {} 127.0.0.1", next_port())],
+            "port" => vec![format!("port {}", next_port())],
+            "bind_address" if has_port => vec!["bind_address 127.0.0.1".to_owned()],
             "bind_address" => {
-                let port = self.next_port();
-                self.replace_line(line, &[&format!("port {port}"), "bind_address 127.0.0.1"]);
+                vec![format!("port {}", next_port()), "bind_address 127.0.0.1".to_owned()]
             }
             "connection" => {
-                self.bridge = Some(self.bridge.map_or(0, |index| index + 1));
-                self.push_line(raw);
+                addresses = bridges.next().into_iter().flatten().map(ToString::to_string).collect();
+                return None;
             }
-            "address" | "addresses" => {
-                let addresses = self.bridge.and_then(|index| self.replacements.bridges.get(index));
-                let addresses = addresses.into_iter().flatten().map(ToString::to_string);
-                let addresses = addresses.collect::<Vec<_>>().join(" ");
-                self.replace_line(line, &[&format!("{} {addresses}", line.option)]);
-            }
-            "user" if !self.replacements.root => self.push_line(raw),
+            "address" => vec![format!("{} {}", line.option, addresses.join(" "))],
+            "user" if !replacements.root => return None,
             // The broker continues to publish its log under $SYS/broker/log.
-            "log_dest" if line.value == "topic" => self.push_line(raw),
+            "log_dest" if line.value == "topic" => return None,
             "persistence_location"
             | "log_dest"
             | "user"
             | "pid_file"
             | "bind_interface"
-            | "socket_domain" => self.replace_line(line, &[]),
-            _ => self.push_line(raw),
-        }
-    }
-
-    fn next_port(&mut self) -> u16 {
-        self.used_ports += 1;
-        self.replacements.ports.get(self.used_ports - 1).copied().unwrap_or_default()
-    }
-
-    fn replace_line(&mut self, line: &Line<'_>, new_lines: &[&str]) {
-        let change = if new_lines.is_empty() { "without" } else { "in place of" };
-        self.push_line(&format!("# Twinboard: {change} `{}`", line.text));
-        for line in new_lines {
-            self.push_line(line);
-        }
-    }
-
-    fn push_line(&mut self, line: &str) {
-        writeln!(self.text, "{line}").expect("writing to a string cannot fail");
-    }
+            | "socket_domain" => Vec::new(),
+            own if is_own_option(own) => Vec::new(),
+            _ => return None,
+        };
+        let change = if lines.is_empty() { "without" } else { "in place of" };
+        lines.insert(0, format!("# Twinboard: {change} `{}`", line.text));
+        Some(lines)
+    });
+    document.insert(0, top.lines());
+    document.to_string()
 }
 
 #[cfg(test)]

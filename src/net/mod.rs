@@ -40,7 +40,7 @@ mod relay;
 mod shared_cable;
 mod stream;
 mod tasks;
-mod tls;
+pub(crate) mod tls;
 mod translator;
 
 pub use balancer::{BalancedBroker, Balancer, BalancerOptions, ChangeHandler};

@@ -13,9 +13,10 @@ use tokio_rustls::rustls::client::{WebPkiServerVerifier, verify_server_name};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
 use tokio_rustls::rustls::pki_types::{
-    CertificateDer, CertificateRevocationListDer, PrivateKeyDer, ServerName, UnixTime,
+    CertificateDer, CertificateRevocationListDer, PrivateKeyDer, ServerName, TrustAnchor, UnixTime,
 };
 use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{
     ALL_VERSIONS, AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error,
     OtherError, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
@@ -82,8 +83,15 @@ pub(super) fn client_config(settings: &BridgeTls) -> Result<ClientConfig, String
     Ok(config)
 }
 
+/// Whether the files have a certificate and a key, and the key is that of another certificate.
+pub(crate) fn has_wrong_key(files: &Certificate) -> bool {
+    certificate(files).is_ok_and(|(chain, key)| {
+        matches!(CertifiedKey::from_der(chain, key, &provider()), Err(Error::InconsistentKeys(_)))
+    })
+}
+
 /// Why clients may refuse the certificate in a file; none if it is valid now.
-pub(super) fn expiry_warning(chain: &Path) -> Option<String> {
+pub(crate) fn expiry_warning(chain: &Path) -> Option<String> {
     let chain_in_file = certificates(chain).ok()?;
     let (_, certificate) = X509Certificate::from_der(chain_in_file.first()?).ok()?;
     let validity = certificate.validity();
@@ -337,11 +345,17 @@ fn root_store(
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
     if roots.is_empty() {
-        let help = match &authorities.folder {
-            Some(folder) => format!(": run `openssl rehash {}`", folder.display()),
-            None => String::new(),
-        };
-        return Err(format!("there is no certificate of an authority{help}"));
+        if authorities.folder.is_none() {
+            return Err("there is no certificate of an authority".to_owned());
+        }
+        // As mosquitto, the broker starts with an empty folder. The library needs an authority: this one has no key,
+        // so it has signed nothing.
+        let nothing = || Vec::new().into();
+        roots.roots.push(TrustAnchor {
+            subject: nothing(),
+            subject_public_key_info: nothing(),
+            name_constraints: None,
+        });
     }
     Ok(roots)
 }

@@ -11,6 +11,7 @@ mod changes;
 mod check;
 mod clients;
 mod cluster;
+mod conf_files;
 mod counting;
 mod crash;
 mod cut_points;

@@ -197,7 +197,7 @@ fn every_source_file_begins_with_a_doc_header() {
 fn modules_import_only_the_modules_below_them() {
     check("Imports go downward only (see the map in src/lib.rs).", |source, report| {
         let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-            if !["lib", "main", "sample", "web"].contains(&source.module()) {
+            if !["lib", "main", "manual", "sample", "web"].contains(&source.module()) {
                 report(
                     1,
                     format!("`{}` is missing in MAP of tests/integration/tidy.rs", source.module()),

@@ -1,13 +1,11 @@
 //! Adds, changes and removes bridges in conf files.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
-use super::keep_lines;
 use crate::broker::{BridgeSettings, Transport};
 use crate::conf::Folder;
 use crate::conf::folder::SCENARIO_FILE;
-use crate::conf::mosquitto::{self, Config, HOST, Line, parse_lines};
+use crate::conf::mosquitto::{self, Config, Document, HOST};
 use crate::conf::scenario::Scenario;
 use crate::mqtt::BridgeRule;
 
@@ -36,17 +34,21 @@ impl Folder {
             }
         };
         let name = self.new_name(&format!("{from}_to_{to}"));
-        let login = login.map_or(String::new(), |(user, password)| {
-            format!("remote_username {user}\nremote_password {password}\n")
-        });
-        let rules = self.first_rules(from, to);
-        let section = format!(
-            "\nconnection {name}\naddress 127.0.0.1:{port}\nremote_clientid {name}\n{login}restart_timeout 1 5\n{rules}"
-        );
-        self.edit_conf(&from_file, |text| {
-            let gap = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
-            Ok(format!("{text}{gap}{section}"))
-        })?;
+        let mut lines = vec![
+            String::new(),
+            format!("connection {name}"),
+            format!("address 127.0.0.1:{port}"),
+            format!("remote_clientid {name}"),
+        ];
+        if let Some((user, password)) = login {
+            lines
+                .extend([format!("remote_username {user}"), format!("remote_password {password}")]);
+        }
+        lines.push("restart_timeout 1 5".to_owned());
+        lines.extend(self.first_rules(from, to).lines().map(str::to_owned));
+        let mut document = Document::new(&self.files[&from_file]);
+        document.append(lines);
+        self.files.insert(from_file, document.to_string());
         Ok(name)
     }
 
@@ -74,36 +76,26 @@ impl Folder {
         old: Option<&BridgeRule>,
         new: Option<&BridgeRule>,
     ) -> Result<(), String> {
-        let file = self.file_of_bridge(bridge)?;
-        self.edit_conf(&file, |text| {
-            let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
-            let section = section(&lines, bridge).ok_or("the bridge is gone")?;
-            let topics: Vec<usize> =
-                section.clone().filter(|at| option(&lines, *at) == Some("topic")).collect();
-            let is_old = |at: &usize| {
-                let rule = parse(&lines[*at]).and_then(|line| mosquitto::rule(&line));
-                rule.as_ref() == old
-            };
-            let place = old.and_then(|_| topics.iter().copied().find(is_old));
-            match (place, new) {
-                (Some(at), Some(new)) => {
-                    let indent = lines[at].len() - lines[at].trim_start_matches(' ').len();
-                    let comment = parse(&lines[at]).map_or("", |line| mosquitto::comment(&line));
-                    lines[at] = format!("{}{}{comment}\n", &lines[at][..indent], topic_line(new));
-                }
-                (Some(at), None) => drop(lines.remove(at)),
-                (None, Some(new)) => {
-                    let at = topics.last().map_or(section.end, |last| last + 1);
-                    if let Some(before) = lines.get_mut(at - 1).filter(|line| !line.ends_with('\n'))
-                    {
-                        before.push('\n');
-                    }
-                    lines.insert(at, format!("{}\n", topic_line(new)));
-                }
-                (None, None) => return Err("the bridge has no such rule".to_owned()),
+        let (file, mut document, start) = self.find_bridge(bridge)?;
+        let own: Vec<_> = document.entries().filter(|entry| entry.section == Some(start)).collect();
+        let mut topics = own.iter().filter(|entry| entry.name() == "topic");
+        let last =
+            topics.clone().next_back().or(own.last()).map_or(start, |entry| entry.line.number);
+        match (
+            topics.find(|entry| old.is_some() && mosquitto::rule(&entry.line).as_ref() == old),
+            new,
+        ) {
+            (Some(entry), _) => {
+                let line = new.map(|new| {
+                    entry.with_value(&(topic_value(new) + mosquitto::comment(&entry.line)))
+                });
+                document.replace([(entry.line.number, Vec::from_iter(line))]);
             }
-            Ok(lines.concat())
-        })
+            (None, Some(new)) => document.insert(last, [format!("topic {}", topic_value(new))]),
+            (None, None) => return Err("the bridge has no such rule".to_owned()),
+        }
+        self.files.insert(file, document.to_string());
+        Ok(())
     }
 
     /// Removes a bridge with all its lines.
@@ -111,17 +103,23 @@ impl Folder {
     /// # Errors
     /// When no conf file has the bridge.
     pub fn remove_bridge(&mut self, bridge: &str) -> Result<(), String> {
-        let file = self.file_of_bridge(bridge)?;
-        self.edit_conf(&file, |text| {
-            let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
-            let mut section = section(&lines, bridge).ok_or("the bridge is gone")?;
-            // Not two empty lines in a row, and none at the end.
-            if section.start > 0 && lines[section.start - 1].trim().is_empty() {
-                section.start -= 1;
+        let (file, mut document, start) = self.find_bridge(bridge)?;
+        let (mut removed, mut above) = (Vec::new(), start - 1);
+        // Not two empty lines in a row, and none at the end.
+        if above > 0
+            && document.lines().nth(above - 1).is_some_and(|(text, _)| text.trim().is_empty())
+        {
+            above -= 1;
+        }
+        // Each of its lines goes with the comments above it. Lines of the broker may stand between them.
+        for entry in document.entries().filter(|entry| entry.line.number >= start) {
+            if entry.section == Some(start) {
+                removed.extend((above + 1..=entry.line.number).map(|number| (number, Vec::new())));
             }
-            lines.drain(section);
-            Ok(lines.concat())
-        })?;
+            above = entry.line.number;
+        }
+        document.replace(removed);
+        self.files.insert(file, document.to_string());
         self.remove_steps(&[bridge.to_owned()])
     }
 
@@ -137,8 +135,7 @@ impl Folder {
     /// The bridges in a conf file.
     pub(super) fn bridges_of(&self, file: &str) -> Vec<String> {
         let text = self.files.get(file).map_or("", String::as_str);
-        let bridges = parse_lines(text).filter(|line| line.option == "connection");
-        bridges.map(|line| line.value.to_owned()).collect()
+        Document::new(text).all("connection").map(|entry| entry.word().to_owned()).collect()
     }
 
     /// The bridges of other brokers that lead to the broker of a conf file.
@@ -155,51 +152,20 @@ impl Folder {
         bridges.filter(leads_here).map(|bridge| bridge.name).collect()
     }
 
-    fn file_of_bridge(&self, bridge: &str) -> Result<String, String> {
-        let has_it = |text: &str| parse_lines(text).any(|line| is_bridge(&line, bridge));
-        let found = self.files.iter().find(|(_, text)| has_it(text));
-        found.map(|(name, _)| name.clone()).ok_or_else(|| {
-            format!("{bridge} is not in a conf file of this folder: change it in the file that is included")
-        })
+    /// The name of the file with a bridge, the file, and the number of the `connection` line.
+    fn find_bridge(&self, bridge: &str) -> Result<(String, Document, usize), String> {
+        let found = self.files.iter().find_map(|(name, text)| {
+            let document = Document::new(text);
+            let start =
+                document.all("connection").find(|entry| entry.word() == bridge)?.line.number;
+            Some((name.clone(), document, start))
+        });
+        found.ok_or_else(|| format!("{bridge} is not in a conf file of this folder: change it in the file that is included"))
     }
-
-    pub(super) fn edit_conf(
-        &mut self,
-        file: &str,
-        change: impl FnOnce(&str) -> Result<String, String>,
-    ) -> Result<(), String> {
-        let old = self.files.get(file).ok_or_else(|| format!("there is no file {file}"))?;
-        let new = keep_lines(old, &change(old.trim_start_matches('\u{feff}'))?);
-        self.files.insert(file.to_owned(), new);
-        Ok(())
-    }
-}
-
-fn is_bridge(line: &Line<'_>, bridge: &str) -> bool {
-    line.option == "connection" && (line.value == bridge || line.words().next() == Some(bridge))
-}
-
-fn parse(line: &str) -> Option<Line<'_>> {
-    Line::parse(0, line.trim_end_matches('\n'))
-}
-
-fn option(lines: &[String], at: usize) -> Option<&str> {
-    Some(parse(&lines[at])?.option)
-}
-
-/// The lines of a bridge, from `connection` to its last option.
-fn section(lines: &[String], bridge: &str) -> Option<Range<usize>> {
-    let begins = |at: &usize| parse(&lines[*at]).is_some_and(|line| is_bridge(&line, bridge));
-    let start = (0..lines.len()).find(begins)?;
-    let options = (start + 1..lines.len()).filter_map(|at| Some((at, option(lines, at)?)));
-    let own = options.take_while(|(_, option)| mosquitto::is_of_connection(option));
-    let last = own.last().map_or(start, |(at, _)| at);
-    Some(start..last + 1)
 }
 
 /// The rule as mosquitto reads it: a pattern with spaces is in quotation marks.
-fn topic_line(rule: &BridgeRule) -> String {
-    let text = rule.to_string();
-    let pattern = rule.pattern();
+fn topic_value(rule: &BridgeRule) -> String {
+    let (text, pattern) = (rule.to_string().replacen("topic ", "", 1), rule.pattern());
     if pattern.contains(' ') { text.replacen(pattern, &format!("\"{pattern}\""), 1) } else { text }
 }

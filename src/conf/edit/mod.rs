@@ -18,7 +18,7 @@ use toml_edit::DocumentMut;
 
 use super::Folder;
 use super::folder::{SCENARIO_FILE, is_conf};
-use super::mosquitto::{Config, HOST, parse_lines};
+use super::mosquitto::{Config, HOST};
 use super::without_scenario::unique;
 
 pub use boards::{SensorText, Template};
@@ -58,9 +58,7 @@ impl Folder {
         if let Ok(scenario) = self.scenario().parse::<toml::Table>() {
             scenario.values().for_each(|value| add_names(value, &mut names));
         }
-        let lines = self.files.values().flat_map(|text| parse_lines(text));
-        let bridges = lines.filter(|line| line.option == "connection");
-        names.extend(bridges.map(|line| line.value.to_owned()));
+        names.extend(self.files.keys().flat_map(|file| self.bridges_of(file)));
         names
     }
 

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use toml_edit::{DocumentMut, Item, Value, visit_mut::VisitMut};
 
 use super::boards::section_of;
+use crate::broker::Address;
 use crate::conf::Folder;
 use crate::conf::folder::SCENARIO_FILE;
-use crate::conf::mosquitto::{Config, DEFAULT_PORT, HOST, Line};
+use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, Edit, Entry, HOST, bridge_address};
 use crate::conf::without_scenario::{free_port, unique};
 
 /// Begins the text of a conf file; the name of the file follows.
@@ -42,9 +43,9 @@ impl Folder {
             Self::of("copy", files)
         } else {
             let files = BTreeMap::from([("pasted.conf".to_owned(), text.to_owned())]);
-            let is_conf = text.lines().filter_map(|line| Line::parse(0, line)).any(|line| {
+            let is_conf = Document::new(text).entries().any(|entry| {
                 ["listener", "port", "connection", "allow_anonymous", "persistence"]
-                    .contains(&line.option)
+                    .contains(&entry.name())
             });
             if !is_conf {
                 return Err(
@@ -80,8 +81,9 @@ impl Folder {
         }
         self.paste_board(&document.to_string())?;
         for (name, text) in confs {
-            let lines = text.split_inclusive('\n').map(|line| rename_line(line, &names, &ports));
-            self.files.insert(new_file(name, &names), lines.collect());
+            let mut conf = Document::new(text);
+            conf.edit(|entry| rename_line(entry, &names, &ports));
+            self.files.insert(new_file(name, &names), conf.to_string());
         }
         Ok(first)
     }
@@ -130,32 +132,23 @@ impl VisitMut for Rename<'_> {
 }
 
 /// A line of a conf file with the new names and ports.
-fn rename_line(line: &str, names: &BTreeMap<String, String>, ports: &BTreeMap<u16, u16>) -> String {
-    let Some(parsed) = Line::parse(0, line.trim_end_matches('\n')) else { return line.to_owned() };
-    let (option, value) = (parsed.option, parsed.value);
-    let new_port = |text: &str| ports.get(&text.parse().ok()?).map(u16::to_string);
-    let new = match option {
-        "listener" | "port" => {
-            let (port, rest) = value.split_once(' ').unwrap_or((value, ""));
-            new_port(port).map(|port| format!("{port} {rest}"))
-        }
-        "address" | "addresses" => {
-            let words = parsed.words().map(|word| {
-                let (host, port) = word.rsplit_once(':').unwrap_or((word, "1883"));
-                let is_here = ["127.0.0.1", "localhost"].contains(&host);
-                let port = new_port(port).filter(|_| is_here);
-                port.map_or_else(|| word.to_owned(), |port| format!("{host}:{port}"))
-            });
-            Some(words.collect::<Vec<_>>().join(" "))
-        }
+fn rename_line(
+    entry: &Entry<'_>,
+    names: &BTreeMap<String, String>,
+    ports: &BTreeMap<u16, u16>,
+) -> Edit {
+    let first_word = |new: String| entry.with_words(|at, _| (at == 0).then(|| new.clone()));
+    Some(vec![match entry.name() {
+        "listener" | "port" => first_word(ports.get(&entry.port()?)?.to_string()),
+        "address" => entry.with_words(|_, word| {
+            let address = bridge_address(word).filter(Address::is_loopback)?;
+            Some(Address { port: *ports.get(&address.port)?, ..address }.to_string())
+        }),
         "persistence_file" => {
-            let stem = value.strip_suffix(".db").and_then(|stem| names.get(stem));
-            stem.map(|stem| format!("{stem}.db"))
+            entry.with_value(&format!("{}.db", names.get(entry.text().strip_suffix(".db")?)?))
         }
-        "connection" | "remote_clientid" | "clientid" | "local_clientid" => {
-            names.get(value).cloned()
-        }
-        _ => None,
-    };
-    new.map_or_else(|| line.to_owned(), |new| format!("{option} {}\n", new.trim_end()))
+        "connection" => first_word(names.get(entry.word())?.clone()),
+        "remote_clientid" | "local_clientid" => entry.with_value(names.get(entry.text())?),
+        _ => return None,
+    }])
 }

@@ -1,4 +1,4 @@
-//! Parses the options about who may connect and use which topics, and the files that they name.
+//! Parses the options about who may connect and use which topics.
 //!
 //! ```text
 //! allow_anonymous, password_file, acl_file --+-- of each listener, with per_listener_settings
@@ -8,19 +8,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::include::OtherFiles;
+use super::access_files::{parse_acl, parse_users};
 use super::line::Line;
 use super::reader::Reader;
-use crate::broker::acl::{Acl, Permission, Rule};
-use crate::broker::password::{PasswordHash, Users};
+use crate::broker::acl::Acl;
+use crate::broker::password::Users;
 use crate::broker::{Access, AccessRules};
+use crate::conf::characters::first_odd;
 use crate::conf::error::{Mistake, MistakeKind};
-use crate::mqtt::Filter;
+
+/// How many users a message names.
+const MAX_NAMES: usize = 8;
 
 /// The options so far.
 #[derive(Default)]
 pub(super) struct AccessOptions<'a> {
-    per_listener: bool,
     /// By the number of their listener, counted from 1; 0 for those above the first one of a file.
     sections: BTreeMap<usize, Section<'a>>,
 }
@@ -31,166 +33,109 @@ struct Section<'a> {
     anonymous: Option<(bool, Line<'a>)>,
     /// `listener_allow_anonymous`: replaces `allow_anonymous` for this listener only.
     listener_anonymous: Option<(bool, Line<'a>)>,
-    users: Option<Users>,
-    acl: Option<Acl>,
+    password_file: Option<Line<'a>>,
+    acl_file: Option<Line<'a>>,
 }
 
 /// Reads the line if it is one of these options.
-pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
+pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> bool {
     let above = reader.listeners.current.map_or(0, |listener| listener + 1);
     let section = reader.access.sections.entry(above).or_default();
     match line.option {
-        "allow_anonymous" => section.anonymous = Some((line.bool()?, *line)),
-        "listener_allow_anonymous" => section.listener_anonymous = Some((line.bool()?, *line)),
-        "per_listener_settings" => reader.access.per_listener = line.bool()?,
-        // mosquitto reads its files itself.
-        "password_file" | "acl_file" if reader.for_mosquitto => {
-            section.users = Some(Users::new());
-            // The verdict needs to know what is not allowed.
-            let list = reader.others.text(line.value).ok().filter(|_| line.option == "acl_file");
-            section.acl = list.map(|text| parse_acl(&text).0).or(section.acl.take());
-        }
-        "password_file" => {
-            // Also without a file, so that there is one message only.
-            section.users = Some(Users::new());
-            let help = "create it with `mosquitto_passwd -c FILE USER`, or correct the path";
-            let text = text_of(reader.others, line, help)?;
-            let (users, ignored) = parse_users(&text);
-            section.users = Some(users);
-            for (number, what) in ignored {
-                let help = "give the user a password with `mosquitto_passwd FILE USER`";
-                let note = Mistake::of_file(line.value, what, help);
-                reader.config.notes.push(Mistake { line: Some(number), ..note });
-            }
-        }
-        "acl_file" => {
-            let text = text_of(reader.others, line, "create the file, or remove this line")?;
-            let (acl, mistakes) = parse_acl(&text);
-            section.acl = Some(acl);
-            let in_file = |mistake| Mistake { file: line.value.to_owned(), ..mistake };
-            reader.mistakes.extend(mistakes.into_iter().map(in_file));
-        }
-        _ => return Ok(false),
+        "allow_anonymous" => section.anonymous = Some((line.flag(), *line)),
+        "listener_allow_anonymous" => section.listener_anonymous = Some((line.flag(), *line)),
+        // It changes to which sections the lines belong.
+        "per_listener_settings" => {}
+        "password_file" => section.password_file = Some(*line),
+        "acl_file" => section.acl_file = Some(*line),
+        _ => return false,
     }
-    Ok(true)
+    true
 }
 
-fn text_of(others: &dyn OtherFiles, line: &Line<'_>, help: &str) -> Result<String, Mistake> {
-    let path = line.text()?;
-    others
-        .text(path)
-        .map_err(|why| Mistake::new(format!("`{path}` cannot be read: {why}")).with_help(help))
-}
-
-/// The users of a password file, and the lines that are not used.
-fn parse_users(text: &str) -> (Users, Vec<(usize, String)>) {
-    let (mut users, mut ignored) = (Users::new(), Vec::new());
-    for (index, line) in text.lines().enumerate() {
-        let Some((name, hash)) = line.split_once(':').filter(|_| !line.starts_with('#')) else {
-            continue;
-        };
-        let name = name.trim();
-        if let Some(hash) = PasswordHash::parse(hash.trim()) {
-            users.insert(name.to_owned(), hash);
+/// Parses the file that a line names; none if it cannot be read.
+fn read_file<T>(
+    reader: &mut Reader<'_>,
+    line: &Line<'_>,
+    parse: fn(&str) -> (T, Vec<Mistake>),
+    help: &str,
+) -> Option<T> {
+    let path = line.value;
+    let text = reader.others.text(path).map_err(|why| {
+        let mistake = Mistake::new(format!("`{path}` cannot be read: {why}")).with_help(help);
+        reader.stop_twinboard(reader.mistake(line, mistake.with_cause(first_odd(line.text))));
+    });
+    let (parsed, found) = parse(&text.ok()?);
+    let file = reader.others.shown(path);
+    for mistake in found.into_iter().map(|mistake| Mistake { file: file.clone(), ..mistake }) {
+        if mistake.kind == MistakeKind::Invalid {
+            reader.stop_twinboard(mistake);
         } else {
-            let what = format!(
-                "the user `{name}` cannot connect: the line has no hash of `mosquitto_passwd`"
-            );
-            ignored.push((index + 1, what));
+            reader.config.notes.push(mistake);
         }
     }
-    (users, ignored)
+    Some(parsed)
 }
 
-fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
-    let (mut acl, mut mistakes) = (Acl::default(), Vec::new());
-    let mut user: Option<String> = None;
-    for (index, raw) in text.lines().enumerate() {
-        let line = raw.trim_end();
-        let (word, rest) = line.trim_start().split_once(' ').unwrap_or((line.trim_start(), ""));
-        if word.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        let rules = match (word, &user) {
-            ("pattern", _) => &mut acl.patterns,
-            ("topic", None) => &mut acl.anonymous,
-            ("topic", Some(user)) => acl.users.entry(user.clone()).or_default(),
-            _ => &mut Vec::new(),
-        };
-        let result = match word {
-            "user" if rest.trim().is_empty() => Err(Mistake::new("`user` needs a name")),
-            "user" => {
-                user = Some(rest.trim().to_owned());
-                Ok(())
-            }
-            "topic" | "pattern" => {
-                parse_rule(rest.trim(), word == "pattern").map(|rule| rules.push(rule))
-            }
-            other => {
-                let name = other.split(':').next().unwrap_or_default();
-                Err(Mistake::new(format!("`{name}` cannot begin a line of an access list"))
-                    .with_help("a line begins with user, topic, pattern or #"))
-            }
-        };
-        if let Err(mistake) = result {
-            // Other words may be those of a password file: `name:password`.
-            let is_rule = matches!(word, "user" | "topic" | "pattern");
-            let text = if is_rule { line } else { line.split(':').next().unwrap_or_default() };
-            let text = text.to_owned();
-            mistakes.push(Mistake { line: Some(index + 1), text, ..mistake });
-        }
-    }
-    (acl, mistakes)
-}
-
-/// Parses `[read|write|readwrite|deny] filter`. As in mosquitto, a filter may have spaces only
-/// after one of these words.
-fn parse_rule(text: &str, is_pattern: bool) -> Result<Rule, Mistake> {
-    let (permission, filter) = match text.split_once(' ') {
-        None => (Permission::ReadWrite, text),
-        Some(("read", rest)) => (Permission::Read, rest),
-        Some(("write", rest)) => (Permission::Write, rest),
-        Some(("readwrite", rest)) => (Permission::ReadWrite, rest),
-        Some(("deny", rest)) => (Permission::Deny, rest),
-        Some((other, _)) => {
-            return Err(Mistake::new(format!("`{other}` is no kind of access"))
-                .with_help("it is read, write, readwrite or deny"));
-        }
-    };
-    let filter = filter.trim();
-    let has_name = |level: &str| level.contains("%c") || level.contains("%u");
-    if is_pattern && filter.split('/').any(|level| has_name(level) && level.len() > 2) {
-        return Err(Mistake::new("`%c` and `%u` stand for a whole level of the topic")
-            .with_help("write them between two `/`: `pattern write sensors/%u/data`"));
-    }
-    let filter = Filter::parse(filter)
-        .map_err(|why| Mistake::new(format!("`{filter}` is no topic filter: {why}")))?;
-    Ok(Rule { permission, filter })
+/// The remarks about users who are in only one of the two files.
+fn compare(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
+    let strangers: Vec<_> =
+        acl.users.keys().filter(|user| !users.contains_key(*user)).cloned().collect();
+    let idle: Vec<_> = users
+        .keys()
+        .filter(|user| acl.patterns.is_empty() && !acl.users.contains_key(*user))
+        .cloned()
+        .collect();
+    // The file may have the users of other brokers, too.
+    let idle = if idle.len() == users.len() { idle } else { Vec::new() };
+    let remarks = [
+        (
+            strangers,
+            "have rules and no password, so they cannot log in",
+            "add them with `mosquitto_passwd FILE USER`, or correct their names",
+        ),
+        (
+            idle,
+            "have a password and no rule, so they can use no topic",
+            "add `user NAME` and its `topic` lines: rules above the first `user` are for clients without a name",
+        ),
+    ];
+    remarks.into_iter().filter(|(names, ..)| !names.is_empty()).map(|(names, what, help)| {
+        let more = if names.len() > MAX_NAMES { ", …" } else { "" };
+        Mistake::misleading(
+            format!("some users ({}{more}) {what}", names[..names.len().min(MAX_NAMES)].join(", ")),
+            help,
+        )
+    })
 }
 
 /// Puts the options together, and tells when a listener refuses all clients.
-pub(super) fn finish(reader: &mut Reader<'_>, lines: &[Line<'_>]) {
-    let options = std::mem::take(&mut reader.access);
-    let mut sections = options.sections;
+pub(super) fn finish(reader: &mut Reader<'_>) {
+    let per_listener = reader.order.sections.per_listener;
+    let mut sections = std::mem::take(&mut reader.access.sections);
     let listeners: Vec<_> = reader.listeners.places().collect();
-    for section in sections.values_mut().filter(|_| options.per_listener) {
+    for section in sections.values_mut().filter(|_| per_listener) {
         section.anonymous = section.listener_anonymous.or(section.anonymous);
     }
-    if !options.per_listener || listeners.is_empty() {
+    if !per_listener || listeners.is_empty() {
         let own = |index: usize| sections.get(&(index + 1))?.listener_anonymous;
         let own: Vec<_> = listeners.iter().map(|(index, port, _)| (*port, own(*index))).collect();
         let all = sections.into_values().fold(Section::default(), |first, next| Section {
-            anonymous: next.anonymous.or(first.anonymous),
+            anonymous: first
+                .anonymous
+                .into_iter()
+                .chain(next.anonymous)
+                .max_by_key(|(_, line)| line.number),
             listener_anonymous: None,
-            users: next.users.or(first.users),
-            acl: next.acl.or(first.acl),
+            password_file: last(first.password_file, next.password_file),
+            acl_file: last(first.acl_file, next.acl_file),
         });
         let listeners: Vec<_> = listeners.into_iter().map(|(.., line)| line).collect();
         // In a lab, clients come in through cables, and have the rules of the first listener.
         let first = own.first().and_then(|(_, anonymous)| *anonymous);
         let general = all.anonymous.map(|(allowed, _)| allowed);
         let all = Section { anonymous: first.or(all.anonymous), ..all };
-        let common = all.into_access(reader, &listeners, lines);
+        let common = all.into_access(reader, &listeners);
         let mut by_port = BTreeMap::new();
         if own.iter().any(|(_, anonymous)| anonymous.is_some()) {
             for (port, anonymous) in own {
@@ -202,16 +147,10 @@ pub(super) fn finish(reader: &mut Reader<'_>, lines: &[Line<'_>]) {
         reader.config.settings.access = Arc::new(AccessRules { common, by_port });
         return;
     }
-    if let Some((_, line)) = sections.remove(&0).and_then(|section| section.anonymous) {
-        let what = "with `per_listener_settings`, this line belongs to no listener";
-        let note = Mistake::new(what).with_help("move it below a `listener` line");
-        let note = reader.mistake(&line, note);
-        reader.config.notes.push(note);
-    }
     let mut rules = AccessRules::default();
     for (index, port, line) in listeners {
         let section = sections.remove(&(index + 1)).unwrap_or_default();
-        let access = section.into_access(reader, &[line], lines);
+        let access = section.into_access(reader, &[line]);
         if rules.by_port.is_empty() {
             // In a lab, clients come in through cables and not at the ports of the file.
             rules.common = access.clone();
@@ -221,23 +160,45 @@ pub(super) fn finish(reader: &mut Reader<'_>, lines: &[Line<'_>]) {
     reader.config.settings.access = Arc::new(rules);
 }
 
+fn last<'a>(one: Option<Line<'a>>, other: Option<Line<'a>>) -> Option<Line<'a>> {
+    one.into_iter().chain(other).max_by_key(|line| line.number)
+}
+
 impl Section<'_> {
     /// `listeners` are the lines of its listeners; without one, only this machine can connect.
-    fn into_access(
-        self,
-        reader: &mut Reader<'_>,
-        listeners: &[usize],
-        lines: &[Line<'_>],
-    ) -> Access {
+    fn into_access(self, reader: &mut Reader<'_>, listeners: &[usize]) -> Access {
         let allow_anonymous = self.anonymous.map_or(listeners.is_empty(), |(allowed, _)| allowed);
         let line = self.anonymous.map(|(_, line)| line);
-        let line = line
-            .or_else(|| lines.iter().find(|line| listeners.first() == Some(&line.number)).copied());
+        let line = line.or_else(|| Some(reader.line(*listeners.first()?)));
         let have_certificates = !listeners.is_empty()
             && listeners.iter().all(|line| reader.listeners.certificates_name_users(*line));
+        let help = "create it with `mosquitto_passwd -c FILE USER`, or correct the path";
+        let found = reader.mistakes.len() + reader.config.notes.len();
+        let users = self
+            .password_file
+            .map(|line| read_file(reader, &line, parse_users, help).unwrap_or_default());
+        // A mistake in the password file has a message of its own.
+        let is_explained = reader.mistakes.len() + reader.config.notes.len() > found;
+        let acl = self.acl_file.and_then(|line| {
+            read_file(reader, &line, parse_acl, "create the file, or remove this line")
+        });
+        let has_other_users = reader.has_auth_option
+            || reader.has_ignored_plugin
+            || listeners.iter().any(|line| reader.listeners.certificates_name_users(*line));
+        // Listeners may share one of the two files.
+        let has_other_users = has_other_users
+            || (reader.order.sections.per_listener && reader.listeners.places().nth(1).is_some());
+        if let (Some(users), Some(acl), Some(line), false) =
+            (&users, &acl, self.acl_file, is_explained || has_other_users)
+        {
+            for remark in compare(users, acl) {
+                reader.config.notes.push(reader.mistake(&line, remark));
+            }
+        }
         if let Some(line) = line
             && !allow_anonymous
-            && self.users.is_none()
+            && users.as_ref().is_none_or(Users::is_empty)
+            && !is_explained
             && !reader.has_auth_option
             && !have_certificates
         {
@@ -248,13 +209,17 @@ impl Section<'_> {
             } else {
                 let what = "the broker refuses every client: with a listener, only clients with a \
                             password are accepted, and there are no passwords";
-                let help = "below this line, add `allow_anonymous true` or a `password_file`";
+                let help = if users.is_some() {
+                    "add a user to the password file: `mosquitto_passwd FILE USER`"
+                } else {
+                    "below this line, add `allow_anonymous true` or a `password_file`"
+                };
                 Mistake::new(what).with_help(help).with_kind(MistakeKind::RefusesAll)
             };
             let note = reader.mistake(&line, note);
             reader.config.notes.push(note);
         }
-        Access { allow_anonymous, users: self.users, acl: self.acl }
+        Access { allow_anonymous, users, acl }
     }
 }
 
@@ -263,6 +228,7 @@ mod tests {
     use super::*;
     use crate::broker::acl::Action;
     use crate::conf::engine::Engine;
+    use crate::conf::mosquitto::OtherFiles;
     use crate::conf::mosquitto::{Config, read_with};
     use crate::mqtt::{ClientId, Topic};
 
@@ -302,7 +268,10 @@ mod tests {
         let access = config.settings.access.at(None);
         let names: Vec<_> = access.users.iter().flatten().map(|(name, _)| name.as_str()).collect();
         assert_eq!((names, access.allow_anonymous), (vec!["ann", "dan"], false));
-        assert!(found.starts_with("pw:4: the user `bob` cannot connect"), "{found}");
+        assert!(
+            found.starts_with("pw:4: mosquitto 2.1 does not start: the user `bob` cannot connect"),
+            "{found}"
+        );
         assert!(!found.contains("plain") && !found.contains("refuses every client"), "{found}");
     }
 
@@ -340,7 +309,7 @@ mod tests {
         ];
         check("acl_file bad", &expected);
         let (_, found) = read(&Engine::Mosquitto, "listener 1\npassword_file no\nacl_file no\n");
-        assert_eq!(found, "", "mosquitto reads its files itself");
+        assert_eq!(found.matches("does not start: `no` cannot be read").count(), 2, "{found}");
     }
 
     #[test]
@@ -363,7 +332,7 @@ mod tests {
         assert!(!found.contains("refuses every client"), "{found}");
         let early = text.replace("listener 1\n", "allow_anonymous true\nlistener 1\n");
         let (_, found) = read(&Engine::Native, &early);
-        assert!(found.contains("b.conf:2: with `per_listener_settings`, this line"), "{found}");
+        assert!(found.contains("because of `per_listener_settings`, and there is no"), "{found}");
         let (config, _) =
             read(&Engine::Native, &text.replace("true\nlistener 1", "false\nlistener 1"));
         let access = config.settings.access.at(Some(3));

@@ -1,10 +1,11 @@
 //! Parses `host[:port]`, the address of a bridge.
 
-use super::line::parse_port;
+use super::value::{Remarks, loose_number, parse_in_range};
 use crate::broker::Address;
 use crate::conf::error::Mistake;
 
 pub const DEFAULT_PORT: u16 = 1883;
+const PORTS: std::ops::RangeInclusive<i64> = 1..=65_535;
 
 /// Parses an address that is not in a conf file, for example from the command line.
 ///
@@ -30,9 +31,50 @@ pub(super) fn parse_with(text: &str, default_port: u16) -> Result<Address, Mista
     }
     let port = match port {
         None => default_port,
-        Some(digits) => parse_port(digits)?,
+        Some(digits) => parse_in_range("port", digits, &PORTS)?,
     };
     Ok(Address { host: host.to_owned(), port })
+}
+
+/// Parses a word of an `address` line as mosquitto does: the digits after the last colon are the port.
+pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mistake> {
+    if word.starts_with('[')
+        && let Ok(address) = parse(word)
+    {
+        remarks.push(Mistake::misleading(
+            "mosquitto takes the brackets for a part of the host, and never connects",
+            format!("write `{address}`"),
+        ));
+        return Ok(address);
+    }
+    let help = "write only `HOST:PORT`";
+    let (host, port) = match word.rsplit_once(':') {
+        Some((host, port)) => (
+            host,
+            loose_number("port", port, &PORTS, remarks)
+                .map_err(|mistake| mistake.with_help(help))?,
+        ),
+        None => (word, DEFAULT_PORT),
+    };
+    if !is_host(host) {
+        remarks.push(Mistake::misleading(
+            format!("`{host}` is read as the host, so the bridge never connects"),
+            help,
+        ));
+    }
+    Ok(Address { host: host.to_owned(), port })
+}
+
+/// Whether the text can be a host name or an IP address.
+pub(super) fn is_host(text: &str) -> bool {
+    let is_name = text.starts_with(char::is_alphanumeric)
+        && text.chars().all(|c| c.is_alphanumeric() || "-._".contains(c));
+    // An IPv6 address may name its interface.
+    is_name
+        || text
+            .split('%')
+            .next()
+            .is_some_and(|address| address.parse::<core::net::Ipv6Addr>().is_ok())
 }
 
 fn split(text: &str) -> Result<(&str, Option<&str>), Mistake> {

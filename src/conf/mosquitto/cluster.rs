@@ -44,7 +44,7 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
     let options = &mut reader.cluster;
     match line.option {
         "cluster_node" => {
-            let name = line.word()?;
+            let name = line.value;
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
             if !name.chars().all(is_plain) {
                 let what = format!("`{name}` is no name of a node");
@@ -52,9 +52,8 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
             }
             options.node = Some(name.to_owned());
         }
-        "cluster_secret" => options.secret = Some(line.text()?.to_owned()),
+        "cluster_secret" => options.secret = Some(line.value.to_owned()),
         "cluster_seeds" => {
-            line.text()?;
             for seed in line.words() {
                 if seed.contains(',') {
                     let what = format!("`{seed}` is no address");

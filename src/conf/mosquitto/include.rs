@@ -8,6 +8,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::line::Line;
+use super::value::{Kind, more_than};
+use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
 use crate::conf::{text_file, vernemq};
 
@@ -38,6 +40,16 @@ pub trait OtherFiles {
     fn exists(&self, path: &str) -> bool {
         self.check(path).is_ok()
     }
+
+    /// The text of a file that may have other bytes than those of UTF-8; none if it is not known.
+    fn lossy_text(&self, path: &str) -> Option<String> {
+        self.text(path).ok()
+    }
+
+    /// What a file is called in messages.
+    fn shown(&self, path: &str) -> String {
+        path.to_owned()
+    }
 }
 
 /// Files on the disk. Relative paths begin at this folder; if it is empty, at the working folder.
@@ -60,11 +72,24 @@ impl OtherFiles for Disk {
 
     /// Only opens it: a certificate may have letters that are no UTF-8.
     fn check(&self, path: &str) -> Result<(), String> {
-        File::open(self.0.join(path)).map(drop).map_err(|why| why.to_string())
+        let path = self.0.join(path);
+        // Opening a pipe would wait for its writer.
+        let opened =
+            if path.is_file() { File::open(path).map(drop) } else { path.metadata().map(drop) };
+        opened.map_err(|why| why.to_string())
     }
 
     fn exists(&self, path: &str) -> bool {
         self.0.join(path).exists()
+    }
+
+    fn lossy_text(&self, path: &str) -> Option<String> {
+        let path = self.0.join(path);
+        if !path.is_file() {
+            return path.is_dir().then(String::new);
+        }
+        let bytes = File::open(path).and_then(text_file::bytes).ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
 
@@ -94,6 +119,14 @@ impl OtherFiles for Beside {
 
     fn check(&self, path: &str) -> Result<(), String> {
         Disk::default().check(&self.find(path))
+    }
+
+    fn lossy_text(&self, path: &str) -> Option<String> {
+        Disk::default().lossy_text(&self.find(path))
+    }
+
+    fn shown(&self, path: &str) -> String {
+        self.find(path)
     }
 }
 
@@ -197,16 +230,21 @@ pub(in crate::conf) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> 
             lines.push(raw.to_owned());
             continue;
         };
-        lines.push(format!("# {raw}"));
+        let (mark, raw) = raw.split_at(raw.len() - raw.trim_start_matches(MARK).len());
+        lines.push(format!("{mark}# {raw}"));
+        let blanks = more_than(raw.trim_end_matches('\r'), line.option, line.value)
+            .filter(|_| !line.value.is_empty());
+        joined.mistakes.extend(blanks.map(|note| line.mistake(file, note)));
         match included(&line, others) {
             Ok(files) => {
                 for (name, text) in files {
                     part(lines.len() + 1, 1, &name);
-                    let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
                     lines.extend(text.split('\n').map(str::to_owned));
                 }
             }
-            Err(mistake) => joined.mistakes.push(line.mistake(file, mistake)),
+            Err(mistake) => {
+                joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))))
+            }
         }
         part(lines.len() + 1, index + 2, file);
     }
@@ -219,7 +257,7 @@ pub(in crate::conf) fn included(
     line: &Line<'_>,
     others: &dyn OtherFiles,
 ) -> Result<Vec<(String, String)>, Mistake> {
-    let folder = line.text()?;
+    let folder = Kind::Words("a folder").read(line, line.text, &mut Vec::new())?;
     let mut names = others.names_in(folder).map_err(|why| {
         Mistake::new(format!("the folder `{folder}` cannot be read: {why}"))
             .with_help("create the folder, or remove this line")
@@ -232,7 +270,7 @@ pub(in crate::conf) fn included(
             Mistake::new(format!("`{path}` cannot be read: {why}"))
                 .with_help("check that the file can be read as text in UTF-8, or remove it")
         });
-        Ok((path, text?))
+        Ok((others.shown(&path), text?))
     };
     names.into_iter().map(read).collect()
 }

@@ -1,11 +1,9 @@
-//! One line of a `mosquitto.conf`: the name of the option, and functions that parse its value. As
-//! in mosquitto, only spaces separate words.
+//! One line of a `mosquitto.conf`: the name of the option, and the words of its value.
 
-use std::ops::RangeInclusive;
-
-use super::names;
+use super::options;
+use super::value::whole_number;
+use crate::conf::characters::MARK;
 use crate::conf::error::Mistake;
-use crate::mqtt::QoS;
 
 /// A line with an option.
 #[derive(Debug, Clone, Copy)]
@@ -24,8 +22,9 @@ impl<'a> Line<'a> {
     /// Splits a line into option and value. `None` for an empty line and for a comment, which must
     /// have its `#` in the first column.
     pub fn parse(number: usize, raw: &'a str) -> Option<Self> {
+        let raw = raw.trim_start_matches(MARK);
         let text = raw.trim_end_matches('\r').trim_matches(' ');
-        if raw.starts_with('#') || text.is_empty() {
+        if raw.starts_with(['#', '\r']) || text.is_empty() {
             return None;
         }
         let (option, value) = text.split_once(' ').unwrap_or((text, ""));
@@ -34,14 +33,23 @@ impl<'a> Line<'a> {
 
     /// Adds the file and the line to an error. Of a password, only the option's name is shown.
     pub(in crate::conf) fn mistake(&self, file: &str, error: Mistake) -> Mistake {
-        let shown = if names::is_secret(self.option) { self.name() } else { self.text };
-        let (file, text) = (file.to_owned(), shown.to_owned());
+        let shown = if self.is_secret() { self.name() } else { self.text };
+        let (file, text) =
+            (file.to_owned(), shown.split('\r').next().unwrap_or_default().to_owned());
         Mistake { file, line: Some(self.number), text, ..error }
     }
 
-    /// The option without what follows a tab or `=`, which do not separate words: it may be a secret.
+    /// The option without what follows a tab, `=` or another sign that does not separate words: it may be a secret.
     pub(super) fn name(&self) -> &'a str {
-        names::without_value(self.option)
+        let mut parts = self.text.split(|c: char| !(c.is_alphanumeric() || "_.-".contains(c)));
+        parts.find(|part| !part.is_empty()).unwrap_or(self.option)
+    }
+
+    /// Whether messages must not show the value. A mistyped name has a secret value, too.
+    pub(super) fn is_secret(&self) -> bool {
+        let option =
+            options::find(self.name()).or_else(|| options::find(options::similar(self.name())?));
+        option.is_some_and(|option| option.is_secret)
     }
 
     /// Whether this is a `listener` on a Unix socket, which has 0 in place of a port.
@@ -49,106 +57,30 @@ impl<'a> Line<'a> {
         self.option == "listener" && self.words().next() == Some("0")
     }
 
-    /// The whole value, with its spaces.
-    pub(super) fn text(&self) -> Result<&'a str, Mistake> {
-        if self.value.is_empty() {
-            return Err(Mistake::new(format!("`{}` needs a value", self.option)));
-        }
-        Ok(self.value)
-    }
-
-    /// The words of the value. As in mosquitto, a word that begins with `#` begins a comment.
+    /// The words of the value, up to one that begins a comment with `#`.
     pub fn words(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        self.value
-            .split(' ')
-            .filter(|word| !word.is_empty())
-            .take_while(|word| !word.starts_with('#'))
+        self.all_words().take_while(|word| !word.starts_with('#'))
     }
 
-    /// The value, which must be a single word.
-    pub(super) fn word(&self) -> Result<&'a str, Mistake> {
-        self.text()?;
-        let mut words = self.words();
-        let word =
-            words.next().ok_or_else(|| Mistake::new(format!("`{}` needs a value", self.option)))?;
-        match words.next() {
-            None => Ok(word),
-            Some(more) => {
-                Err(Mistake::new(format!("`{}` takes one value, not `{more}` too", self.option)))
-            }
-        }
+    /// As in mosquitto, only spaces separate words.
+    pub(super) fn all_words(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.value.split(' ').filter(|word| !word.is_empty())
     }
 
-    /// `true` or `false`; as in mosquitto, also `1` or `0`.
-    pub(super) fn bool(&self) -> Result<bool, Mistake> {
-        match self.word()? {
-            "true" | "1" => Ok(true),
-            "false" | "0" => Ok(false),
-            other => {
-                Err(Mistake::new(format!("`{}` takes true or false, not `{other}`", self.option)))
-            }
-        }
+    /// Whether the value is true.
+    pub(super) fn flag(&self) -> bool {
+        matches!(self.words().next(), Some("true" | "1"))
     }
 
-    pub(super) fn number<T: TryFrom<i64>>(&self, range: RangeInclusive<i64>) -> Result<T, Mistake> {
-        parse_in_range(self.option, self.word()?, &range)
+    /// The value as a number; none if the type has no such number, as for the limit -1.
+    pub(super) fn optional_number<T: TryFrom<i64>>(&self) -> Option<T> {
+        T::try_from(whole_number(self.words().next()?)?).ok()
     }
 
-    pub(super) fn number_u16(&self) -> Result<u16, Mistake> {
-        self.number(0..=i64::from(u16::MAX))
+    /// The same with 0 for none.
+    pub(super) fn number<T: TryFrom<i64> + Default>(&self) -> T {
+        self.optional_number().unwrap_or_default()
     }
-
-    /// A limit; none for numbers below 0.
-    pub(super) fn optional_limit(&self) -> Result<Option<usize>, Mistake> {
-        let number: i64 = self.number(i64::from(i32::MIN)..=i64::from(i32::MAX))?;
-        Ok(usize::try_from(number).ok())
-    }
-
-    /// A limit. 0 and all numbers below mean no limit, and give 0.
-    pub(super) fn limit(&self) -> Result<usize, Mistake> {
-        Ok(self.optional_limit()?.unwrap_or(0))
-    }
-}
-
-/// Parses a number in `range`. `what` names the option, or a part of it, in messages.
-pub(super) fn parse_in_range<T: TryFrom<i64>>(
-    what: &str,
-    word: &str,
-    range: &RangeInclusive<i64>,
-) -> Result<T, Mistake> {
-    let number = c_number(word)
-        .ok_or_else(|| Mistake::new(format!("`{what}` takes a number, not `{word}`")))?;
-    if !range.contains(&number) {
-        let (least, most) = (range.start(), range.end());
-        return Err(Mistake::new(format!("`{what}` must be from {least} to {most}, not {number}")));
-    }
-    T::try_from(number).map_err(|_| Mistake::new(format!("{number} is too large for this machine")))
-}
-
-/// Parses a TCP port.
-pub(super) fn parse_port(word: &str) -> Result<u16, Mistake> {
-    parse_in_range("port", word, &(1..=i64::from(u16::MAX)))
-}
-
-pub(super) fn parse_qos(what: &str, word: &str) -> Result<QoS, Mistake> {
-    let level = parse_in_range(what, word, &(0..=2))?;
-    QoS::from_level(level).ok_or_else(|| Mistake::new(format!("`{word}` is no QoS")))
-}
-
-/// A whole number as `strtol` of C and so mosquitto read it: `0x` begins a hexadecimal number, `0`
-/// an octal one.
-fn c_number(word: &str) -> Option<i64> {
-    let digits = word.strip_prefix(['-', '+']).unwrap_or(word);
-    if digits.starts_with(['-', '+']) {
-        return None;
-    }
-    let (digits, radix) = match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
-        Some(hexadecimal) => (hexadecimal, 16),
-        None if digits.len() > 1 && digits.starts_with('0') => (digits, 8),
-        None => (digits, 10),
-    };
-    let sign = if word.starts_with('-') { "-" } else { "" };
-    i64::from_str_radix(&format!("{sign}{digits}"), radix).ok()
 }
 
 #[cfg(test)]
@@ -177,7 +109,7 @@ mod tests {
     #[test]
     fn numbers_are_read_as_in_c() {
         let check =
-            |word: &str, expected: Option<i64>| assert_eq!(c_number(word), expected, "{word}");
+            |word: &str, expected: Option<i64>| assert_eq!(whole_number(word), expected, "{word}");
         check("0", Some(0));
         check("12", Some(12));
         check("-1", Some(-1));

@@ -2,9 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::line::Line;
-use super::names;
-
 /// The line numbers of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LineNumbers {
@@ -38,12 +35,6 @@ impl BridgeLineNumbers {
     /// The line of an option of the bridge, or the `connection` line.
     pub fn line_or_start(&self, option: &str) -> usize {
         self.options.get(option).copied().unwrap_or(self.connection)
-    }
-}
-
-pub(super) fn note(options: &mut OptionLines, line: &Line<'_>) {
-    if let Some(name) = names::canonical(line.option) {
-        options.insert(name, line.number);
     }
 }
 

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::address::DEFAULT_PORT;
-use super::line::{Line, parse_port, parse_qos};
+use super::Listener;
+use super::address::{DEFAULT_PORT, is_host};
+use super::line::Line;
 use super::reader::Reader;
 use super::transport::{self, TransportOptions};
-use super::{Listener, general, names};
+use super::value::{ignored, parse_in_range};
 use crate::broker::transport::Protocol;
 use crate::broker::{Limits, Settings};
 use crate::conf::error::{Mistake, MistakeKind};
-use crate::mqtt::Topic;
 use crate::mqtt::packet::ProtocolLevel;
+use crate::mqtt::{QoS, Topic};
 
 /// The listeners that have been read so far.
 #[derive(Default)]
@@ -23,99 +24,92 @@ pub(super) struct Listeners {
     pub(super) current: Option<usize>,
     /// The index of the listener that `port` and `bind_address` describe.
     default: Option<usize>,
-    /// The lines of each option of listeners. They are checked when all listeners are known.
-    options: BTreeMap<&'static str, Vec<ListenerOption>>,
+    /// The options of each listener, by its index; none for those above the first one. They are checked when all listeners are known.
+    options: BTreeMap<Option<usize>, Vec<ListenerOption>>,
     /// For each listener, the options for TLS and WebSocket. `None` stands for those before the
     /// first listener: they belong to the one that `port` describes.
     transports: BTreeMap<Option<usize>, TransportOptions>,
 }
 
-/// An option that holds for one listener.
-struct ListenerOption {
-    /// Sets its value.
-    set: Box<dyn Fn(&mut Limits)>,
-    listener: Option<usize>,
-    /// The line, as a mistake without a message.
-    place: Mistake,
-}
+/// Sets the value of an option that holds for one listener.
+type ListenerOption = Box<dyn Fn(&mut Limits)>;
 
 /// Reads the line if it is an option of listeners.
 pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
     match line.option {
         "listener" => add_listener(reader, line)?,
         "port" => {
-            let port = parse_port(line.word()?)?;
+            let port = line.number();
             let listener = reader.listeners.default_listener(line.number);
             listener.port = port;
             reader.note(line, "`port` is an old option: write `listener` instead".to_owned());
         }
         "bind_address" => {
-            let address = reader.unique_text(line)?.to_owned();
+            let address = line.value.to_owned();
+            reader.remarks.extend(no_host(&address));
             let listener = reader.listeners.default_listener(line.number);
             listener.bind_address = Some(address);
             let better = "`bind_address` is an old option: write `listener PORT ADDRESS` instead";
             reader.note(line, better.to_owned());
         }
         "max_connections" => {
-            let most = line.optional_limit()?.filter(|most| *most > 0);
-            add_option(reader, line, move |limits| limits.max_connections = most);
+            let most = line.optional_number::<usize>().filter(|most| *most > 0);
+            add_option(reader, move |limits| limits.max_connections = most);
         }
-        "max_qos" | "maximum_qos" => {
-            let qos = parse_qos(line.option, line.word()?)?;
-            add_option(reader, line, move |limits| limits.max_qos = qos);
+        "max_qos" => {
+            let qos = QoS::from_level(line.number()).unwrap_or(QoS::ExactlyOnce);
+            add_option(reader, move |limits| limits.max_qos = qos);
         }
         "max_topic_alias" => {
-            let most = line.number_u16()?;
-            add_option(reader, line, move |limits| limits.max_topic_alias = most);
+            let most = line.number();
+            add_option(reader, move |limits| limits.max_topic_alias = most);
         }
         "max_topic_alias_broker" => {
-            let most = line.number_u16()?;
-            add_option(reader, line, move |limits| limits.max_topic_alias_broker = most);
+            let most = line.number();
+            add_option(reader, move |limits| limits.max_topic_alias_broker = most);
         }
         "accept_protocol_versions" => {
-            let levels = line.text()?.split(',').map(|word| match word.trim() {
-                "3" => Ok(ProtocolLevel::V31),
-                "4" => Ok(ProtocolLevel::V311),
-                "5" => Ok(ProtocolLevel::V5),
-                other => Err(Mistake::new(format!("`{}` takes no `{other}`", line.option))
-                    .with_help("it takes 3 for MQTT 3.1, 4 for 3.1.1 and 5: `4,5`")),
+            let words = line.value.split([',', ' ', '\t']).filter(|word| !word.is_empty());
+            let levels = words.filter_map(|word| match word {
+                "3" => Some(ProtocolLevel::V31),
+                "4" => Some(ProtocolLevel::V311),
+                "5" => Some(ProtocolLevel::V5),
+                other => {
+                    let help = "it takes 3 for MQTT 3.1, 4 for 3.1.1 and 5: `4,5`";
+                    reader.remarks.push(Mistake::misleading(
+                        format!("`{other}` is no version, and is ignored"),
+                        help,
+                    ));
+                    None
+                }
             });
-            let levels = levels.collect::<Result<Vec<_>, _>>()?;
-            add_option(reader, line, move |limits| limits.levels.clone_from(&levels));
+            let levels: Vec<_> = levels.collect();
+            add_option(reader, move |limits| limits.levels.clone_from(&levels));
         }
         "use_username_as_clientid" => {
-            let is_set = line.bool()?;
-            add_option(reader, line, move |limits| limits.username_as_client_id = is_set);
+            let is_set = line.flag();
+            add_option(reader, move |limits| limits.username_as_client_id = is_set);
         }
         "listener_auto_id_prefix" => {
-            let prefix = general::auto_id_prefix(line)?.to_owned();
-            add_option(reader, line, move |limits| limits.auto_id_prefix.clone_from(&prefix));
+            let prefix = line.value.to_owned();
+            add_option(reader, move |limits| limits.auto_id_prefix.clone_from(&prefix));
         }
         "mount_point" => {
-            let topic = line.text()?;
+            let topic = line.value;
             Topic::parse(topic)
                 .map_err(|why| Mistake::new(format!("`{topic}` is no topic: {why}")))?;
             let topic: Arc<str> = topic.into();
-            add_option(reader, line, move |limits| limits.mount_point = Some(topic.clone()));
+            add_option(reader, move |limits| limits.mount_point = Some(topic.clone()));
         }
-        "protocol" => match line.word()? {
-            "mqtt" => {}
-            "websockets" => reader.listeners.transport().protocol = Protocol::WebSockets,
-            "http_api" => reader.listeners.transport().protocol = Protocol::Http,
-            other => {
-                let what = format!("`protocol` takes mqtt, websockets or http_api, not `{other}`");
-                return Err(Mistake::new(what));
+        "protocol" => {
+            reader.listeners.transport().protocol = match line.value {
+                "websockets" => Protocol::WebSockets,
+                "http_api" => Protocol::Http,
+                _ => Protocol::Mqtt,
             }
-        },
+        }
         "socket_domain" => {
-            let all = match line.word()? {
-                "ipv4" => "0.0.0.0",
-                "ipv6" => "::",
-                other => {
-                    let what = format!("`socket_domain` takes ipv4 or ipv6, not `{other}`");
-                    return Err(Mistake::new(what));
-                }
-            };
+            let all = if line.value == "ipv4" { "0.0.0.0" } else { "::" };
             if let Some(listener) = reader.listeners.current() {
                 listener.bind_address.get_or_insert(all.to_owned());
             }
@@ -127,21 +121,34 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
 
 /// Parses `PORT [ADDRESS]`.
 pub(super) fn port_and_address(line: &Line<'_>) -> Result<(u16, Option<String>), Mistake> {
-    line.text()?;
-    let words: Vec<_> = line.words().collect();
-    match words[..] {
-        [port] => Ok((parse_port(port)?, None)),
-        [port, address] => Ok((parse_port(port)?, Some(address.to_owned()))),
-        _ => {
-            let option = line.option;
-            let what = format!("`{option}` takes a port and, if wanted, an address to bind");
-            Err(Mistake::new(what))
-        }
-    }
+    let mut words = line.words();
+    let port = parse_in_range("port", words.next().unwrap_or(line.value), &(1..=u16::MAX.into()))?;
+    Ok((port, words.next().map(str::to_owned)))
+}
+
+fn no_host(address: &str) -> Option<Mistake> {
+    (!is_host(address)).then(|| {
+        Mistake::refused(
+            format!("`{address}` is no address to bind"),
+            "write only an IP address or a host name",
+        )
+    })
+}
+
+/// Whether two listeners with these addresses cannot have the same port.
+fn overlap(one: Option<&str>, other: Option<&str>) -> bool {
+    let (Some(one), Some(other)) = (one, other) else { return true };
+    let covers = |wide: &str, narrow: &str| match wide {
+        "0.0.0.0" => !narrow.contains(':'),
+        "::" => narrow.contains(':'),
+        "localhost" => matches!(narrow, "127.0.0.1" | "::1"),
+        _ => false,
+    };
+    one == other || covers(one, other) || covers(other, one)
 }
 
 fn add_listener(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<(), Mistake> {
-    if line.is_for_socket() && line.words().count() == 2 {
+    if line.is_for_socket() && line.words().count() >= 2 {
         if !reader.for_mosquitto {
             let what = "this listener is left out: Twinboard does not support Unix sockets";
             let note = Mistake::new(what).with_kind(MistakeKind::Unsupported);
@@ -151,25 +158,16 @@ fn add_listener(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<(), Mistake>
         return Ok(());
     }
     let (number, address) = port_and_address(line)?;
-    let same = |other: &&Listener| other.port == number && other.bind_address == address;
-    if let Some(other) = reader.listeners.found.iter().find(same) {
-        let place = match reader.config.at(other.line) {
-            (file, line) if file == reader.config.file => format!("line {line}"),
-            (file, line) => format!("{file}:{line}"),
-        };
-        return Err(Mistake::new(format!("{place} already listens there")));
-    }
+    reader
+        .remarks
+        .extend(address.as_deref().and_then(no_host).or_else(|| ignored(line.words().nth(2))));
     let listener = Listener::new(number, address, line.number);
     reader.listeners.push(listener);
     Ok(())
 }
 
-fn add_option(reader: &mut Reader<'_>, line: &Line<'_>, set: impl Fn(&mut Limits) + 'static) {
-    let place = reader.mistake(line, Mistake::default());
-    let listener = reader.listeners.current;
-    let name = names::canonical(line.option).unwrap_or_default();
-    let option = ListenerOption { set: Box::new(set), listener, place };
-    reader.listeners.options.entry(name).or_default().push(option);
+fn add_option(reader: &mut Reader<'_>, set: impl Fn(&mut Limits) + 'static) {
+    reader.listeners.options.entry(reader.listeners.current).or_default().push(Box::new(set));
 }
 
 impl Listeners {
@@ -179,7 +177,7 @@ impl Listeners {
             self.push(Listener::new(DEFAULT_PORT, None, line));
             self.found.len() - 1
         });
-        self.default = Some(index);
+        (self.default, self.current) = (Some(index), Some(index));
         &mut self.found[index]
     }
 
@@ -189,7 +187,7 @@ impl Listeners {
     }
 
     /// The listener to which the next option belongs.
-    fn current(&mut self) -> Option<&mut Listener> {
+    pub(super) fn current(&mut self) -> Option<&mut Listener> {
         self.found.get_mut(self.current?)
     }
 
@@ -206,7 +204,7 @@ impl Listeners {
 
     /// Whether every client of the listener in this line has a certificate that names its user.
     pub(super) fn certificates_name_users(&self, line: usize) -> bool {
-        let index = self.found.iter().position(|listener| listener.line == line);
+        let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
         let own = self.transports.get(&index);
         let early = self.transports.get(&None).filter(|_| self.default == index);
         own.or(early).is_some_and(TransportOptions::certificates_name_users)
@@ -231,19 +229,11 @@ impl Listeners {
 
     /// Moves the listeners and their limits into the result, and checks them.
     pub(super) fn finish(mut self, reader: &mut Reader<'_>) {
-        let mistakes = self.finish_transports();
-        if !reader.for_mosquitto {
-            reader.mistakes.extend(mistakes);
+        for mistake in self.finish_transports() {
+            reader.stop_twinboard(mistake);
         }
-        let mut all = Vec::new();
-        for lines in std::mem::take(&mut self.options).into_values() {
-            if let Some(mistake) = self.early_mistake(&lines).filter(|_| !reader.for_mosquitto) {
-                reader.mistakes.push(mistake);
-            } else {
-                all.extend(lines);
-            }
-        }
-        self.set_limits(&mut reader.config.settings, &all);
+        self.check_ports(reader);
+        self.set_limits(&mut reader.config.settings);
         self.found.retain(|listener| listener.port != 0);
         if !reader.for_mosquitto {
             // Other nodes of a cluster connect to the first listener.
@@ -252,34 +242,58 @@ impl Listeners {
         reader.config.listeners = self.found;
     }
 
-    /// The mistake of an option before the first `listener`.
-    fn early_mistake(&self, lines: &[ListenerOption]) -> Option<Mistake> {
-        if self.default.is_some() || self.found.is_empty() {
-            return None;
+    /// Finds listeners that get in each other's way, and the one that an option above the first `listener` opens.
+    fn check_ports(&self, reader: &mut Reader<'_>) {
+        let mut by_port: BTreeMap<u16, Vec<&Listener>> = BTreeMap::new();
+        for (index, own) in self.found.iter().enumerate().filter(|(_, own)| own.port != 0) {
+            let others = by_port.entry(own.port).or_default();
+            let Some(other) = others
+                .iter()
+                .find(|other| overlap(own.bind_address.as_deref(), other.bind_address.as_deref()))
+            else {
+                others.push(own);
+                continue;
+            };
+            let what =
+                format!("{} already listens there", reader.config.place(other.line, own.line));
+            let mistake = reader.mistake(
+                &reader.line(own.line),
+                Mistake::new(what).with_help("keep one of the two listeners"),
+            );
+            if other.bind_address == own.bind_address && self.default != Some(index) {
+                reader.mistakes.push(mistake);
+            } else {
+                reader.config.notes.push(mistake.only_in_mosquitto());
+            }
         }
-        let has_effect = |line: &&ListenerOption| {
-            let mut limits = Limits::default();
-            (line.set)(&mut limits);
-            line.listener.is_none() && limits != Limits::default()
+        let early = reader
+            .order
+            .sections
+            .default_listener
+            .filter(|_| self.default.is_none() && !self.found.is_empty());
+        let what = "this option is before the `listener` that it belongs to";
+        let help = "move it below the `listener` line: here, mosquitto would open another listener on port 1883";
+        let Some(early) = early else { return };
+        let note = if by_port.contains_key(&DEFAULT_PORT) {
+            Mistake::refused(what, help)
+        } else {
+            Mistake::misleading(what, help)
         };
-        let help = "move it below the `listener` line: here, mosquitto would open another listener on \
-                    port 1883";
-        lines.iter().find(has_effect).map(|early| Mistake {
-            message: "this option is before the `listener` that it belongs to".to_owned(),
-            help: Some(help.to_owned()),
-            ..early.place.clone()
-        })
+        reader.config.notes.push(reader.mistake(&reader.line(early), note));
     }
 
     /// Gives each listener its limits. In a lab, clients come in through cables: they have those of the first one.
-    fn set_limits(&self, settings: &mut Settings, options: &[ListenerOption]) {
+    fn set_limits(&self, settings: &mut Settings) {
         let common = settings.limits.clone();
         let limits_of = |listener: usize| {
             let mut limits = common.clone();
-            let is_own = |option: &&ListenerOption| {
-                option.listener.or(self.default).unwrap_or_default() == listener
-            };
-            options.iter().filter(is_own).for_each(|option| (option.set)(&mut limits));
+            let has_early = self.default == Some(listener) || self.found.is_empty();
+            let early = self.options.get(&None).filter(|_| has_early);
+            early
+                .into_iter()
+                .chain(self.options.get(&Some(listener)))
+                .flatten()
+                .for_each(|set| set(&mut limits));
             limits
         };
         // The topics of the lab's programs are those of the broker.

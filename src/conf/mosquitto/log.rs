@@ -6,6 +6,9 @@ use std::path::PathBuf;
 use time::format_description::parse_strftime_owned;
 
 use super::line::Line;
+use super::named_files;
+use super::reader::Reader;
+use super::value::{Content, decoration, ignored};
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// The options of the log, with mosquitto's defaults.
@@ -75,6 +78,7 @@ pub(super) struct LogReader {
     log: LogOptions,
     destinations_given: bool,
     types_given: bool,
+    has_file: bool,
 }
 
 impl LogReader {
@@ -82,40 +86,39 @@ impl LogReader {
         self.log
     }
 
-    /// Reads the line if it is an option of the log.
-    pub(super) fn read(&mut self, line: &Line<'_>) -> Result<bool, Mistake> {
+    fn read(&mut self, line: &Line<'_>) -> Result<bool, Mistake> {
         match line.option {
             "log_dest" => self.destination(line)?,
-            "log_type" => self.log_type(line)?,
-            "log_timestamp" => self.log.timestamp = line.bool()?,
+            "log_type" => self.log_type(line.value),
+            "log_timestamp" => self.log.timestamp = line.flag(),
             "log_timestamp_format" => {
-                let format = line.text()?;
+                let format = line.value;
                 parse_strftime_owned(format).map_err(|why| {
                     Mistake::new(format!("`{format}` is no format of a time: {why}"))
                         .with_help("write it as for strftime: `%Y-%m-%dT%H:%M:%S`")
+                        .with_kind(MistakeKind::Unsupported)
                 })?;
                 self.log.timestamp_format = Some(format.to_owned());
             }
-            "log_facility" => drop(line.number::<u8>(0..=7)?),
-            "connection_messages" => self.log.connection_messages = line.bool()?,
+
+            "connection_messages" => self.log.connection_messages = line.flag(),
             _ => return Ok(false),
         }
         Ok(true)
     }
 
     fn destination(&mut self, line: &Line<'_>) -> Result<(), Mistake> {
-        let (kind, rest) = line.text()?.split_once(' ').unwrap_or((line.value, ""));
+        let (kind, rest) = line.value.split_once(' ').unwrap_or((line.value, ""));
         let destination = match kind {
             "none" => None,
             "stdout" => Some(Destination::Stdout),
-            // See `hint` for syslog and topic.
             "stderr" | "syslog" => Some(Destination::Stderr),
             "file" if rest.trim().is_empty() => {
                 return Err(Mistake::new("`log_dest file` needs the path of a file"));
             }
             "file" => Some(Destination::File(PathBuf::from(rest.trim()))),
             "topic" => return Ok(()),
-            "dlt" | "android" => {
+            "dlt" => {
                 return Err(unsupported(&format!("log_dest {kind}")));
             }
             other => {
@@ -132,43 +135,46 @@ impl LogReader {
         Ok(())
     }
 
-    fn log_type(&mut self, line: &Line<'_>) -> Result<(), Mistake> {
-        let word = line.word()?;
+    fn log_type(&mut self, word: &str) {
         if !self.types_given || word == "none" {
             self.log.types.clear();
         }
         let types = TYPES.iter().filter(|(name, _)| word == *name || word == "all");
-        match word {
-            // There are no such lines.
-            "none" | "websockets" | "internal" => {}
-            other if types.clone().next().is_none() => {
-                return Err(Mistake::new(format!("`log_type` takes no `{other}`")).with_help(
-                    "it takes error, warning, notice, information, debug, subscribe, \
-                     unsubscribe, all or none",
-                ));
-            }
-            _ => {}
-        }
         self.types_given = true;
         for (_, found) in types {
             if !self.log.types.contains(found) {
                 self.log.types.push(*found);
             }
         }
-        Ok(())
     }
 }
 
-/// What the broker does instead of what an option of the log asks for.
-pub(super) fn hint(line: &Line<'_>) -> Option<&'static str> {
-    match (line.option, line.words().next()?) {
-        ("log_dest", "syslog") => {
-            Some("the log goes to standard error instead: a service manager can take it from there")
-        }
-        ("log_dest", "topic") => Some("the log is not published as messages"),
-        ("log_facility", _) => Some("`log_facility` is without effect here: there is no syslog"),
-        _ => None,
+/// Reads the line if it is an option of the log.
+pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
+    let is_known = reader.log.read(line)?;
+    if line.option != "log_dest" {
+        return Ok(is_known);
     }
+    let remark = match line.value.strip_prefix("file ").map(str::trim) {
+        Some(_) if std::mem::replace(&mut reader.log.has_file, true) => {
+            Some(Mistake::refused("`log_dest file` is given twice", "keep one of the two lines"))
+        }
+        Some(path) => decoration(path).or_else(|| {
+            let what = named_files::problem(reader.others, Content::OutputFile, path)?;
+            Some(Mistake::misleading(format!("{what}, so there is no log"), "create the folder"))
+        }),
+        None => ignored(line.words().nth(1)),
+    };
+    reader.remarks.extend(remark);
+    match line.words().next() {
+        Some("syslog") => reader.hint(
+            line,
+            "the log goes to standard error instead: a service manager can take it from there",
+        ),
+        Some("topic") => reader.hint(line, "the log is not published as messages"),
+        _ => {}
+    }
+    Ok(true)
 }
 
 /// The error for an option of Twinboard's own in the conf of a real mosquitto.

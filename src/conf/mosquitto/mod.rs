@@ -2,36 +2,40 @@
 //! version 2.1]
 //!
 //! ```text
-//! include    joins the files of `include_dir`
+//! options    the table of all options
+//! document   a file that is changed line by line
 //!
-//! text --- Line (option, value) --+-- general    the whole broker
-//!                                 +-- listener   listener, port, max_connections …
-//!                                 +-- bridge     connection, then its options
-//!                                 +-- access     allow_anonymous, password_file, acl_file
-//!                                 +-- transport  TLS and WebSocket, of both
-//!                                 +-- standby    another machine that takes over
-//!                                 +-- cluster    nodes that find each other
-//!                                 +-- names      unknown, or not supported yet
+//! text -- include -- Line -- order, value --+-- general, log       the whole broker
+//!                                           +-- listener           listener, port, max_connections …
+//!                                           +-- bridge, topic      connection, then its options
+//!                                           +-- access             who may connect; its files: access_files
+//!                                           +-- transport          TLS and WebSocket; their files: named_files
+//!                                           +-- standby, cluster, service    Twinboard's own
 //! ```
 //!
-//! There is one difference from mosquitto: an option whose value is not possible is an error.
+//! With a mistake, Twinboard's broker does not start; with a note, it does. The kind of either says what mosquitto does.
 
 mod access;
+mod access_files;
 mod address;
 mod bridge;
 mod cluster;
+mod document;
 mod general;
 pub(in crate::conf) mod include;
 mod line;
 pub mod line_numbers;
 mod listener;
 pub mod log;
-mod names;
+mod named_files;
+pub(crate) mod options;
+mod order;
 mod reader;
 mod service;
 mod standby;
 mod topic;
 mod transport;
+pub(in crate::conf) mod value;
 
 #[cfg(test)]
 mod tests;
@@ -42,11 +46,12 @@ use std::time::Duration;
 pub use address::DEFAULT_PORT;
 pub use address::address;
 pub use cluster::{Discovery, GOSSIP_PORT};
+pub(crate) use document::{Document, Edit, Entry};
 pub use include::{Beside, Disk, Origins, OtherFiles};
 pub use line::Line;
 pub use line_numbers::LineNumbers;
 pub use log::LogOptions;
-pub use names::{is_new_in_2_1, is_own_option};
+pub use options::{is_bridge_option, is_new_in_2_1, is_own_option};
 pub(super) use reader::{read_for, read_with};
 pub(super) use service::{BECAUSE, HOST};
 pub(super) use topic::comment;
@@ -130,6 +135,14 @@ impl Config {
         self.origins.locate(&self.file, line)
     }
 
+    /// A line in the words of a message about the line `from`.
+    fn place(&self, line: usize, from: usize) -> String {
+        match self.at(line) {
+            (file, line) if file == self.at(from).0 => format!("line {line}"),
+            (file, line) => format!("{file}:{line}"),
+        }
+    }
+
     pub fn listens_on(&self, port: u16) -> bool {
         self.ports().contains(&port)
     }
@@ -142,13 +155,13 @@ impl Config {
         }
     }
 
-    /// Makes relative paths of certificates and keys begin at `folder`.
-    pub(super) fn find_certificates_in(&mut self, folder: &Path) {
+    /// Replaces the paths of certificates and keys by those of this machine.
+    pub(super) fn find_certificates(&mut self, find: impl Fn(&Path) -> PathBuf) {
         let listeners = self.listeners.iter_mut().filter_map(|one| one.transport.tls.as_mut());
         let bridges = self.settings.bridges.iter_mut().filter_map(|one| one.tls.as_mut());
         let of_bridges = bridges.flat_map(BridgeTls::paths_mut);
         for path in listeners.flat_map(ListenerTls::paths_mut).chain(of_bridges) {
-            *path = folder.join(&path);
+            *path = find(path);
         }
     }
 
@@ -172,7 +185,10 @@ impl Config {
 
     /// The same for a file in a folder, where the files that it names may be.
     pub fn read_in(folder: &Path, file: &str, text: &str, host: &str) -> (Self, Vec<Mistake>) {
-        read_with(&Engine::Native, file, text, host, &Beside(folder.to_owned()))
+        let others = Beside(folder.to_owned());
+        let mut read = read_with(&Engine::Native, file, text, host, &others);
+        read.0.find_certificates(|path| others.shown(&path.to_string_lossy()).into());
+        read
     }
 
     /// Reads and parses a file.
@@ -203,7 +219,6 @@ pub fn read_text(path: &Path) -> Result<(String, String), Mistake> {
 
 /// The lines of a file that have an option.
 pub fn parse_lines(text: &str) -> impl Iterator<Item = Line<'_>> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     text.split('\n').enumerate().filter_map(|(at, raw)| Line::parse(at + 1, raw))
 }
 
@@ -217,8 +232,8 @@ pub(super) fn replace_secrets(text: &str, mut new: impl FnMut(&str) -> String) -
     let mut replaced = |raw: &str| {
         let start = raw.len() - raw.trim_start_matches(['#', ' ']).len();
         match Line::parse(1, &raw[start..]) {
-            Some(line) if names::is_secret(line.option) => {
-                format!("{}{} {}", &raw[..start], line.name(), new(line.value))
+            Some(line) if line.is_secret() => {
+                format!("{}{} {}", &raw[..start], line.name(), new(line.value.trim_ascii()))
             }
             _ => raw.to_owned(),
         }
@@ -226,20 +241,14 @@ pub(super) fn replace_secrets(text: &str, mut new: impl FnMut(&str) -> String) -
     text.split('\n').map(&mut replaced).collect::<Vec<_>>().join("\n")
 }
 
-/// Whether the option belongs to a `connection`.
-pub fn is_bridge_option(option: &str) -> bool {
-    names::BRIDGE.contains(&option)
-}
-
-/// The same, also for options that are not supported.
-pub(super) fn is_of_connection(option: &str) -> bool {
-    let others = ["local_username", "local_password"];
-    is_bridge_option(option) || option.starts_with("bridge_") || others.contains(&option)
+/// A word of an `address` line; none if it has a mistake.
+pub(super) fn bridge_address(word: &str) -> Option<Address> {
+    address::of_bridge(word, &mut Vec::new()).ok()
 }
 
 /// The rule of a `topic` line; none if it has a mistake.
 pub(super) fn rule(line: &Line<'_>) -> Option<BridgeRule> {
-    Some(topic::parse(line, &[]).ok()?.0)
+    Some(topic::parse(line, &[], &mut Vec::new()).ok()??.0)
 }
 
 pub(in crate::conf) fn parse_address(text: &str) -> Result<Address, String> {

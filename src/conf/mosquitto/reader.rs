@@ -9,13 +9,17 @@ use super::include::{self, Joined, OtherFiles};
 use super::line::Line;
 use super::listener::Listeners;
 use super::log::{self, unsupported};
+use super::options::{self, ConfOption, Support};
+use super::order::Order;
 use super::standby::StandbyOptions;
+use super::value::{Kind, Remarks};
 use super::{
-    Config, access, bridge, cluster, general, line_numbers, listener, names, service, standby,
+    Config, access, bridge, cluster, general, is_bridge_option, listener, named_files, service,
+    standby, transport,
 };
+use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
-use crate::conf::nearest::nearest;
 
 /// The state while a file is read.
 pub(super) struct Reader<'a> {
@@ -41,8 +45,11 @@ pub(super) struct Reader<'a> {
     pub(super) mistakes: Vec<Mistake>,
     /// Whether mosquitto itself will run with the file.
     pub(super) for_mosquitto: bool,
-    /// Options that may be given once, each with the number of bridges before it.
-    seen_options: BTreeSet<(usize, &'static str)>,
+    pub(super) order: Order<'a>,
+    /// About the line that is being read.
+    pub(super) remarks: Remarks,
+    /// All lines with an option so far.
+    lines: Vec<Line<'a>>,
 }
 
 /// Parses a conf file for the engine that will run with it, and the files that it names.
@@ -66,10 +73,12 @@ pub(in crate::conf) fn read_for(
     others: &dyn OtherFiles,
 ) -> (Config, Vec<Mistake>) {
     let (file_name, origins) = (file.to_owned(), joined.origins.clone());
+    let (notes, mistakes) =
+        joined.mistakes.iter().cloned().partition(|mistake| mistake.kind == MistakeKind::Refused);
     let mut reader = Reader {
         file,
         host,
-        config: Config { file: file_name, origins, ..Config::default() },
+        config: Config { file: file_name, origins, notes, ..Config::default() },
         log: log::LogReader::default(),
         listeners: Listeners::default(),
         bridges: Vec::new(),
@@ -81,68 +90,132 @@ pub(in crate::conf) fn read_for(
         global_max_connections: None,
         has_auth_option: false,
         has_ignored_plugin: false,
-        mistakes: joined.mistakes.clone(),
+        mistakes,
         for_mosquitto: *engine == Engine::Mosquitto,
-        seen_options: BTreeSet::new(),
+        order: Order::default(),
+        remarks: Remarks::new(),
+        lines: Vec::new(),
     };
-    let lines: Vec<_> = super::parse_lines(&joined.text).collect();
     // Listeners and bridges do not continue in another file. [mosquitto 2.1.2, `src/conf.c`]
     let (mut sections, mut current_file) = (BTreeMap::new(), file);
-    for line in &lines {
-        let (next, _) = joined.origins.locate(file, line.number);
+    for (raw, number) in joined.text.lines().zip(1..) {
+        let (next, _) = joined.origins.locate(file, number);
         if next != current_file {
-            sections.insert(current_file, (reader.listeners.current, reader.current_bridge));
-            (reader.listeners.current, reader.current_bridge) =
+            sections.insert(
+                current_file,
+                (reader.listeners.current, reader.current_bridge, reader.order.sections.open),
+            );
+            (reader.listeners.current, reader.current_bridge, reader.order.sections.open) =
                 sections.get(next).copied().unwrap_or_default();
             current_file = next;
         }
-        if let Err(error) = reader.read_line(line) {
-            reader.has_auth_option |= names::is_auth_option(line.option);
-            reader.add_mistake(line, error);
-        }
+        reader.read_raw(number, raw.trim_end_matches('\r'));
     }
-    reader.finish(&lines)
+    reader.finish()
 }
 
 impl<'a> Reader<'a> {
-    fn read_line(&mut self, line: &Line<'a>) -> Result<(), Mistake> {
-        let taken = self.read_option(line);
-        match taken {
-            Ok(true) => {
-                if !names::BRIDGE.contains(&line.option) {
-                    line_numbers::note(&mut self.config.lines.options, line);
-                }
+    fn read_raw(&mut self, number: usize, raw: &'a str) {
+        let whole = if raw.starts_with(MARK) {
+            Some(Mistake::refused("the line begins with no option", "").with_cause(first_odd(raw)))
+        } else {
+            let end = raw.find('\r').filter(|_| raw.starts_with(['#', '\r']));
+            end.map(|end| {
+                Mistake::misleading("all that follows in this line is ignored", "")
+                    .with_cause(first_odd_in(raw, &raw[end..]))
+            })
+        };
+        self.config.notes.extend(whole.map(|note| Mistake {
+            file: self.file.to_owned(),
+            line: Some(number),
+            ..note
+        }));
+        let raw = raw.trim_start_matches(MARK);
+        let Some(line) = Line::parse(number, raw) else { return };
+        self.lines.push(line);
+        let result = match options::find(line.option) {
+            Some(option) => self.read_line(&line, option, raw),
+            None if self.for_mosquitto => {
+                self.note(&line, format!("`{}` is not known here: mosquitto decides", line.name()));
                 Ok(())
             }
-            Ok(false) if !self.for_mosquitto && has_no_effect(line) => {
-                let what = format!("`{}` is ignored: Twinboard does not support it", line.option);
-                let help = "keep the line: mosquitto uses it";
-                let note = Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported);
-                self.has_ignored_plugin |= names::is_auth_option(line.option);
-                self.config.notes.push(line.mistake(self.file, note));
-                Ok(())
-            }
-            Ok(false) if !self.for_mosquitto => Err(unknown(line)),
-            Ok(false) => {
-                self.has_auth_option |= names::is_auth_option(line.option);
-                if !names::is_unsupported(line.option) {
-                    let option = line.option;
-                    self.note(line, format!("`{option}` is not known here: mosquitto decides"));
-                }
-                Ok(())
-            }
-            Err(error) if self.for_mosquitto && error.kind == MistakeKind::Unsupported => Ok(()),
-            Err(note) if note.kind == MistakeKind::Misleading => {
-                self.config.notes.push(line.mistake(self.file, note));
-                Ok(())
-            }
-            Err(error) => Err(error),
+            None => Err(unknown(&line)),
+        };
+        let cause =
+            || first_odd(raw.split(" # ").next().filter(|_| line.option != "topic").unwrap_or(raw));
+        for remark in std::mem::take(&mut self.remarks) {
+            self.config.notes.push(self.mistake(&line, remark.with_cause(cause())));
         }
+        match result {
+            Err(error) if error.kind != MistakeKind::Unsupported => {
+                self.add_mistake(&line, error.with_cause(cause()))
+            }
+            Err(error) if !self.for_mosquitto => self.add_mistake(&line, error),
+            _ => {}
+        }
+    }
+
+    /// Checks a line by the table of options, and passes it on with only its value, under the option's name of today.
+    fn read_line(
+        &mut self,
+        line: &Line<'a>,
+        option: &'static ConfOption,
+        raw: &'a str,
+    ) -> Result<(), Mistake> {
+        if option.name == "connection" {
+            bridge::begin(self, line);
+        }
+        let lines = match self.current_bridge.filter(|_| is_bridge_option(option.name)) {
+            Some(bridge) => &mut self.bridges[bridge].lines.options,
+            None => &mut self.config.lines.options,
+        };
+        lines.insert(option.name, line.number);
+        let placed = self.order.add(line, option, &self.config, &mut self.remarks);
+        let value = placed.and_then(|()| option.kind.read(line, raw, &mut self.remarks));
+        if !matches!(option.support, Support::Yes | Support::Own) {
+            self.remarks.extend(value.err().map(Mistake::only_in_mosquitto));
+            return self.skip(line, option);
+        }
+        let line = Line { option: option.name, value: value?, ..*line };
+        let is_read = self.read_option(&line)?;
+        debug_assert!(is_read, "no reader takes `{}`", option.name);
+        let comment =
+            if matches!(option.kind, Kind::Words(_)) { line.value.find(" #") } else { None };
+        let read = line.value[..comment.unwrap_or(line.value.len())].trim_ascii();
+        if self.remarks.is_empty() && option.support == Support::Yes && first_odd(read).is_some() {
+            self.remarks.push(Mistake::misleading("the value is not what it looks like", ""));
+        }
+        Ok(())
+    }
+
+    /// Says what becomes of a line that Twinboard's broker does not use.
+    fn skip(&mut self, line: &Line<'_>, option: &ConfOption) -> Result<(), Mistake> {
+        self.has_auth_option |=
+            option.name == "psk_file" || (option.loads_plugin() && self.for_mosquitto);
+        if option.loads_plugin() {
+            self.has_ignored_plugin = true;
+            self.remarks.extend(named_files::of_line(self.others, line, option));
+        }
+        match option.support {
+            Support::NoEffect(why) => {
+                self.hint(line, &format!("`{}` is without effect here: {why}", line.option))
+            }
+            _ if self.for_mosquitto => {}
+            Support::No if line.value != "false" => return Err(unsupported(line.option)),
+            _ => {
+                let what = format!("`{}` is ignored: Twinboard does not support it", line.name());
+                let note = Mistake::new(what)
+                    .with_help("keep the line: mosquitto uses it")
+                    .with_kind(MistakeKind::Unsupported);
+                self.config.notes.push(self.mistake(line, note));
+            }
+        }
+        Ok(())
     }
 
     fn read_option(&mut self, line: &Line<'a>) -> Result<bool, Mistake> {
         Ok(general::read(self, line)?
-            || access::read(self, line)?
+            || access::read(self, line)
             || listener::read(self, line)?
             || bridge::read(self, line)?
             || standby::read(self, line)?
@@ -163,10 +236,25 @@ impl<'a> Reader<'a> {
         self.config.notes.push(line.mistake(self.file, Mistake::new(what)));
     }
 
-    /// Adds a warning about a line that does not do what it seems to do.
-    pub(super) fn mislead(&mut self, line: &Line<'_>, what: String, help: impl Into<String>) {
-        let note = Mistake::new(what).with_help(help).with_kind(MistakeKind::Misleading);
-        self.config.notes.push(line.mistake(self.file, note));
+    /// The same about what Twinboard's broker does otherwise than mosquitto.
+    pub(super) fn hint(&mut self, line: &Line<'_>, what: &str) {
+        if !self.for_mosquitto {
+            self.note(line, what.to_owned());
+        }
+    }
+
+    /// Adds a mistake for Twinboard's broker. A real mosquitto decides for itself, so there it is a note.
+    pub(super) fn stop_twinboard(&mut self, mistake: Mistake) {
+        if self.for_mosquitto {
+            self.config.notes.push(mistake.only_in_mosquitto());
+        } else {
+            self.mistakes.push(mistake);
+        }
+    }
+
+    /// The line with this number, which has been read.
+    pub(super) fn line(&self, number: usize) -> Line<'a> {
+        self.lines[self.lines.partition_point(|line| line.number < number)]
     }
 
     /// The bridge to which the next option belongs.
@@ -174,23 +262,13 @@ impl<'a> Reader<'a> {
         self.bridges.get_mut(self.current_bridge?)
     }
 
-    /// The value of an option that mosquitto accepts once in a file or in a bridge.
-    pub(super) fn unique_text<'l>(&mut self, line: &Line<'l>) -> Result<&'l str, Mistake> {
-        let section = if names::BRIDGE.contains(&line.option) {
-            self.current_bridge.map_or(0, |bridge| bridge + 1)
-        } else {
-            0
-        };
-        let name = names::canonical(line.option).unwrap_or_default();
-        if !self.seen_options.insert((section, name)) {
-            return Err(Mistake::new(format!("`{name}` is given twice"))
-                .with_help("keep one of the two lines"));
-        }
-        line.text()
-    }
-
-    fn finish(mut self, lines: &[Line<'_>]) -> (Config, Vec<Mistake>) {
-        access::finish(&mut self, lines);
+    fn finish(mut self) -> (Config, Vec<Mistake>) {
+        self.config
+            .notes
+            .extend(self.order.incomplete().map(|(line, note)| line.mistake(self.file, note)));
+        named_files::check(&mut self);
+        transport::check_versions(&mut self);
+        access::finish(&mut self);
         std::mem::take(&mut self.listeners).finish(&mut self);
         let limits = &mut self.config.settings.limits;
         limits.max_connections = match (limits.max_connections, self.global_max_connections) {
@@ -201,7 +279,14 @@ impl<'a> Reader<'a> {
         standby::finish(&mut self);
         cluster::finish(&mut self);
         self.config.log = self.log.finish();
-        self.mistakes.sort_by_key(|mistake| mistake.line);
+        // Listeners may share a file, and two rules may find the same.
+        let mut seen = BTreeSet::new();
+        for list in [&mut self.mistakes, &mut self.config.notes] {
+            list.sort_by_key(|mistake| mistake.line);
+            list.retain(|mistake| {
+                seen.insert((mistake.file.clone(), mistake.line, mistake.message.clone()))
+            });
+        }
         let all = self.mistakes.iter_mut().chain(&mut self.config.notes);
         // Others are in password files and access lists.
         for mistake in all.filter(|mistake| mistake.file == self.file) {
@@ -211,33 +296,25 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether the broker does the same without this line, or refuses more.
-fn has_no_effect(line: &Line<'_>) -> bool {
-    let is_off = line.value == "false" && names::is_unsupported(line.option);
-    is_off || names::is_ignored(line.option)
-}
-
-/// The error for an option that is not supported.
+/// The error for a line without a known option.
 fn unknown(line: &Line<'_>) -> Mistake {
     let option = line.option;
-    if option.starts_with('#') {
+    if line.text.trim_start().starts_with('#') {
         return Mistake::new("a comment has its `#` in the first column")
             .with_help("remove the spaces before it");
     }
-    if names::is_unsupported(option) {
-        return unsupported(option);
-    }
+
     if option.contains('=') {
         return Mistake::new("there is a `=` between the words")
             .with_help("mosquitto takes a space there");
     }
-    if option.contains('\t') {
-        return Mistake::new("there is a tab between the words")
-            .with_help("mosquitto takes spaces only");
+    if first_odd(option).is_some() {
+        return Mistake::new("mosquitto takes only spaces around an option");
     }
+    let option = if line.is_secret() { line.name() } else { option };
     let error =
         Mistake::new(format!("`{option}` is an option that neither mosquitto nor Twinboard knows"));
-    match nearest(option, names::all()) {
+    match options::similar(option) {
         Some(name) => error.with_help(format!("did you mean `{name}`?")),
         None => error,
     }

@@ -34,7 +34,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
     }
     let settings = &mut reader.config.settings;
     if line.option == "service" {
-        let name = line.word()?;
+        let name = line.value;
         let Some(service) = service::all().find(|service| service.id == name) else {
             let ids = || service::all().map(|service| service.id.as_str());
             let help = nearest(name, ids()).map_or_else(
@@ -50,7 +50,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
             let what = "`service_client` needs a `service` line above it";
             return Err(Mistake::new(what));
         };
-        let text = line.text()?;
+        let text = line.value;
         let (id, reason) =
             text.split_once(BECAUSE).map_or((text, None), |(id, reason)| (id, Some(reason)));
         let id = id.replace(HOST, reader.host);

@@ -30,7 +30,7 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
     match line.option {
         "standby" | "standby_of" => {
             let standby = Standby {
-                other: address::parse(line.word()?)?,
+                other: address::parse(line.value)?,
                 is_standby: line.option == "standby_of",
                 refuse_alone: false,
                 takeover_after_s: 0,
@@ -43,18 +43,11 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
         }
         "without_standby" => {
             options.first.get_or_insert(*line);
-            options.refuse_alone = match line.word()? {
-                "alone" => false,
-                "refuse" => true,
-                other => {
-                    return Err(Mistake::new(format!("`without_standby` takes no `{other}`"))
-                        .with_help("it takes alone or refuse"));
-                }
-            };
+            options.refuse_alone = line.value == "refuse";
         }
         "takeover_after" => {
             options.first.get_or_insert(*line);
-            options.takeover_after_s = Some(line.number(1..=3600)?);
+            options.takeover_after_s = Some(line.number());
         }
         _ => return Ok(false),
     }

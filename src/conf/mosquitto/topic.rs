@@ -1,42 +1,59 @@
 //! Parses `topic pattern [[[out|in|both] qos] local-prefix remote-prefix]`.
 
-use super::line::{Line, parse_qos};
+use super::line::Line;
+use super::value::{Remarks, decoration, ignored, loose_number};
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::mqtt::rule::RuleError;
 use crate::mqtt::{BridgeRule, Direction, QoS};
 
-/// The rule of a `topic` line, and whether the line has a QoS. `earlier` are the rules above it.
+/// The rule of a `topic` line, and whether the line has a QoS; none if mosquitto skips it. `earlier` are the rules above it.
 pub(super) fn parse(
     line: &Line<'_>,
     earlier: &[BridgeRule],
-) -> Result<(BridgeRule, bool), Mistake> {
-    let (pattern, rest) = pattern(line.text()?)?;
+    remarks: &mut Remarks,
+) -> Result<Option<(BridgeRule, bool)>, Mistake> {
+    let (pattern, rest) = pattern(line.value)?;
+    if line.value.starts_with('"') && !pattern.starts_with('"') && !pattern.contains(' ') {
+        remarks.push(Mistake::refused(
+            "only a pattern with a blank may be in quotes",
+            "remove the quotes",
+        ));
+    }
     let mut words: Vec<_> = rest.split(' ').filter(|word| !word.is_empty()).collect();
     // A `#` can be the pattern. After the direction, it begins a comment.
     let comment = words.iter().skip(1).position(|word| word.starts_with('#'));
     words.truncate(comment.map_or(words.len(), |found| found + 1));
-    if let Some(extra) = words.get(4) {
-        return Err(Mistake::new(format!("`{extra}` is one word too many"))
-            .with_help("topic PATTERN DIRECTION QOS LOCAL_PREFIX REMOTE_PREFIX"));
-    }
+    remarks.extend(ignored(words.get(4).copied()));
     let direction = words.first().map_or(Ok(Direction::Out), |word| direction(word))?;
-    let qos = words.get(1).map_or(Ok(QoS::AtMostOnce), |word| parse_qos("QoS", word))?;
+    let level = words.get(1).map_or(Ok(0), |word| loose_number("QoS", word, &(0..=2), remarks))?;
+    let qos = QoS::from_level(level).unwrap_or(QoS::AtMostOnce);
     let prefix = |index: usize| words.get(index).map_or("", |word| unquoted(word));
     let (pattern, local, remote) = (unquoted(pattern), prefix(2), prefix(3));
-    let rule = BridgeRule::new(pattern, direction, qos, local, remote);
-    rule.map(|rule| (rule, words.len() > 1)).map_err(|why| {
-        // Mosquitto skips a line like an earlier one before it looks at the filters.
-        let is_skipped = matches!(why, RuleError::Filter { .. })
-            && earlier.iter().any(|rule| rule.is_like(pattern, direction, qos, local, remote));
-        if is_skipped {
-            let what =
-                format!("this line is skipped, because one above it has the same pattern. {why}");
-            return Mistake::new(what).with_kind(MistakeKind::Misleading);
-        }
-        let is_empty = why == RuleError::EmptyPattern;
-        let kind = if is_empty { MistakeKind::EmptyPattern } else { MistakeKind::Invalid };
-        Mistake::new(why.to_string()).with_kind(kind)
-    })
+    remarks.extend([pattern, local, remote].into_iter().find_map(decoration));
+    let why = match BridgeRule::new(pattern, direction, qos, local, remote) {
+        Ok(rule) => return Ok(Some((rule, words.len() > 1))),
+        Err(why) => why,
+    };
+    // Mosquitto skips a line like an earlier one before it looks at the filters.
+    if matches!(why, RuleError::Filter { .. })
+        && earlier.iter().any(|rule| rule.is_like(pattern, direction, qos, local, remote))
+    {
+        let what =
+            format!("this line is skipped, because one above it has the same pattern. {why}");
+        remarks.push(Mistake::misleading(what, "remove it"));
+        return Ok(None);
+    }
+    // At its start, mosquitto checks only the wildcards of filters with a prefix.
+    let visible = |text: &str| text.replace(char::is_control, "_");
+    let starts = (local, remote) == ("", "")
+        || BridgeRule::new(&visible(pattern), direction, qos, &visible(local), &visible(remote))
+            .is_ok();
+    let kind = match why {
+        RuleError::EmptyPattern => MistakeKind::EmptyPattern,
+        _ if starts => MistakeKind::Misleading,
+        _ => MistakeKind::Invalid,
+    };
+    Err(Mistake::new(why.to_string()).with_kind(kind))
 }
 
 /// The comment behind a rule, with the blank before it; empty if there is none.
@@ -80,8 +97,10 @@ mod tests {
         let check = |value: &str, expected: &str| {
             let text = format!("topic {value}");
             let line = Line::parse(1, &text).expect("a line");
-            let read =
-                parse(&line, &[]).map_or_else(|error| error.message, |(rule, _)| rule.to_string());
+            let mut remarks = Vec::new();
+            let read = parse(&line, &[], &mut remarks)
+                .map_or_else(|error| error.message, |rule| rule.expect("a rule").0.to_string());
+            let read = remarks.pop().map_or(read, |remark| remark.message);
             assert!(read.contains(expected), "{value}: {read}");
         };
         check("sensors/card1 in 2", "topic sensors/card1 in 2");
@@ -98,7 +117,7 @@ mod tests {
         check("a  out   2", "topic a out 2");
         check("a sideways", "`sideways` is no direction");
         check("a out 3", "`QoS` must be from 0 to 2, not 3");
-        check("a out two", "`QoS` takes a number, not `two`");
+        check("a out two", "`two` is read as 0");
         check("a out 0 l r x", "`x` is one word too many");
         check("\"a b in", "closing quotation mark");
         check("\"\" out 0 l", "an empty pattern needs");
@@ -113,7 +132,7 @@ mod tests {
             let text = format!("topic {value}");
             let line = Line::parse(1, &text).expect("a line");
             assert_eq!(
-                parse(&line, &[]).map(|(_, has_qos)| has_qos).ok(),
+                parse(&line, &[], &mut Vec::new()).ok().flatten().map(|(_, has_qos)| has_qos),
                 Some(expected),
                 "{value}"
             );

@@ -4,14 +4,16 @@
 use std::path::PathBuf;
 
 use super::line::Line;
-use super::names;
+use super::options::{self, Section};
 use super::reader::Reader;
 use crate::broker::Transport;
 use crate::broker::transport::{
     Authorities, BridgeTls, Certificate, ClientCertificates, ListenerTls, Protocol, TlsVersion,
     UserInCertificate,
 };
-use crate::conf::error::Mistake;
+use crate::conf::error::{Mistake, MistakeKind};
+
+const VERSIONS: &str = "it takes tlsv1.2 or tlsv1.3";
 
 /// The options of one listener or bridge. Those of bridges begin with `bridge_`.
 #[derive(Debug, Default)]
@@ -32,108 +34,97 @@ pub(super) struct TransportOptions {
 
 /// Reads the line if it is an option of listeners.
 pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
-    match line.option {
-        "cafile"
-        | "capath"
-        | "certfile"
-        | "crlfile"
-        | "keyfile"
-        | "require_certificate"
-        | "tls_version"
-        | "use_identity_as_username"
-        | "use_subject_as_username" => {
-            let place = reader.mistake(line, Mistake::default());
-            let note = reader.listeners.transport().read(line, place)?;
-            note_to_native(reader, line, note);
-            let of_bridge = format!("bridge_{}", line.option);
-            if reader.bridge().is_some() && names::BRIDGE.contains(&&*of_bridge) {
-                let what =
-                    format!("`{}` belongs to the listener above, not to this bridge", line.option);
-                reader.mislead(line, what, format!("for the bridge, write `{of_bridge}`"));
-            }
-        }
-        "ciphers" | "ciphers_tls1.3" | "dhparamfile" => {
-            line.text()?;
-            note_to_native(reader, line, Some(CIPHERS));
-        }
-        "websockets_headers_size" | "websockets_log_level" => {
-            line.text()?;
-            note_to_native(reader, line, Some("the WebSocket library decides"));
-        }
-        _ => return Ok(false),
+    if !options::find(line.option)
+        .is_some_and(|option| option.is_for_tls && option.section != Section::Bridge)
+    {
+        return Ok(false);
+    }
+    let place = reader.mistake(line, Mistake::default());
+    reader.listeners.transport().read(line, place)?;
+    let of_bridge = format!("bridge_{}", line.option);
+    let listener = reader.listeners.current().map(|listener| listener.line);
+    if reader.bridge().is_some_and(|bridge| Some(bridge.lines.connection) > listener)
+        && options::find(&of_bridge).is_some()
+    {
+        let what = format!("`{}` belongs to the listener above, not to this bridge", line.option);
+        reader
+            .remarks
+            .push(Mistake::misleading(what, format!("for the bridge, write `{of_bridge}`")));
     }
     Ok(true)
 }
 
-const CIPHERS: &str = "the TLS library uses safe ciphers only, and chooses among them";
-
-/// Adds a hint, except for mosquitto, which has the option.
-pub(super) fn note_to_native(reader: &mut Reader<'_>, line: &Line<'_>, why: Option<&str>) {
-    if let Some(why) = why.filter(|_| !reader.for_mosquitto) {
-        reader.note(line, format!("`{}` is without effect here: {why}", line.option));
+/// Adds a note for each version of TLS that mosquitto refuses when it opens a listener or dials.
+pub(super) fn check_versions(reader: &mut Reader<'_>) {
+    for ((section, name), (line, _)) in &reader.order.last {
+        if name.ends_with("tls_version")
+            && !matches!(line.value.trim_ascii(), "tlsv1.1" | "tlsv1.2" | "tlsv1.3")
+        {
+            let what = format!("`{name}` takes no `{}`", line.value);
+            let stops = reader.order.last.contains_key(&(*section, "certfile"));
+            let note = if stops {
+                Mistake::refused(what, VERSIONS)
+            } else {
+                Mistake::misleading(what, VERSIONS)
+            };
+            reader.config.notes.push(reader.mistake(line, note));
+        }
     }
 }
 
 impl TransportOptions {
-    /// Reads an option of TLS. `place` is the line as a mistake without a message. Returns why the
-    /// option is without effect, if it is.
-    pub(super) fn read(
-        &mut self,
-        line: &Line<'_>,
-        place: Mistake,
-    ) -> Result<Option<&'static str>, Mistake> {
+    /// Reads an option of TLS. `place` is the line as a mistake without a message.
+    pub(super) fn read(&mut self, line: &Line<'_>, place: Mistake) -> Result<(), Mistake> {
         let mut asks_for_tls = true;
         match line.option.strip_prefix("bridge_").unwrap_or(line.option) {
-            "cafile" => set_path(&mut self.authorities.file, line)?,
-            "capath" => set_path(&mut self.authorities.folder, line)?,
-            "certfile" => set_path(&mut self.certfile, line)?,
-            "keyfile" => set_path(&mut self.keyfile, line)?,
-            "crlfile" => set_path(&mut self.crlfile, line)?,
+            "cafile" => self.authorities.file = Some(line.value.into()),
+            "capath" => self.authorities.folder = Some(line.value.into()),
+            "certfile" => self.certfile = Some(line.value.into()),
+            "keyfile" => self.keyfile = Some(line.value.into()),
+            "crlfile" => self.crlfile = Some(line.value.into()),
             "require_certificate" => {
-                self.require_certificate = line.bool()?;
+                self.require_certificate = line.flag();
                 asks_for_tls = self.require_certificate;
             }
             // Without TLS, these two have no effect. Mosquitto prefers the common name to the subject.
-            "use_identity_as_username" if line.bool()? => {
+            "use_identity_as_username" if line.flag() => {
                 self.user = Some(UserInCertificate::CommonName);
                 asks_for_tls = false;
             }
-            "use_subject_as_username" if line.bool()? => {
+            "use_subject_as_username" if line.flag() => {
                 self.user.get_or_insert(UserInCertificate::Subject);
                 asks_for_tls = false;
             }
             "tls_use_os_certs" => {
-                self.authorities.system = line.bool()?;
+                self.authorities.system = line.flag();
                 asks_for_tls = self.authorities.system;
             }
             "insecure" => {
-                self.any_host = line.bool()?;
+                self.any_host = line.flag();
                 asks_for_tls = self.any_host;
             }
-            "alpn" => self.alpn = Some(line.text()?.to_owned()),
+            "alpn" => self.alpn = Some(line.value.to_owned()),
             "tls_version" => {
-                self.oldest = match line.word()? {
-                    "tlsv1.3" => TlsVersion::V13,
-                    "tlsv1.2" => TlsVersion::V12,
-                    "tlsv1" | "tlsv1.1" => {
-                        return Ok(Some("TLS 1.2 is the oldest version that is used"));
+                self.oldest = match line.words().next() {
+                    Some("tlsv1.3") => TlsVersion::V13,
+                    // TLS 1.2 is the oldest version that Twinboard uses.
+                    Some("tlsv1.2" | "tlsv1.1" | "tlsv1") => TlsVersion::V12,
+                    _ => {
+                        return Err(Mistake::misleading(
+                            format!("`{}` takes no `{}`", line.option, line.value),
+                            VERSIONS,
+                        ));
                     }
-                    other => {
-                        let what = format!("`{}` takes no `{other}`", line.option);
-                        return Err(Mistake::new(what).with_help("it takes tlsv1.2 or tlsv1.3"));
-                    }
-                }
+                };
+                asks_for_tls =
+                    !line.value.starts_with("tlsv1.1") && line.words().next() != Some("tlsv1");
             }
-            "ciphers" | "ciphers_tls1.3" => {
-                line.text()?;
-                return Ok(Some(CIPHERS));
-            }
-            _ => return Ok(None),
+            _ => return Ok(()),
         }
         if asks_for_tls {
             self.first.get_or_insert(place);
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Whether every client has a certificate that names its user.
@@ -147,11 +138,16 @@ impl TransportOptions {
             return Ok(Transport { protocol: self.protocol, tls: None });
         };
         let mistake = |what: &str, help: &str| fill(&first, what, help);
+        let has_files = self.certfile.is_some()
+            || self.keyfile.is_some()
+            || self.authorities != Authorities::default();
         let (Some(chain), Some(key)) = (self.certfile, self.keyfile) else {
+            let kind = if has_files { MistakeKind::Invalid } else { MistakeKind::Misleading };
             return Err(mistake(
                 "a listener with TLS needs a certificate and its key",
                 "add `certfile FILE` and `keyfile FILE`",
-            ));
+            )
+            .with_kind(kind));
         };
         if self.require_certificate && self.authorities == Authorities::default() {
             return Err(mistake(
@@ -210,24 +206,26 @@ impl TransportOptions {
     }
 
     /// The mistake of options before the first `listener`.
-    pub(super) fn without_listener(&self) -> Option<Mistake> {
-        let first = self.first.as_ref()?;
-        Some(fill(
-            first,
-            "this option is before the `listener` that it belongs to",
-            "move it below the `listener` line",
-        ))
+    pub(super) fn without_listener(self) -> Option<Mistake> {
+        let first = self.first.clone()?;
+        let kind = self.listener().err().map_or(MistakeKind::Misleading, |mistake| mistake.kind);
+        Some(
+            fill(
+                &first,
+                "this option is before the `listener` that it belongs to",
+                "move it below the `listener` line",
+            )
+            .with_kind(kind),
+        )
     }
 }
 
+/// Mosquitto starts with such lines, and uses no TLS or lets no client in. Twinboard's broker does not start.
 fn fill(place: &Mistake, what: &str, help: &str) -> Mistake {
-    Mistake { message: what.to_owned(), help: Some(help.to_owned()), ..place.clone() }
-}
-
-fn set_path(path: &mut Option<PathBuf>, line: &Line<'_>) -> Result<(), Mistake> {
-    if path.replace(PathBuf::from(line.text()?)).is_some() {
-        let what = format!("`{}` is given twice", line.option);
-        return Err(Mistake::new(what).with_help("keep one of the two lines"));
+    Mistake {
+        kind: MistakeKind::Misleading,
+        message: what.to_owned(),
+        help: Some(help.to_owned()),
+        ..place.clone()
     }
-    Ok(())
 }

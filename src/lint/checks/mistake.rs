@@ -11,6 +11,7 @@ pub(super) static CHECK: Check = Check {
           far as they can be read.",
     find: |system, found| {
         of_kind(found, &system.mistakes, MistakeKind::Invalid, Severity::Error);
+        of_kind(found, notes(system), MistakeKind::Refused, Severity::Error);
     },
 };
 
@@ -55,7 +56,12 @@ pub(super) static MISLEADING: Check = Check {
     why: "Mosquitto starts with such a line and says nothing. The file looks right, and the system does \
           something else.",
     find: |system, found| {
-        of_kind(found, notes(system), MistakeKind::Misleading, Severity::Warning);
+        of_kind(
+            found,
+            system.mistakes.iter().chain(notes(system)),
+            MistakeKind::Misleading,
+            Severity::Warning,
+        );
     },
 };
 

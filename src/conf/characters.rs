@@ -1,0 +1,50 @@
+//! Names the characters that editors, chats and web pages put into a text, and that only look right. It knows no
+//! file format.
+
+/// The byte order mark, with which editors on Windows begin a file.
+pub(crate) const MARK: char = '\u{feff}';
+
+pub(super) fn is_typographic_quote(letter: char) -> bool {
+    matches!(letter, '“' | '”' | '„' | '‘' | '’' | '‚' | '«' | '»')
+}
+
+/// What is wrong with the character at this index of its line, and what to do; none for an ordinary one.
+pub(super) fn describe(index: usize, letter: char) -> Option<String> {
+    let invisible = || format!("the invisible character U+{:04X}", u32::from(letter));
+    let (name, advice) = match letter {
+        _ if is_typographic_quote(letter) => {
+            (format!("the typographic quote {letter}"), "write a straight \"")
+        }
+        '–' | '—' | '−' => (format!("the dash {letter}"), "write -"),
+        '\t' => ("a tab".to_owned(), "write a space between words, and nothing around them"),
+        '\r' => ("a line end of old Macs (CR)".to_owned(), "save the file with LF or CRLF"),
+        '\u{a0}' | '\u{202f}' => ("a no-break space".to_owned(), "write a normal space"),
+        MARK if index == 0 => {
+            ("a byte order mark".to_owned(), "save the file as UTF-8 without BOM")
+        }
+        '\u{ad}'
+        | '\u{2000}'..='\u{200c}'
+        | '\u{200e}'
+        | '\u{200f}'
+        | '\u{2060}'
+        | '\u{3000}'
+        | MARK => (invisible(), "delete it"),
+        _ if letter.is_control() => (invisible(), "delete it"),
+        _ => return None,
+    };
+    Some(format!("column {} has {name}: {advice}", index + 1))
+}
+
+/// The same for the first such character of a line.
+pub(crate) fn first_odd(line: &str) -> Option<String> {
+    first_odd_in(line, line)
+}
+
+/// The same for the first one in `part`, which is a slice of `line`.
+pub(super) fn first_odd_in(line: &str, part: &str) -> Option<String> {
+    if part.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+        return None;
+    }
+    let before = line.get(..part.as_ptr().addr().checked_sub(line.as_ptr().addr())?)?;
+    (before.chars().count()..).zip(part.chars()).find_map(|(index, letter)| describe(index, letter))
+}

@@ -1,0 +1,164 @@
+//! Parses password files and access lists. It knows no conf file. [mosquitto 2.1.2, `plugins/password-file` and
+//! `plugins/acl-file`]
+
+use std::collections::BTreeMap;
+
+use super::value::{Remarks, decoration};
+use crate::broker::acl::{Acl, Permission, Rule};
+use crate::broker::password::{PasswordHash, Users};
+use crate::conf::characters::{MARK, first_odd, first_odd_in};
+use crate::conf::error::Mistake;
+use crate::mqtt::Filter;
+
+/// The users of a password file, and remarks with the numbers of their lines. They show no password.
+pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
+    let (mut users, mut remarks, mut lines) = (Users::new(), Vec::new(), BTreeMap::new());
+    let new_password = "give the user a password with `mosquitto_passwd FILE USER`";
+    for (raw, number) in text.lines().zip(1..) {
+        let mut remark = |remark| remarks.push(Mistake { line: Some(number), ..remark });
+        let line = raw.trim_start_matches(MARK);
+        if raw.starts_with('#') || line.trim().is_empty() {
+            continue;
+        }
+        let mut fields = raw.split(':').map(str::trim_ascii);
+        let (Some(written), Some(hash)) = (fields.next(), fields.next()) else {
+            if !line.trim_start().starts_with('#') {
+                remark(Mistake::misleading("this line has no `:`, and is ignored", new_password));
+            }
+            continue;
+        };
+        let name = written.trim_start_matches(MARK).trim();
+        let parsed = PasswordHash::parse(hash.trim());
+        if let Some(first) = lines.insert(written, number) {
+            remark(Mistake::refused(
+                format!("the user `{name}` is in line {first}, too"),
+                "keep one of the two lines",
+            ));
+        } else if name.is_empty() {
+            remark(Mistake::refused("this line has no user", "remove it"));
+        } else if parsed.is_none() || hash != hash.trim() {
+            let what = format!(
+                "the user `{name}` cannot connect: the line has no hash of `mosquitto_passwd`"
+            );
+            remark(
+                Mistake::refused(what, new_password).with_cause(first_odd(raw.trim_ascii_end())),
+            );
+        } else if let Some(odd) = first_odd_in(raw, written) {
+            remark(
+                Mistake::misleading(
+                    format!("at mosquitto, `{name}` cannot log in under the name that is seen"),
+                    "",
+                )
+                .with_cause(Some(odd)),
+            );
+        }
+        users.extend(parsed.map(|hash| (name.to_owned(), hash)));
+    }
+    (users, remarks)
+}
+
+/// The rules of an access list, and its mistakes and remarks with the numbers of their lines.
+pub(super) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
+    let (mut acl, mut mistakes) = (Acl::default(), Vec::new());
+    let mut user: Option<String> = None;
+    for (raw, number) in text.lines().map(str::trim_ascii_end).zip(1..) {
+        if raw.is_empty() || (raw.starts_with('#') && !raw.contains('\r')) {
+            continue;
+        }
+        let unmarked = raw.trim_start_matches(MARK);
+        let line = unmarked.trim();
+        let (word, rest) =
+            line.split_once(' ').map_or((line, ""), |(word, rest)| (word, rest.trim()));
+        // Other lines may be those of a password file: `name:password`.
+        let is_known = matches!(word, "user" | "topic" | "pattern");
+        let shown = if is_known { line } else { line.split([':', '=']).next().unwrap_or_default() };
+        let result = match word {
+            _ if line.is_empty() || unmarked.starts_with('#') => Ok(None),
+            "user" if rest.is_empty() => Err(Mistake::new("`user` needs a name")),
+            "user" => Ok(decoration(user.insert(rest.to_owned()))),
+            "topic" | "pattern" => parse_rule(rest).map(|rule| {
+                let remark = misread(&rule, word, rest);
+                match (word, &user) {
+                    ("pattern", _) => acl.patterns.push(rule),
+                    (_, None) => acl.anonymous.push(rule),
+                    (_, Some(user)) => acl.users.entry(user.clone()).or_default().push(rule),
+                }
+                remark
+            }),
+            other => {
+                let name = other.split([':', '=']).next().unwrap_or_default();
+                Err(Mistake::new(format!("`{name}` cannot begin a line of an access list"))
+                    .with_help("a line begins with user, topic, pattern or #"))
+            }
+        };
+        let odd = first_odd(raw);
+        let found = match result {
+            Err(mistake) => Some(mistake),
+            _ if line.is_empty() || !raw.trim_start_matches(' ').starts_with(word) => {
+                Some(Mistake::refused("only spaces may stand before the first word", ""))
+            }
+            Ok(None) if odd.is_some() => {
+                Some(Mistake::misleading("mosquitto reads more than is seen", ""))
+            }
+            Ok(remark) => remark,
+        };
+        mistakes.extend(found.map(|found| Mistake {
+            line: Some(number),
+            text: shown.to_owned(),
+            ..found.with_cause(odd)
+        }));
+    }
+    (acl, mistakes)
+}
+
+fn permission(word: &str) -> Option<Permission> {
+    match word {
+        "read" => Some(Permission::Read),
+        "write" => Some(Permission::Write),
+        "readwrite" => Some(Permission::ReadWrite),
+        "deny" => Some(Permission::Deny),
+        _ => None,
+    }
+}
+
+/// Parses `[read|write|readwrite|deny] filter`. A filter may have spaces only after one of these words.
+fn parse_rule(text: &str) -> Result<Rule, Mistake> {
+    let (word, filter) =
+        text.split_once(' ').map_or(("readwrite", text), |(word, rest)| (word, rest.trim()));
+    let permission = permission(word).ok_or_else(|| {
+        Mistake::new(format!("`{word}` is no kind of access"))
+            .with_help("it is read, write, readwrite or deny")
+    })?;
+    let filter = Filter::parse(filter).map_err(|why| {
+        if filter.contains('\t') && Filter::parse(&filter.replace('\t', " ")).is_ok() {
+            return Mistake::misleading("this rule matches no topic", "");
+        }
+        let help = filter.contains(" #").then(|| "give the comment a line of its own".to_owned());
+        Mistake { help, ..Mistake::new(format!("`{filter}` is no topic filter: {why}")) }
+    })?;
+    Ok(Rule { permission, filter })
+}
+
+/// The remark about a rule that matches other topics than it seems to. `text` follows the line's first `word`.
+fn misread(rule: &Rule, word: &str, text: &str) -> Option<Mistake> {
+    let mut named =
+        rule.filter.levels().filter(|level| level.contains("%c") || level.contains("%u"));
+    if permission(text).is_some() {
+        Some(Mistake::misleading(
+            format!("`{text}` is read as the topic"),
+            format!("add the topic: `{word} {text} #`"),
+        ))
+    } else if word == "topic" && named.next().is_some() {
+        Some(Mistake::misleading(
+            "`%c` and `%u` are replaced only in a `pattern`",
+            "write `pattern` in place of `topic`",
+        ))
+    } else if named.any(|level| level.len() > 2) {
+        Some(Mistake::misleading(
+            "`%c` and `%u` stand for a whole level of the topic",
+            "write them between two `/`: `pattern write sensors/%u/data`",
+        ))
+    } else {
+        decoration(rule.filter.as_str())
+    }
+}

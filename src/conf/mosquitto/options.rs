@@ -1,0 +1,447 @@
+//! The table of all options: mosquitto's and Twinboard's own. It says what a line may hold and where it may stand,
+//! not what a broker does with it. [mosquitto 2.1.2 and 2.0.21, `src/conf.c`]
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use super::value::Content::{Certificates, Folder, Key, Other, OutputFile, OutputFolder, Revoked};
+use super::value::Kind::{
+    self, Anything, Choice, Flag, LooseNumber, Number, Numbers, Path, ShortText, Text, WholeChoice,
+    Word, Words,
+};
+use crate::conf::nearest::nearest;
+
+/// An option of conf files.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ConfOption {
+    /// A name that ends with `_` is the beginning of many names.
+    pub name: &'static str,
+    pub old_name: Option<&'static str>,
+    pub section: Section,
+    pub(in crate::conf) kind: Kind,
+    pub(super) twice: Twice,
+    /// Options that must not be above it in its section.
+    pub(super) not_after: &'static [&'static str],
+    /// An option that its section must have, too.
+    pub(super) needs: Option<&'static str>,
+    pub support: Support,
+    /// What mosquitto 2.0 does otherwise.
+    pub in_2_0: Option<&'static str>,
+    pub is_secret: bool,
+    pub is_for_tls: bool,
+}
+
+/// To what an option belongs, and so what must stand above it in its file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Section {
+    Broker,
+    /// The broker; with `per_listener_settings true`, a listener.
+    Security,
+    /// A listener that a `listener` line begins.
+    NamedListener,
+    /// Such a listener, or the default one.
+    Listener,
+    /// The same, and without a listener above it, the option opens the default one.
+    AnyListener,
+    Bridge,
+    Plugin,
+}
+
+/// What a second line with the option does in the same section.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Twice {
+    Replaces,
+    Adds,
+    Refused,
+    /// Twinboard's broker takes the last one.
+    RefusedByMosquitto,
+}
+
+/// What Twinboard's broker does with an option.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Support {
+    Yes,
+    /// Mosquitto does not know it.
+    Own,
+    /// Clients notice no difference, for this reason.
+    NoEffect(&'static str),
+    /// Without it the broker does the same, or refuses more.
+    Ignored,
+    /// Without it others could connect, or topics would differ. So the broker does not start.
+    No,
+}
+
+const UNKNOWN: &str = "does not know it";
+const ABOVE_LISTENER: &str = "takes it above the first listener, too";
+const CIPHERS: &str = "the TLS library uses safe ciphers only, and chooses among them";
+const WEBSOCKETS: &str = "the WebSocket library decides";
+const MAX_INT: i64 = i32::MAX as i64;
+const MIN_INT: i64 = i32::MIN as i64;
+/// 0 or less means no limit.
+const INT: Kind = Number(MIN_INT, MAX_INT);
+const SHORT: Kind = Number(0, 65_535);
+const PSK: &[&str] = &["bridge_identity", "bridge_psk"];
+const X509: &[&str] = &["bridge_cafile", "bridge_capath", "bridge_certfile", "bridge_keyfile"];
+const LOG_TYPES: &[&str] = &[
+    "error",
+    "warning",
+    "notice",
+    "information",
+    "debug",
+    "subscribe",
+    "unsubscribe",
+    "websockets",
+    "internal",
+    "all",
+    "none",
+];
+
+#[rustfmt::skip]
+pub(super) static OPTIONS: &[ConfOption] = &[
+    broker("allow_duplicate_messages", Flag).in_2_0("has the default false"),
+    broker("autosave_interval", INT),
+    broker("autosave_on_changes", Flag),
+    broker("check_retain_source", Flag).ignored(),
+    broker("clientid_prefixes", Text),
+    broker("connection_messages", Flag),
+    broker("enable_control_api", Flag).ignored().in_2_0(UNKNOWN),
+    broker("global_max_clients", INT).in_2_0(UNKNOWN),
+    broker("global_max_connections", INT).in_2_0(UNKNOWN),
+    broker("global_plugin", Path(Other)).adds().ignored().in_2_0(UNKNOWN),
+    broker("include_dir", Words("FOLDER")).adds(),
+    broker("log_dest", Words("stdout, stderr, syslog, topic, none, or file PATH")).adds(),
+    broker("log_facility", Number(0, 7)).no_effect("there is no syslog"),
+    broker("log_timestamp", Flag),
+    broker("log_timestamp_format", Text).once_in_mosquitto(),
+    broker("log_type", Choice(LOG_TYPES)).adds(),
+    broker("max_inflight_bytes", INT),
+    broker("max_inflight_messages", Number(MIN_INT, 65_535)),
+    broker("max_keepalive", SHORT),
+    broker("max_packet_size", Number(20, MAX_INT)).in_2_0("has no limit by default"),
+    broker("max_queued_bytes", INT),
+    broker("max_queued_messages", INT),
+    broker("memory_limit", LooseNumber),
+    broker("message_size_limit", Number(0, 268_435_455)),
+    broker("packet_buffer_size", SHORT).ignored().in_2_0(UNKNOWN),
+    broker("per_listener_settings", Flag).adds(),
+    broker("persistence", Flag).old_name("retained_persistence"),
+    broker("persistence_file", Text).once(),
+    broker("persistence_location", Path(OutputFolder)).once(),
+    broker("persistent_client_expiration", Words("a number and s, h, d, w, m or y")).in_2_0("has no unit s"),
+    broker("pid_file", Path(OutputFile)).once_in_mosquitto().no_effect("no pid file is written"),
+    broker("plugin_load", Words("NAME PATH")).adds().ignored().in_2_0(UNKNOWN),
+    broker("queue_qos0_messages", Flag),
+    broker("retain_available", Flag),
+    broker("retain_expiry_interval", Number(1, MAX_INT)).unsupported().in_2_0(UNKNOWN),
+    broker("retry_interval", Anything).no_effect("packets are sent again only after a new connection, and mosquitto ignores the option too"),
+    broker("set_tcp_nodelay", Flag),
+    broker("sys_interval", SHORT),
+    broker("upgrade_outgoing_qos", Flag),
+    broker("user", Text).no_effect("the broker runs as the user who starts it"),
+    broker("websockets_headers_size", SHORT).no_effect(WEBSOCKETS),
+    broker("websockets_log_level", Anything).no_effect(WEBSOCKETS),
+
+    security("acl_file", Path(Other)),
+    security("allow_anonymous", Flag),
+    security("allow_zero_length_clientid", Flag),
+    security("auto_id_prefix", ShortText).once_in_mosquitto(),
+    security("password_file", Path(Other)),
+    security("plugin", Path(Other)).old_name("auth_plugin").adds().ignored(),
+    security("psk_file", Path(Other)).not_after(&["certfile"]).unsupported(),
+
+    option(Section::Plugin, "auth_plugin_deny_special_chars", Flag).ignored(),
+    option(Section::Plugin, "plugin_opt_", Words("any text")).old_name("auth_opt_").adds().ignored().secret(),
+
+    any_listener("listener", Words("PORT [ADDRESS]")).adds(),
+    any_listener("bind_address", Text).once(),
+    any_listener("bind_interface", Text).once_in_mosquitto().unsupported(),
+    any_listener("capath", Path(Folder)).tls(),
+    any_listener("certfile", Path(Certificates)).not_after(&["psk_hint"]).tls(),
+    any_listener("ciphers", Text).no_effect(CIPHERS).tls(),
+    any_listener("ciphers_tls1.3", Text).no_effect(CIPHERS).tls(),
+    any_listener("crlfile", Path(Revoked)).tls(),
+    any_listener("keyfile", Path(Key)).tls(),
+    any_listener("max_connections", INT),
+    any_listener("max_qos", Number(0, 2)).old_name("maximum_qos"),
+    any_listener("port", Number(1, 65_535)),
+    any_listener("protocol", Choice(&["mqtt", "websockets", "http_api"])).in_2_0("has no http_api"),
+    any_listener("psk_hint", Text).once_in_mosquitto().unsupported().tls(),
+    any_listener("require_certificate", Flag).tls(),
+    any_listener("socket_domain", Choice(&["ipv4", "ipv6"])),
+    any_listener("tls_engine", Text).once_in_mosquitto().unsupported().tls(),
+    any_listener("tls_engine_kpass_sha1", Kind::Sha1).unsupported().secret().tls(),
+    any_listener("tls_keyform", Text).unsupported().tls(),
+    any_listener("use_identity_as_username", Flag).tls(),
+    any_listener("use_subject_as_username", Flag).tls(),
+    any_listener("use_username_as_clientid", Flag),
+    listener("cafile", Path(Certificates)).not_after(&["psk_hint"]).tls().in_2_0(ABOVE_LISTENER),
+    listener("disable_client_cert_date_checks", Flag).ignored().in_2_0(UNKNOWN),
+    listener("enable_proxy_protocol", Number(1, 2)).unsupported().in_2_0(UNKNOWN),
+    listener("http_dir", Path(Other)).once_in_mosquitto().ignored().in_2_0(ABOVE_LISTENER),
+    listener("listener_allow_anonymous", Flag).in_2_0(UNKNOWN),
+    listener("listener_auto_id_prefix", ShortText).once_in_mosquitto().in_2_0(UNKNOWN),
+    listener("max_topic_alias", SHORT).in_2_0(ABOVE_LISTENER),
+    listener("max_topic_alias_broker", SHORT).in_2_0(UNKNOWN),
+    listener("mount_point", Text),
+    listener("proxy_protocol_v2_require_tls", Flag).unsupported().in_2_0(UNKNOWN),
+    listener("tls_version", Text).once_in_mosquitto().tls().in_2_0(ABOVE_LISTENER),
+    listener("websockets_origin", Text).adds().unsupported().in_2_0(UNKNOWN),
+    option(Section::NamedListener, "accept_protocol_versions", Words("3, 4 and 5, with commas")).in_2_0(UNKNOWN),
+    option(Section::NamedListener, "plugin_use", Text).adds().ignored().in_2_0(UNKNOWN),
+    broker("dhparamfile", Anything).adds().no_effect(CIPHERS).in_2_0("reads the file"),
+
+    bridge("connection", Word).adds(),
+    bridge("address", Words("HOST[:PORT] …")).old_name("addresses").once(),
+    bridge("bridge_alpn", Text).once_in_mosquitto().tls(),
+    bridge("bridge_attempt_unsubscribe", Flag),
+    bridge("bridge_bind_address", Text).once_in_mosquitto().ignored(),
+    bridge("bridge_cafile", Path(Certificates)).once().not_after(PSK).tls(),
+    bridge("bridge_capath", Path(Folder)).once().not_after(PSK).tls(),
+    bridge("bridge_certfile", Path(Certificates)).once().not_after(PSK).tls(),
+    bridge("bridge_ciphers", Text).once_in_mosquitto().no_effect(CIPHERS).tls().in_2_0(UNKNOWN),
+    bridge("bridge_ciphers_tls1.3", Text).once_in_mosquitto().no_effect(CIPHERS).tls().in_2_0(UNKNOWN),
+    bridge("bridge_identity", Text).once_in_mosquitto().not_after(X509).needs("bridge_psk").unsupported().tls(),
+    bridge("bridge_insecure", Flag).tls(),
+    bridge("bridge_keyfile", Path(Key)).not_after(PSK).tls(),
+    bridge("bridge_max_packet_size", INT),
+    bridge("bridge_max_topic_alias", SHORT).ignored().in_2_0(UNKNOWN),
+    bridge("bridge_outgoing_retain", Flag),
+    bridge("bridge_protocol_version", WholeChoice(&["mqttv31", "mqttv311", "mqttv50"])),
+    bridge("bridge_psk", Text).once_in_mosquitto().not_after(X509).needs("bridge_identity").unsupported().secret().tls(),
+    bridge("bridge_receive_maximum", Kind::WiderNumber { mosquitto: (1, 65_535), own: (0, 65_535) }).in_2_0(UNKNOWN),
+    bridge("bridge_reload_type", Choice(&["lazy", "immediate"])).ignored().in_2_0(UNKNOWN),
+    bridge("bridge_require_ocsp", Flag).unsupported().tls(),
+    bridge("bridge_session_expiry_interval", Kind::WiderNumber { mosquitto: (0, MAX_INT), own: (0, u32::MAX as i64) }).in_2_0(UNKNOWN),
+    bridge("bridge_tcp_keepalive", Numbers(3)).ignored().in_2_0(UNKNOWN),
+    bridge("bridge_tcp_user_timeout", Number(0, MAX_INT)).ignored().in_2_0(UNKNOWN),
+    bridge("bridge_tls_use_os_certs", Flag).tls().in_2_0(UNKNOWN),
+    bridge("bridge_tls_version", Text).once_in_mosquitto().tls(),
+    bridge("cleansession", Flag),
+    bridge("idle_timeout", INT).ignored(),
+    bridge("keepalive_interval", Number(MIN_INT, 65_535)),
+    bridge("local_cleansession", Flag),
+    bridge("local_clientid", Text).once(),
+    // Only plugins look at the user of a bridge on its own broker.
+    bridge("local_password", Text).once_in_mosquitto().ignored().secret(),
+    bridge("local_username", Text).once_in_mosquitto().ignored(),
+    bridge("notification_topic", Text).once(),
+    bridge("notifications", Flag),
+    bridge("notifications_local_only", Flag),
+    bridge("remote_clientid", Text).old_name("clientid").once(),
+    bridge("remote_password", Text).old_name("password").once().secret(),
+    bridge("remote_username", Text).old_name("username").once(),
+    bridge("restart_timeout", Words("BASE [CAP [STABLE]], in seconds")).in_2_0("ignores STABLE"),
+    bridge("round_robin", Flag),
+    bridge("start_type", Choice(&["automatic", "lazy", "once"])),
+    bridge("threshold", INT),
+    bridge("topic", Words("PATTERN [DIRECTION [QOS [LOCAL_PREFIX REMOTE_PREFIX]]]")).adds().in_2_0("takes no pattern with a blank"),
+    bridge("try_private", Flag),
+    bridge("peer", Flag).own(),
+
+    broker("cluster_listener", Words("PORT [ADDRESS]")).own(),
+    broker("cluster_node", Word).own(),
+    broker("cluster_secret", Text).own().secret(),
+    broker("cluster_seeds", Words("HOST[:PORT] …")).adds().own(),
+    broker("like_mosquitto", Flag).own(),
+    broker("max_subscriptions_per_client", INT).own(),
+    broker("service", Word).own(),
+    broker("service_client", Words("ID [because REASON]")).adds().own(),
+    broker("standby", Word).adds().own(),
+    broker("standby_of", Word).adds().own(),
+    broker("takeover_after", Number(1, 3600)).own(),
+    broker("wait_for_subscribers", Flag).own(),
+    broker("without_standby", Choice(&["alone", "refuse"])).own(),
+];
+
+const fn option(section: Section, name: &'static str, kind: Kind) -> ConfOption {
+    ConfOption {
+        name,
+        old_name: None,
+        section,
+        kind,
+        twice: Twice::Replaces,
+        not_after: &[],
+        needs: None,
+        support: Support::Yes,
+        in_2_0: None,
+        is_secret: false,
+        is_for_tls: false,
+    }
+}
+
+const fn broker(name: &'static str, kind: Kind) -> ConfOption {
+    option(Section::Broker, name, kind)
+}
+
+const fn security(name: &'static str, kind: Kind) -> ConfOption {
+    option(Section::Security, name, kind).in_2_0(ABOVE_LISTENER)
+}
+
+const fn listener(name: &'static str, kind: Kind) -> ConfOption {
+    option(Section::Listener, name, kind)
+}
+
+const fn any_listener(name: &'static str, kind: Kind) -> ConfOption {
+    option(Section::AnyListener, name, kind)
+}
+
+const fn bridge(name: &'static str, kind: Kind) -> ConfOption {
+    option(Section::Bridge, name, kind)
+}
+
+impl ConfOption {
+    const fn old_name(self, name: &'static str) -> Self {
+        Self { old_name: Some(name), ..self }
+    }
+
+    const fn adds(self) -> Self {
+        Self { twice: Twice::Adds, ..self }
+    }
+
+    const fn once(self) -> Self {
+        Self { twice: Twice::Refused, ..self }
+    }
+
+    const fn once_in_mosquitto(self) -> Self {
+        Self { twice: Twice::RefusedByMosquitto, ..self }
+    }
+
+    const fn not_after(self, not_after: &'static [&'static str]) -> Self {
+        Self { not_after, ..self }
+    }
+
+    const fn needs(self, other: &'static str) -> Self {
+        Self { needs: Some(other), ..self }
+    }
+
+    const fn own(self) -> Self {
+        Self { support: Support::Own, ..self }
+    }
+
+    const fn no_effect(self, why: &'static str) -> Self {
+        Self { support: Support::NoEffect(why), ..self }
+    }
+
+    const fn ignored(self) -> Self {
+        Self { support: Support::Ignored, ..self }
+    }
+
+    const fn unsupported(self) -> Self {
+        Self { support: Support::No, ..self }
+    }
+
+    const fn in_2_0(self, what: &'static str) -> Self {
+        Self { in_2_0: Some(what), ..self }
+    }
+
+    const fn secret(self) -> Self {
+        Self { is_secret: true, ..self }
+    }
+
+    const fn tls(self) -> Self {
+        Self { is_for_tls: true, ..self }
+    }
+
+    fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
+        [self.name].into_iter().chain(self.old_name)
+    }
+
+    /// Whether the line loads a plugin, which may know the users.
+    pub(in crate::conf) fn loads_plugin(&self) -> bool {
+        matches!(self.name, "plugin" | "global_plugin" | "plugin_load")
+    }
+}
+
+/// The option with this name, or old name.
+pub(crate) fn find(name: &str) -> Option<&'static ConfOption> {
+    static BY_NAME: LazyLock<BTreeMap<&str, &ConfOption>> = LazyLock::new(|| {
+        OPTIONS.iter().flat_map(|option| option.names().map(move |name| (name, option))).collect()
+    });
+    let family = || BY_NAME.get(name.split_inclusive("_opt_").next()?);
+    BY_NAME.get(name).or_else(family).copied()
+}
+
+pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    OPTIONS.iter().flat_map(ConfOption::names)
+}
+
+/// The name that a mistyped one may mean.
+pub(super) fn similar(typed: &str) -> Option<&'static str> {
+    nearest(&typed.to_ascii_lowercase(), names())
+}
+
+/// Whether mosquitto does not know the option.
+pub fn is_own_option(option: &str) -> bool {
+    find(option).is_some_and(|option| option.support == Support::Own)
+}
+
+/// Whether mosquitto has the option since version 2.1.
+pub fn is_new_in_2_1(option: &str) -> bool {
+    find(option).is_some_and(|option| option.in_2_0 == Some(UNKNOWN))
+}
+
+/// Whether the option belongs to a `connection`.
+pub fn is_bridge_option(option: &str) -> bool {
+    option != "connection" && find(option).is_some_and(|option| option.section == Section::Bridge)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn each_name_is_there_once() {
+        assert_eq!(names().count(), names().collect::<BTreeSet<_>>().len());
+        assert_eq!(find("auth_opt_host").map(|option| option.name), Some("plugin_opt_"));
+    }
+
+    fn row(option: &ConfOption) -> String {
+        let names: Vec<_> =
+            option.names().map(|name| format!("`{name}`").replace("_`", "_…`")).collect();
+        let mut rules = vec![option.kind.to_string()];
+        rules.extend(
+            matches!(option.twice, Twice::Refused | Twice::RefusedByMosquitto)
+                .then(|| "only once".to_owned()),
+        );
+        rules.extend(option.needs.map(|other| format!("needs `{other}`")));
+        rules.extend(
+            (!option.not_after.is_empty())
+                .then(|| format!("not after `{}`", option.not_after.join("`, `"))),
+        );
+        let support = match option.support {
+            Support::Yes => "",
+            Support::Own => "its own",
+            Support::NoEffect(_) | Support::Ignored => "ignores it",
+            Support::No => "does not start",
+        };
+        format!(
+            "| {} | {} | {support} | {} |\n",
+            names.join(", "),
+            rules.join("; "),
+            option.in_2_0.unwrap_or_default()
+        )
+    }
+
+    #[test]
+    fn the_manual_lists_the_table() {
+        let sections = [
+            (Section::Broker, "Anywhere"),
+            (Section::Security, "Anywhere; with `per_listener_settings true`, below a listener"),
+            (
+                Section::AnyListener,
+                "Below a listener; above the first one, they open another on port 1883",
+            ),
+            (Section::Listener, "Below a listener"),
+            (Section::NamedListener, "Below a `listener` line, not `port`"),
+            (Section::Bridge, "Below `connection`"),
+            (Section::Plugin, "Below a plugin"),
+        ];
+        let tables = sections.map(|(section, title)| {
+            let rows: String = OPTIONS.iter().filter(|option| option.section == section).map(row).collect();
+            format!("\n## {title}\n\n| option | value | Twinboard | mosquitto 2.0 |\n| --- | --- | --- | --- |\n{rows}")
+        });
+        crate::manual::assert_ends_with("options.md", &tables.concat());
+    }
+}

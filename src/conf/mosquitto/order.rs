@@ -1,0 +1,200 @@
+//! The order of lines: to which section each belongs, what must stand above it, and which lines contradict each
+//! other. The rules are those of the table of options. [mosquitto 2.1.2, `src/conf.c`]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Config;
+use super::line::Line;
+use super::options::{ConfOption, Section, Twice};
+use super::value::{Kind, Remarks};
+use crate::conf::error::Mistake;
+
+/// The sections to which the next lines belong, each by the number of its first line.
+#[derive(Debug, Default)]
+pub(super) struct Sections {
+    pub open: Open,
+    /// The listener of `port`, `bind_address`, and options above the first `listener`.
+    pub default_listener: Option<usize>,
+    pub per_listener: bool,
+}
+
+/// Sections end with their file.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Open {
+    listener: Option<usize>,
+    bridge: Option<usize>,
+    plugin: Option<usize>,
+}
+
+impl Sections {
+    /// The section of the next line; none for the whole broker, and if its section is missing.
+    pub fn enter(&mut self, line: &Line<'_>, option: &ConfOption) -> Option<usize> {
+        let open = &mut self.open;
+        let opens_default = matches!(option.name, "port" | "bind_address")
+            || (option.section == Section::AnyListener && open.listener.is_none());
+        match option.name {
+            "listener" => open.listener = Some(line.number),
+            "connection" => open.bridge = Some(line.number),
+            "per_listener_settings" => self.per_listener |= line.flag(),
+            _ if option.loads_plugin() => open.plugin = Some(line.number),
+            _ if opens_default => {
+                open.listener = Some(*self.default_listener.get_or_insert(line.number))
+            }
+            _ => {}
+        }
+        match option.section {
+            Section::Broker => None,
+            Section::Security => open.listener.filter(|_| self.per_listener),
+            Section::NamedListener => {
+                open.listener.filter(|_| open.listener != self.default_listener)
+            }
+            Section::Listener | Section::AnyListener => open.listener,
+            Section::Bridge => open.bridge,
+            Section::Plugin => open.plugin,
+        }
+    }
+}
+
+/// The lines so far.
+#[derive(Default)]
+pub(super) struct Order<'a> {
+    pub sections: Sections,
+    /// The last line of each option in each section.
+    pub last: BTreeMap<(Option<usize>, &'static str), (Line<'a>, &'static ConfOption)>,
+    /// The first line with an option of security.
+    security: Option<usize>,
+    plugins: BTreeSet<&'a str>,
+}
+
+impl<'a> Order<'a> {
+    /// Checks the place of the next line. `config` knows where the lines come from.
+    pub fn add(
+        &mut self,
+        line: &Line<'a>,
+        option: &'static ConfOption,
+        config: &Config,
+        remarks: &mut Remarks,
+    ) -> Result<(), Mistake> {
+        let was_per_listener = self.sections.per_listener;
+        let section = self.sections.enter(line, option);
+        let (name, place) = (option.name, |other: usize| config.place(other, line.number));
+        if section.is_none() {
+            remarks.extend(self.without_section(line, option)?);
+        }
+        if option.section == Section::Security || name == "global_plugin" {
+            self.security.get_or_insert(line.number);
+        }
+        if let Some(first) =
+            self.security.filter(|_| self.sections.per_listener && !was_per_listener)
+        {
+            let what = format!("`{name}` is below an option of security, in {}", place(first));
+            remarks.push(Mistake::refused(what, "make it the first line"));
+        } else if name == "per_listener_settings" && was_per_listener && !line.flag() {
+            remarks.push(Mistake::misleading(
+                "a line above has set it to true, and so it stays",
+                "keep one of the two lines",
+            ));
+        }
+        let around = section.or(self.sections.open.listener);
+        if let Some((other, _)) =
+            option.not_after.iter().find_map(|other| self.last.get(&(around, *other)))
+        {
+            let what =
+                format!("`{name}` does not go with `{}` in {}", other.option, place(other.number));
+            remarks.push(Mistake::refused(what, "use either certificates or a pre-shared key"));
+        }
+        remarks.extend(self.plugin(line, name));
+        let Some((old, _)) = self.last.insert((section, name), (*line, option)) else {
+            return Ok(());
+        };
+        let twice = || {
+            Mistake::new(format!("`{name}` is given twice, also in {}", place(old.number)))
+                .with_help("keep one of the two lines")
+        };
+        let differs = if option.kind == Kind::Flag {
+            old.flag() != line.flag()
+        } else {
+            !old.words().eq(line.words())
+        };
+        let is_for_all = option.section == Section::Security && section.is_none();
+        // An included file may be there to change a value.
+        let is_beside = config.at(old.number).0 == config.at(line.number).0;
+        match option.twice {
+            Twice::Refused => return Err(twice()),
+            Twice::RefusedByMosquitto => remarks.push(twice().only_in_mosquitto()),
+            Twice::Replaces if differs && is_for_all => remarks.push(Mistake::misleading(
+                format!("this line replaces {}, for all listeners", place(old.number)),
+                "keep one of the two lines, or make `per_listener_settings true` the first line",
+            )),
+            Twice::Replaces if differs && is_beside => {
+                remarks.push(Mistake::misleading(
+                    format!("this line replaces {}", place(old.number)),
+                    "keep one of the two lines",
+                ));
+            }
+            Twice::Replaces | Twice::Adds => {}
+        }
+        Ok(())
+    }
+
+    fn without_section(
+        &self,
+        line: &Line<'_>,
+        option: &ConfOption,
+    ) -> Result<Option<Mistake>, Mistake> {
+        let missing = |owner: &str, first: &str| {
+            Mistake::new(format!(
+                "`{}` belongs to {owner}, and there is no `{first}` above it",
+                line.option
+            ))
+        };
+        let below = |owner, first| {
+            Some(
+                missing(owner, first)
+                    .with_help(format!("move it below a `{first}` line of this file"))
+                    .only_in_mosquitto(),
+            )
+        };
+        Ok(match option.section {
+            Section::Security if self.sections.per_listener => {
+                below("a listener because of `per_listener_settings`", "listener")
+            }
+            Section::Broker | Section::Security | Section::AnyListener => None,
+            Section::Listener | Section::NamedListener => below("a listener", "listener"),
+            Section::Plugin => below("a plugin", "plugin"),
+            Section::Bridge => {
+                return Err(missing("a bridge", "connection")
+                    .with_help("put a line `connection NAME` above it"));
+            }
+        })
+    }
+
+    /// Checks the names of plugins.
+    fn plugin(&mut self, line: &Line<'a>, name: &str) -> Option<Mistake> {
+        let mut words = line.all_words();
+        let what = match name {
+            "plugin_load" if !self.plugins.insert(words.next()?) => "another plugin has this name",
+            "plugin_load" if words.next().is_none() => "the plugin needs a name and a path",
+            "plugin_use" if !self.plugins.contains(line.value.trim_ascii()) => {
+                "no plugin above has this name"
+            }
+            _ => return None,
+        };
+        Some(Mistake::refused(
+            what,
+            "write one `plugin_load NAME PATH` for each plugin, above its `plugin_use NAME`",
+        ))
+    }
+
+    /// The lines whose sections lack another line.
+    pub fn incomplete(&self) -> impl Iterator<Item = (Line<'a>, Mistake)> {
+        self.last.iter().filter_map(|((section, name), (line, option))| {
+            let other =
+                option.needs.filter(|other| !self.last.contains_key(&(*section, *other)))?;
+            Some((
+                *line,
+                Mistake::refused(format!("`{name}` needs `{other}`"), format!("add `{other}`")),
+            ))
+        })
+    }
+}

@@ -1,0 +1,261 @@
+//! Mosquitto's rules for words, numbers and texts. It knows no option. [mosquitto 2.1.2, `src/conf.c`]
+//!
+//! Only spaces separate words, and words behind the last one that is needed are ignored. A text is the whole rest of
+//! the line, with quotes and comments. Most numbers must be whole words; of some, only the first digits count.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+
+use super::line::Line;
+use crate::conf::error::Mistake;
+
+/// The kinds of values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::conf) enum Kind {
+    Flag,
+    /// With the least and the greatest one.
+    Number(i64, i64),
+    /// Twinboard's broker takes numbers that mosquitto refuses.
+    WiderNumber {
+        mosquitto: (i64, i64),
+        own: (i64, i64),
+    },
+    /// So many numbers above 0.
+    Numbers(usize),
+    /// The first digits of a word.
+    LooseNumber,
+    Word,
+    Choice(&'static [&'static str]),
+    /// Nothing else may be in the line, not even a second space.
+    WholeChoice(&'static [&'static str]),
+    Text,
+    ShortText,
+    Sha1,
+    Path(Content),
+    /// Words of this form. The reader of the option takes them apart.
+    Words(&'static str),
+    /// Mosquitto does not look at it.
+    Anything,
+}
+
+/// What a path names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::conf) enum Content {
+    Certificates,
+    Key,
+    Revoked,
+    /// A folder of certificates.
+    Folder,
+    Other,
+    OutputFile,
+    OutputFolder,
+}
+
+/// The length of a [`Kind::ShortText`], in bytes.
+const SHORT_TEXT: usize = 50;
+
+/// What mosquitto refuses in a line that Twinboard can read, and what it reads otherwise than it is meant.
+pub(super) type Remarks = Vec<Mistake>;
+
+impl Kind {
+    /// The part of the line that is its value. `raw` is the line with the spaces around it.
+    pub(super) fn read<'a>(
+        self,
+        line: &Line<'a>,
+        raw: &str,
+        remarks: &mut Remarks,
+    ) -> Result<&'a str, Mistake> {
+        let (option, text) = (line.option, line.value.trim_ascii());
+        let word = line.all_words().next().unwrap_or_default();
+        let is_comment = word.starts_with('#') && matches!(self, Self::Flag | Self::Number(..));
+        if (text.is_empty() || is_comment) && self != Self::Anything {
+            return Err(Mistake::new(format!("`{option}` needs a value"))
+                .with_help(format!("it takes {self}")));
+        }
+        match self {
+            Self::Anything | Self::Words(_) => return Ok(line.value),
+            Self::Text | Self::ShortText | Self::Sha1 | Self::Path(_) => {
+                return self.read_text(option, text, remarks);
+            }
+            Self::Numbers(count) => {
+                let words: Vec<_> = line.words().take(count).collect();
+                let is_valid =
+                    |word: &&str| parse_in_range::<i32>(option, word, &(1..=i64::MAX)).is_ok();
+                let is_complete = words.len() == count && words.iter().all(is_valid);
+                return is_complete
+                    .then_some(text)
+                    .ok_or_else(|| Mistake::new(format!("`{option}` takes {self}")));
+            }
+            Self::Flag if !matches!(word, "true" | "false" | "1" | "0") => {
+                return Err(Mistake::new(format!("`{option}` takes {self}, not `{word}`")));
+            }
+            Self::Choice(words) | Self::WholeChoice(words) if !words.contains(&word) => {
+                return Err(Mistake::new(format!("`{option}` takes no `{word}`"))
+                    .with_help(format!("it takes {self}")));
+            }
+            Self::WholeChoice(_) => {
+                remarks.extend(more_than(raw, option, word));
+                return Ok(word);
+            }
+            Self::Number(least, most) | Self::WiderNumber { own: (least, most), .. } => {
+                let number: i64 = parse_in_range(option, word, &(least..=most))?;
+                if word.parse().is_ok_and(|decimal: i64| decimal != number) {
+                    let what = format!("`{word}` is read as {number}: a 0 begins an octal number");
+                    remarks.push(Mistake::misleading(what, "leave out the 0"));
+                }
+                if let Self::WiderNumber { mosquitto: (least, most), .. } = self {
+                    remarks.extend(
+                        parse_in_range::<i64>(option, word, &(least..=most))
+                            .err()
+                            .map(Mistake::only_in_mosquitto),
+                    );
+                }
+            }
+            Self::LooseNumber => drop(loose_number::<i64>(option, word, &(0..=i64::MAX), remarks)?),
+            Self::Flag | Self::Word | Self::Choice(_) => {}
+        }
+        remarks.extend(ignored(line.words().nth(1)));
+        Ok(word)
+    }
+
+    fn read_text<'a>(
+        self,
+        option: &str,
+        text: &'a str,
+        remarks: &mut Remarks,
+    ) -> Result<&'a str, Mistake> {
+        let is_sha1 = || text.len() == 40 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if self == Self::ShortText && text.len() > SHORT_TEXT {
+            return Err(Mistake::new(format!("`{option}` has at most {SHORT_TEXT} bytes")));
+        } else if self == Self::Sha1 && !is_sha1() {
+            return Err(Mistake::new(format!("`{option}` takes {self}")));
+        }
+        if text.len() > usize::from(u16::MAX) {
+            remarks.push(Mistake::refused("the value has more than 65,535 bytes", "shorten it"));
+        } else if text.contains(char::is_control) {
+            remarks.push(Mistake::refused("the value has a control character", "remove it"));
+        } else {
+            remarks.extend(decoration(text));
+        }
+        Ok(text)
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Flag => write!(f, "true or false"),
+            Self::Number(least, most) | Self::WiderNumber { mosquitto: (least, most), .. } => {
+                match (least < 0, most == i64::from(i32::MAX)) {
+                    (true, true) => write!(f, "a number"),
+                    (true, false) => write!(f, "a number up to {most}"),
+                    (false, _) => write!(f, "{least} to {most}"),
+                }
+            }
+            Self::Numbers(count) => write!(f, "{count} numbers above 0"),
+            Self::LooseNumber => write!(f, "a number"),
+            Self::Word => write!(f, "one word"),
+            Self::Choice(words) | Self::WholeChoice(words) => {
+                let (first, last) = words.split_at(words.len() - 1);
+                write!(f, "{} or {}", first.join(", "), last[0])
+            }
+            Self::Text | Self::Anything => write!(f, "a text"),
+            Self::ShortText => write!(f, "a text of up to {SHORT_TEXT} bytes"),
+            Self::Sha1 => write!(f, "40 hexadecimal digits"),
+            Self::Path(_) => write!(f, "a path"),
+            Self::Words(form) => f.write_str(form),
+        }
+    }
+}
+
+/// The remark about a line that must have only the option, one space and the value.
+pub(super) fn more_than(raw: &str, option: &str, value: &str) -> Option<Mistake> {
+    (raw.trim_start_matches(' ') != format!("{option} {value}")).then(|| {
+        let what = format!("spaces and comments in this line belong to the value of `{option}`");
+        Mistake::refused(what, format!("write only `{option} {value}`"))
+    })
+}
+
+/// The remark about quotes or a comment that become a part of a text. It does not show the text.
+pub(super) fn decoration(text: &str) -> Option<Mistake> {
+    let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
+    if text.contains(" #") {
+        Some(Mistake::misleading(
+            "the comment is read as a part of the value",
+            "give the comment a line of its own",
+        ))
+    } else if is_quoted('"') || is_quoted('\'') {
+        Some(Mistake::misleading("the quotes are read as a part of the value", "remove them"))
+    } else {
+        None
+    }
+}
+
+/// The remark about a word behind the value, if there is one.
+pub(super) fn ignored(word: Option<&str>) -> Option<Mistake> {
+    let word =
+        word.map(str::trim_ascii).filter(|word| !word.is_empty() && !word.starts_with('#'))?;
+    Some(Mistake::misleading(
+        format!("`{word}` is one word too many, and is ignored"),
+        "remove it, or the space before it",
+    ))
+}
+
+/// Parses a number in `range`. `what` names the option, or a part of it, in messages.
+pub(super) fn parse_in_range<T: TryFrom<i64>>(
+    what: &str,
+    word: &str,
+    range: &RangeInclusive<i64>,
+) -> Result<T, Mistake> {
+    let number = whole_number(word)
+        .ok_or_else(|| Mistake::new(format!("`{what}` takes a number, not `{word}`")))?;
+    T::try_from(number).ok().filter(|_| range.contains(&number)).ok_or_else(|| {
+        let (least, most) = (range.start(), range.end());
+        Mistake::new(format!("`{what}` must be from {least} to {most}, not {number}"))
+    })
+}
+
+/// The same where only the first digits count.
+pub(super) fn loose_number<T: TryFrom<i64>>(
+    what: &str,
+    word: &str,
+    range: &RangeInclusive<i64>,
+    remarks: &mut Remarks,
+) -> Result<T, Mistake> {
+    let number = first_digits(word);
+    let read_as = || format!("`{word}` is read as {number} for `{what}`");
+    let help = "write the number with decimal digits only";
+    let Some(result) = T::try_from(number).ok().filter(|_| range.contains(&number)) else {
+        return parse_in_range(what, word, range)
+            .inspect(|_| remarks.push(Mistake::refused(read_as(), help)));
+    };
+    if word.trim_ascii().parse() != Ok(number) {
+        remarks.push(Mistake::misleading(read_as(), help));
+    }
+    Ok(result)
+}
+
+/// A number as `atol` of C reads it: 0 if the word begins with no digit.
+pub(super) fn first_digits(word: &str) -> i64 {
+    let word = word.trim_ascii_start();
+    let digits =
+        word.strip_prefix(['-', '+']).unwrap_or(word).bytes().take_while(u8::is_ascii_digit);
+    let number = digits.fold(0_i64, |number, digit| {
+        number.saturating_mul(10).saturating_add((digit - b'0').into())
+    });
+    if word.starts_with('-') { -number } else { number }
+}
+
+/// A number as `strtol` of C reads it: `0x` begins a hexadecimal number, `0` an octal one.
+pub(super) fn whole_number(word: &str) -> Option<i64> {
+    let word = word.trim_ascii_start();
+    let digits = word.strip_prefix(['-', '+']).unwrap_or(word);
+    let (digits, radix) = match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
+        Some(hexadecimal) => (hexadecimal, 16),
+        None if digits.starts_with('0') => (digits, 8),
+        None => (digits, 10),
+    };
+    let number =
+        i64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with(['-', '+']))?;
+    Some(if word.starts_with('-') { -number } else { number })
+}
