@@ -5,6 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use eframe::wasm_bindgen::{JsCast, JsValue};
 use eframe::web_sys::{self, Document, HtmlCanvasElement, HtmlElement};
 use eframe::{WebOptions, WebRunner};
+use twinboard::conf::text_file;
 use twinboard::conf::zip::zip;
 use twinboard::gui::{Browser, Files, Page};
 use wasm_bindgen_futures::spawn_local;
@@ -67,7 +68,9 @@ const BROWSER: Browser = Browser {
             let mut files = Files::new();
             for file in dropped {
                 // Other files, such as pictures, are no texts.
-                if let Ok(Ok(text)) = file.bytes_async().await.map(String::from_utf8) {
+                if let Ok(Ok(text)) =
+                    file.bytes_async().await.map(|bytes| text_file::read_from(&*bytes))
+                {
                     files.insert(file.path().to_string_lossy().into_owned(), text);
                 }
             }

@@ -61,6 +61,14 @@ impl PasswordHash {
         format!("$6$${}", STANDARD.encode(Sha512::digest(password)))
     }
 
+    /// The text of a hash as `mosquitto_passwd` 2.0 writes it. Mosquitto 2.1 reads it, too.
+    pub(crate) fn salted(password: &[u8], salt: &[u8; 12]) -> String {
+        const ITERATIONS: u32 = 101;
+        let mut hash = [0; HASH_BYTES];
+        pbkdf2::pbkdf2_hmac::<Sha512>(password, salt, ITERATIONS, &mut hash);
+        format!("$7${ITERATIONS}${}${}", STANDARD.encode(salt), STANDARD.encode(hash))
+    }
+
     pub fn is_of(&self, password: &[u8]) -> bool {
         let mut hash = [0; HASH_BYTES];
         match &self.method {

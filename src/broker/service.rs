@@ -8,9 +8,10 @@ use std::sync::LazyLock;
 use include_dir::{Dir, include_dir};
 use serde::Deserialize;
 
+use super::Address;
 use super::transport::BridgeTls;
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{ClientId, Filter, QoS, Topic};
+use crate::mqtt::{BridgeRules, ClientId, Filter, QoS, Topic};
 
 static FOLDER: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/assets/services");
 
@@ -24,6 +25,9 @@ pub struct Service {
     pub name: String,
     /// Its host names; `*` stands for any characters.
     hosts: Vec<String>,
+    /// Topics that only this service has, in the same form.
+    #[serde(default)]
+    topics: Vec<String>,
     /// The ports where it expects TLS. With no ports at all, it may listen anywhere.
     #[serde(default)]
     tls_ports: Vec<u16>,
@@ -199,6 +203,13 @@ fn filters(texts: &[String], client: &str) -> Vec<Filter> {
 pub fn find(host: &str) -> Option<&'static Service> {
     let host = host.to_ascii_lowercase();
     all().find(|service| service.hosts.iter().any(|pattern| fits(pattern, &host)))
+}
+
+/// The service to which a bridge leads, by its host name or by its topics.
+pub(crate) fn of_bridge(address: &Address, rules: &BridgeRules) -> Option<&'static Service> {
+    let has =
+        |pattern: &String| rules.iter().any(|rule| fits(pattern, rule.remote_filter().as_str()));
+    find(&address.host).or_else(|| all().find(|service| service.topics.iter().any(has)))
 }
 
 pub fn all() -> impl Iterator<Item = &'static Service> {

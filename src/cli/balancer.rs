@@ -51,10 +51,18 @@ Example of a FILE:
 /// The default of `check_every`, in seconds.
 const CHECK_EVERY_S: f64 = 10.0;
 
+fn own_address<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<SocketAddr>, D::Error> {
+    super::open::socket_address(&String::deserialize(from)?)
+        .map(Some)
+        .map_err(serde::de::Error::custom)
+}
+
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Config {
+    #[serde(default, deserialize_with = "own_address")]
     listen: Option<SocketAddr>,
+    #[serde(default, deserialize_with = "own_address")]
     http: Option<SocketAddr>,
     #[serde(default)]
     round_robin: bool,

@@ -31,7 +31,7 @@ pub struct Cable {
     #[arg(long)]
     port: u16,
     /// The broker that the cable leads to
-    #[arg(long, value_name = "HOST:PORT", conflicts_with = "config_file")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = super::open::socket_address, conflicts_with = "config_file")]
     to: Option<SocketAddr>,
     /// Lead to a broker in this process, without persistence, with this mosquitto.conf
     #[arg(short, long, value_name = "FILE")]

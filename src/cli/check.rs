@@ -6,10 +6,11 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum};
 
 use super::open;
-use crate::conf::folder::{SCENARIO_FILE, conf_paths};
-use crate::conf::mosquitto::{self, Config};
+use crate::conf::folder::is_scenario;
+use crate::conf::mosquitto::Config;
+use crate::conf::project::Project;
 use crate::conf::{Folder, Mistake};
-use crate::lint::{self, CHECKS, Finding, Node, Severity, System};
+use crate::lint::{self, CHECKS, Severity, System};
 use crate::mqtt::Topic;
 use crate::net::tls;
 use crate::report;
@@ -21,6 +22,8 @@ pub struct Check {
     /// files are checked together, as brokers of one system
     #[arg(value_name = "FOLDER|FILE", required_unless_present_any = ["explain", "list"])]
     targets: Vec<String>,
+    #[command(flatten)]
+    choices: open::ChoiceArgs,
     /// Explain the check with this id
     #[arg(long, value_name = "ID", value_parser = id, conflicts_with = "list")]
     explain: Option<&'static lint::Check>,
@@ -68,19 +71,21 @@ pub fn check(check: &Check) -> ExitCode {
         println!("{}: {}\n\n{}", check.id, check.about, check.why);
         return ExitCode::SUCCESS;
     }
-    let mut checked = CheckedFiles::default();
-    for target in &check.targets {
-        checked.add_target(target);
-    }
+    let checked = Checked::read(check);
     if let Some(topic) = &check.topic {
-        return routes(&checked.systems(), topic, check.format);
+        for line in &checked.summary {
+            eprintln!("{line}");
+        }
+        return routes(&checked.systems, topic, check.format);
     }
-    let (mut findings, files) = checked.findings();
+    let mut findings: Vec<_> = checked.systems.iter().flat_map(lint::check).collect();
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     findings.retain(|finding| check.losses || !finding.is_loss());
     print!(
         "{}",
         match check.format {
-            Format::Text => report::findings::text(&findings, files),
+            Format::Text =>
+                report::findings::text_with(&findings, &checked.overview(), checked.files),
             Format::Json => report::json(&findings),
         }
     );
@@ -99,13 +104,6 @@ fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
     let has_mistakes = mistakes.peek().is_some();
     mistakes.for_each(|mistake| eprintln!("{mistake}"));
     if has_mistakes { ExitCode::FAILURE } else { ExitCode::SUCCESS }
-}
-
-/// The conf files of a folder without a scenario, as they are.
-pub fn conf_files(folder: &Path) -> System {
-    let mut checked = CheckedFiles::default();
-    checked.folder(folder);
-    checked.confs
 }
 
 /// Adds the notes that need the library for TLS.
@@ -142,99 +140,65 @@ fn check_certificates(conf: &mut Config) {
     conf.notes.extend(notes);
 }
 
-/// The files that were read so far.
+/// What was read.
 #[derive(Default)]
-struct CheckedFiles {
-    /// Scenarios, which are checked one by one.
-    scenarios: Vec<System>,
-    /// Conf files outside scenarios, which are checked together.
-    confs: System,
+struct Checked {
+    /// Each scenario is one, and all other files together are one.
+    systems: Vec<System>,
     files: usize,
+    /// What was found and left out.
+    summary: Vec<String>,
 }
 
-impl CheckedFiles {
-    fn add_target(&mut self, target: &str) {
-        let path = Path::new(target);
-        if path.is_dir() {
-            if path.join(SCENARIO_FILE).exists() {
-                self.scenario(Folder::read(path).map_err(|error| error.mistakes));
-            } else {
-                self.folder(path);
-            }
-        } else if path.ends_with(SCENARIO_FILE) {
-            let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-            let folder = Folder::read(folder.unwrap_or(Path::new(".")));
-            self.scenario(folder.map_err(|error| error.mistakes));
-        } else if let Some(folder) = Folder::builtin(target).filter(|_| !path.exists()) {
-            self.scenario(Ok(folder));
-        } else {
-            self.file(path);
+impl Checked {
+    fn read(check: &Check) -> Self {
+        let (mut checked, mut paths, host) = (Self::default(), Vec::new(), open::host_name());
+        let failed = |mistakes| System { nodes: Vec::new(), mistakes };
+        for (target, path) in check.targets.iter().map(|target| (target, Path::new(target))) {
+            let folder = match Folder::builtin(target).filter(|_| !path.exists()) {
+                Some(folder) => Ok(folder),
+                None if is_scenario(path) => Folder::read(path),
+                None => {
+                    paths.push(path);
+                    continue;
+                }
+            };
+            let opened = folder.and_then(|folder| folder.open_partial(&host, &[]));
+            checked.files +=
+                1 + opened.iter().flat_map(|scenario| &scenario.confs).flatten().count();
+            checked
+                .systems
+                .push(opened.map_or_else(|error| failed(error.mistakes), lint::partial_system));
         }
-    }
-
-    fn scenario(&mut self, folder: Result<Folder, Vec<Mistake>>) {
-        let opened = folder.and_then(|folder| {
-            folder.open_partial(&open::host_name(), &[]).map_err(|error| error.mistakes)
-        });
-        self.files += 1;
-        match opened {
-            Ok(scenario) => {
-                self.files += scenario.confs.iter().flatten().count();
-                self.scenarios.push(lint::partial_system(scenario));
-            }
-            Err(mistakes) => self.confs.mistakes.extend(mistakes),
-        }
-    }
-
-    /// Adds the conf files of a folder without scenario.toml.
-    fn folder(&mut self, folder: &Path) {
-        let name = folder.display().to_string();
-        match conf_paths(folder) {
-            Err(why) => {
-                let what = format!("the folder cannot be read: {why}");
-                self.confs.mistakes.push(Mistake::of_file(&name, what, "check the path"));
-            }
-            Ok(paths) if paths.is_empty() => {
-                let what = format!("there is no {SCENARIO_FILE} and no .conf file in this folder");
-                let help = "name a scenario's folder, or conf files";
-                self.confs.mistakes.push(Mistake::of_file(&name, what, help));
-            }
-            Ok(paths) => paths.values().for_each(|path| self.file(path)),
-        }
-    }
-
-    fn file(&mut self, path: &Path) {
-        self.files += 1;
-        match mosquitto::read_text(path) {
-            Err(mistake) => self.confs.mistakes.push(mistake),
-            Ok((file, text)) => {
-                let folder = path.parent().unwrap_or(Path::new(""));
-                let (conf, mistakes) = Config::read_in(folder, &file, &text, &open::host_name());
-                self.confs.mistakes.extend(mistakes);
-                // `east` for `east.conf` and for `east/mosquitto.conf`.
-                let folder = path.parent().and_then(Path::file_name);
-                let folder = folder.filter(|_| path.ends_with("mosquitto.conf"));
-                let name = folder.or(path.file_stem()).unwrap_or_default();
-                let name = name.to_string_lossy().into_owned();
-                self.confs.nodes.push(Node { name, conf, clients: Vec::new() });
-            }
-        }
-    }
-
-    /// The brokers that belong together.
-    fn systems(self) -> Vec<System> {
-        let mut systems: Vec<_> = std::iter::once(self.confs).chain(self.scenarios).collect();
-        systems
+        let project = Project::read(&paths, &check.choices.choices(), &host);
+        let system = project.map_or_else(
+            |mistake| failed(vec![mistake]),
+            |project| {
+                checked.files +=
+                    project.brokers.len().max(paths.iter().filter(|path| !path.is_dir()).count());
+                checked.summary = project.summary();
+                System::of_project(&project)
+            },
+        );
+        checked.systems.insert(0, system);
+        checked
+            .systems
             .iter_mut()
             .flat_map(|system| &mut system.nodes)
             .for_each(|node| check_certificates(&mut node.conf));
-        systems
+        checked
     }
 
-    fn findings(self) -> (Vec<Finding>, usize) {
-        let files = self.files;
-        let mut findings: Vec<_> = self.systems().iter().flat_map(lint::check).collect();
-        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-        (findings, files)
+    /// The summary, and who can reach each port. A scenario on the loopback needs no table.
+    fn overview(&self) -> String {
+        let nodes = self.systems.iter().flat_map(|system| &system.nodes);
+        let nodes = nodes.filter(|node| {
+            node.conf.site().is_some() || node.conf.reach().iter().any(|port| port.from_network)
+        });
+        self.summary
+            .iter()
+            .map(|line| format!("{line}\n"))
+            .chain([report::ports::text(nodes)])
+            .collect()
     }
 }

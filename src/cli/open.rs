@@ -1,17 +1,21 @@
 //! Opens a scenario by its name or folder, and the folder of its state.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::{OffsetDateTime, UtcOffset};
 
-use super::{ScenarioArgs, check, recent};
+use super::{ScenarioArgs, recent};
 use crate::conf::folder::SCENARIO_FILE;
+use crate::conf::mosquitto::address;
+use crate::conf::project::Choices;
 use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::conf::{ConfError, EngineOverride, Folder, KnownAddress, builtin};
-use crate::lint::{self, Severity, System};
+use crate::conf::{EngineOverride, Folder, KnownAddress, builtin};
+use crate::lint::Severity;
 use crate::report::findings;
+use crate::run::costs;
 use crate::world::live::data::{Data, FolderLock};
 use crate::{gui, system};
 
@@ -22,15 +26,16 @@ pub fn open(
     offset: UtcOffset,
 ) -> anyhow::Result<(system::System, Data, FolderLock)> {
     let system = self::system(folder, &scenario_args.engine, &host_name())?;
-    if folder.unclear_addresses.is_some() {
-        eprintln!("{}", system.description);
-    }
-    for finding in system.findings.iter().filter(|finding| finding.severity >= Severity::Warning) {
-        eprintln!("{}", findings::line(finding));
-    }
+    introduce(folder, &system);
     let data =
         Data::new(scenario_args.data.as_deref(), &system.name).map_err(|error| anyhow!(error))?;
     let lock = data.lock()?;
+    let brokers = folder.project.iter().flat_map(|project| &project.brokers);
+    data.rename_boards(
+        &brokers
+            .filter_map(|broker| Some((broker.old_name.as_deref()?, &*broker.name)))
+            .collect::<Vec<_>>(),
+    )?;
     // A system that was built before had boards of the same names.
     if scenario_args.fresh || folder.name == builtin::EMPTY || folder.is_draft() {
         let now = OffsetDateTime::now_utc().to_offset(offset);
@@ -48,24 +53,35 @@ pub fn system(
     engines: &[EngineOverride],
     host: &str,
 ) -> anyhow::Result<system::System> {
-    let originals = folder.originals.as_deref().map(check::conf_files);
-    let opened = folder.open_with(host, engines).map_err(|error| match &originals {
-        // The copies have other lines.
-        Some(System { mistakes, .. }) if !mistakes.is_empty() => {
-            ConfError { mistakes: mistakes.clone() }
-        }
-        _ => error,
-    })?;
+    let opened = folder.open_with(host, engines)?;
     // In copies, some lines are not those of the user.
     let confs = opened.confs.iter().filter(|_| folder.unclear_addresses.is_none());
     for note in confs.flat_map(|conf| &conf.notes) {
         eprintln!("{note}");
     }
-    let mut system = system::System::new(&folder.name, opened).map_err(|error| anyhow!(error))?;
-    if let Some(originals) = originals {
-        system.findings = lint::check(&originals).into();
+    system::System::of_folder(folder, opened).map_err(|error| anyhow!(error))
+}
+
+/// Says how the lab differs from the real system, and what the linter has found.
+pub fn introduce(folder: &Folder, system: &system::System) {
+    if folder.project.is_some() {
+        eprintln!("{}", system.description);
     }
-    Ok(system)
+    for finding in system.findings.iter().filter(|finding| finding.severity >= Severity::Warning) {
+        eprintln!("{}", findings::line(finding));
+    }
+}
+
+/// An address of this machine, in the forms of all other addresses.
+pub fn socket_address(text: &str) -> Result<SocketAddr, String> {
+    text.trim().parse().or_else(|_| {
+        let address = address(text.trim().trim_start_matches("http://"))?;
+        let host = if address.host == "localhost" { "127.0.0.1" } else { &address.host };
+        Ok(SocketAddr::new(
+            host.parse().map_err(|_| format!("write an IP address in place of `{host}`"))?,
+            address.port,
+        ))
+    })
 }
 
 pub fn program_path() -> anyhow::Result<PathBuf> {
@@ -75,18 +91,34 @@ pub fn program_path() -> anyhow::Result<PathBuf> {
 /// The scenario that a command opens.
 #[derive(Debug, Args)]
 pub struct Scenario {
-    /// A built-in scenario, the folder of one, or a folder with conf files
+    /// A built-in scenario, the folder of one, a folder with conf files or a compose file, or one such file
     #[arg(default_value = "dual-board")]
     pub scenario: String,
+    #[command(flatten)]
+    pub choices: ChoiceArgs,
+}
+
+/// What the files of a folder leave open.
+#[derive(Debug, Args)]
+pub struct ChoiceArgs {
     /// In a folder with only conf files: which broker has this address, or `simulated` if it is in
     /// another place. May be repeated
     #[arg(long, value_name = "HOST:PORT=BROKER")]
     address: Vec<KnownAddress>,
+    /// Of several conf files for one broker, take this one. May be repeated
+    #[arg(long, value_name = "FILE")]
+    variant: Vec<String>,
+}
+
+impl ChoiceArgs {
+    pub fn choices(&self) -> Choices {
+        Choices { addresses: self.address.clone(), variants: self.variant.clone() }
+    }
 }
 
 impl Scenario {
     pub fn folder(&self) -> anyhow::Result<Folder> {
-        folder(&self.scenario, &self.address)
+        folder(&self.scenario, &self.choices.choices())
     }
 }
 
@@ -107,13 +139,15 @@ pub fn check_lesson(folder: &Path) -> anyhow::Result<()> {
 }
 
 /// A built-in scenario by its name, or a folder by its path.
-pub fn folder(scenario: &str, known: &[KnownAddress]) -> anyhow::Result<Folder> {
+pub fn folder(scenario: &str, choices: &Choices) -> anyhow::Result<Folder> {
     match Folder::builtin(scenario) {
         Some(folder) => {
             say_which("scenario", scenario);
             Ok(folder)
         }
-        None if Path::new(scenario).is_dir() => Ok(Folder::read_with(Path::new(scenario), known)?),
+        None if Path::new(scenario).exists() => {
+            Ok(costs::described(Folder::read_choosing(Path::new(scenario), choices, &host_name())?))
+        }
         None => bail!(
             "there is no scenario and no folder `{scenario}`; built-in scenarios: {}; commands: \
              `twinboard --help`",
@@ -126,7 +160,7 @@ pub fn folder(scenario: &str, known: &[KnownAddress]) -> anyhow::Result<Folder> 
 /// user's.
 pub fn scenarios(data: Option<&Path>) -> gui::Scenarios {
     let recent = Data::root(data).map(|root| recent::list(&root)).unwrap_or_default();
-    let read = |path: &str| folder(path, &[]).map_err(|error| format!("{error:#}"));
+    let read = |path: &str| folder(path, &Choices::default()).map_err(|error| format!("{error:#}"));
     let lessons_done = Data::root(None).map(|root| recent::lessons(&root)).unwrap_or_default();
     let finish_lesson = |name: &str| match Data::root(None) {
         Ok(root) => recent::finish_lesson(&root, name),

@@ -1,31 +1,65 @@
 //! The folders of scenarios that were opened, for the dialog that opens another scenario.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use crate::conf::save::DRAFT;
+use time::OffsetDateTime;
+use time::macros::format_description;
+
+use crate::conf::Folder;
+use crate::conf::save::{DRAFT, draft_time};
 
 /// In the folder for all data, beside the folders of the scenarios.
 const FILE: &str = "recent-folders";
 const MAX: usize = 5;
 
-/// The folders that still exist, the last opened one first.
+/// The unsaved systems, and then the folders that still exist, the last opened one first.
 pub fn list(root: &Path) -> Vec<String> {
     // Nothing was opened yet, or the list cannot be read: then there are no proposals.
     let text = fs::read_to_string(root.join(FILE)).unwrap_or_default();
-    let draft = root.join(DRAFT).display().to_string();
-    let folders = text.lines().filter(|folder| !Path::new(folder).ends_with(DRAFT));
-    let folders = folders.map(str::to_owned);
-    let all = std::iter::once(draft.clone()).chain(folders);
-    all.filter(|folder| Path::new(folder).is_dir()).collect()
+    let folders = text
+        .lines()
+        .filter(|folder| draft_time(folder.as_ref()).is_none() && Path::new(folder).is_dir());
+    let drafts = fs::read_dir(root.join(DRAFT).with_file_name(""))
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    let mut drafts: Vec<_> = drafts
+        .filter(|path| draft_time(path).is_some())
+        .map(|path| path.display().to_string())
+        .collect();
+    drafts.sort();
+    drafts.into_iter().rev().chain(folders.map(str::to_owned)).collect()
+}
+
+/// Where the changes of a system are kept: in a new folder, unless it is such a draft already.
+pub fn draft(root: &Path, folder: &Folder) -> PathBuf {
+    let is_own = |path: &&Path| {
+        folder.is_draft() && std::path::absolute(root).is_ok_and(|root| path.starts_with(root))
+    };
+    let now = OffsetDateTime::now_local().unwrap_or_else(|_| OffsetDateTime::now_utc());
+    let time = now
+        .format(format_description!("[year]-[month]-[day] [hour].[minute].[second].[subsecond]"))
+        .unwrap_or_default();
+    folder
+        .path()
+        .filter(is_own)
+        .map_or_else(|| root.join(format!("{DRAFT} {time}")), Path::to_owned)
 }
 
 /// Puts a folder at the beginning of the list.
 pub fn add(root: &Path, folder: &Path) {
     let folder = folder.display().to_string();
     let old = list(root).into_iter().filter(|other| *other != folder);
-    let new: Vec<_> = std::iter::once(folder.clone()).chain(old).take(MAX).collect();
-    if let Err(error) = fs::write(root.join(FILE), new.join("\n") + "\n") {
+    let new: Vec<_> = std::iter::once(folder.clone())
+        .chain(old)
+        .filter(|path| draft_time(path.as_ref()).is_none())
+        .take(MAX)
+        .collect();
+    if let Err(error) =
+        fs::create_dir_all(root).and_then(|()| fs::write(root.join(FILE), new.join("\n") + "\n"))
+    {
         tracing::warn!(%error, folder, "the folder is not remembered");
     }
 }
@@ -74,5 +108,22 @@ mod tests {
         fs::remove_dir(&folders[4]).expect("an empty folder");
         let expected = [5, 6, 3, 2].map(|index| folders[index].display().to_string());
         assert_eq!(list(root.path()), expected);
+    }
+
+    #[test]
+    fn each_unsaved_system_is_kept() {
+        let root = tempfile::tempdir().expect("a folder");
+        let [old, one, two] = ["new", "counting", "greenhouse"]
+            .map(|name| Folder::builtin(name).expect("a scenario"));
+        old.keep(&root.path().join(DRAFT)).expect("the one draft of earlier releases");
+        for folder in [&one, &two] {
+            folder.keep(&draft(root.path(), folder)).expect("a draft");
+        }
+        let kept: Vec<_> = list(root.path())
+            .iter()
+            .map(|path| Folder::read(path.as_ref()).expect("a draft"))
+            .collect();
+        assert!(kept.iter().map(|folder| &folder.files).eq([&two.files, &one.files, &old.files]));
+        assert_eq!(Some(&*draft(root.path(), &kept[1])), kept[1].path());
     }
 }

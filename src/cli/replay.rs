@@ -62,7 +62,7 @@ pub fn run(replay: &Replay, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         return open_tui(system, spec);
     }
     if replay.windows.windows {
-        return replay.windows.show(system, spec);
+        return replay.windows.show(spec.scenario.folder()?, system, spec);
     }
     if spec.is_changed || spec.checksum.is_some() {
         let mut timeline =

@@ -97,14 +97,22 @@ fn seeds(text: &str) -> Result<Range<u64>, String> {
 /// Runs the scenario. The exit status is 1 when a promise was broken or an expectation failed.
 pub fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let folder = sim.scenario.folder()?;
+    if sim.windows.windows
+        && let Some(status) = super::windows::ask(&folder, &sim.scenario)?
+    {
+        return Ok(status);
+    }
     let system = open::system(&folder, &sim.engine, "lab")?;
+    if folder.project.is_some() {
+        open::introduce(&folder, &system);
+    }
     // Report at once that a scenario cannot be simulated.
     drop(World::new(Arc::new(system), sim.seed).map_err(|why| anyhow!(why))?);
-    let spec = RunSpec::new(folder, sim.seed);
+    let spec = RunSpec::new(folder.clone(), sim.seed);
     let system = Arc::new(spec.to_system()?);
     if sim.windows.windows {
         let spec = if sim.by_hand { spec.with_steps(Vec::new()) } else { spec };
-        return sim.windows.show(system, spec);
+        return sim.windows.show(folder, system, spec);
     }
     match (&sim.seeds, sim.explore) {
         (Some(seeds), _) => sim.search(&system, &spec, seeds.clone()),

@@ -23,6 +23,7 @@ use qrcode::QrCode;
 use qrcode::render::unicode;
 
 use super::open;
+use crate::conf::project::Choices;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::{Folder, builtin};
 use crate::net;
@@ -53,7 +54,7 @@ const PATH: &AsciiSet = &CONTROLS
 #[derive(Debug, Args)]
 pub struct Web {
     /// Listen on this address; with 127.0.0.1, only this machine sees the page
-    #[arg(long, value_name = "ADDRESS:PORT", default_value_t = (Ipv4Addr::UNSPECIFIED, net::PAGE_PORT).into())]
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = open::socket_address, default_value_t = (Ipv4Addr::UNSPECIFIED, net::PAGE_PORT).into())]
     listen: SocketAddr,
     /// Folders with your own lessons or scenarios. Each gets an address of its own, as the built-in lessons have
     folders: Vec<String>,
@@ -75,7 +76,7 @@ pub fn web(web: &Web) -> anyhow::Result<ExitCode> {
     let page = if is_local { format!("http://localhost:{port}/") } else { net::page_address(port) };
     let own = web.folders.iter().map(|path| {
         open::check_lesson(Path::new(path))?;
-        Ok((open::folder(path, &[])?.name, path))
+        Ok((open::folder(path, &Choices::default())?.name, path))
     });
     let own = own.collect::<anyhow::Result<Vec<_>>>()?;
     let names: Vec<&str> = own.iter().map(|(name, _)| name.as_str()).collect();
@@ -87,7 +88,7 @@ pub fn web(web: &Web) -> anyhow::Result<ExitCode> {
     for (name, path) in &own {
         let path = (*path).clone();
         // It is read for each request, so that a teacher sees what was changed.
-        router = add(router, name, move || open::folder(&path, &[]));
+        router = add(router, name, move || open::folder(&path, &Choices::default()));
     }
     println!("Open http://localhost:{port} in a browser. Ctrl+C ends this.");
     if !is_local {

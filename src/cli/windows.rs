@@ -15,7 +15,7 @@ use time::UtcOffset;
 
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent, signals};
 use crate::cli::open::Scenario;
-use crate::conf::{Engine, EngineOverride, Folder, KnownAddress, save};
+use crate::conf::{Engine, EngineOverride, Folder, save};
 use crate::gui;
 use crate::net;
 use crate::run::lesson;
@@ -43,18 +43,10 @@ pub fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode>
     #[cfg(target_os = "linux")]
     keep_freed_memory();
     let folder = windows.scenario.folder()?;
-    if let Some(unclear) = folder.unclear_addresses.as_ref().filter(|unclear| !unclear.is_empty()) {
-        return match gui::ask_for_brokers(unclear)? {
-            Some(answers) => open_again(&answers),
-            None => Ok(ExitCode::SUCCESS),
-        };
+    if let Some(status) = ask(&folder, &windows.scenario)? {
+        return Ok(status);
     }
     let (system, data, lock) = open::open(&folder, &windows.scenario_args, offset)?;
-    if Folder::builtin(&windows.scenario.scenario).is_none()
-        && let Some(root) = data.folder().parent()
-    {
-        recent::add(root, &std::path::absolute(&windows.scenario.scenario)?);
-    }
     let has_chosen = windows.scenario_args.ports.is_some();
     let ports = if has_chosen { PortChoice::Conf } else { PortChoice::ConfOrFree };
     let auto_ports = has_chosen && windows.scenario_args.uses_free_ports(&folder, &system);
@@ -100,12 +92,17 @@ impl Windows {
     }
 }
 
-/// Opens the same scenario, with the answers of the user.
-fn open_again(answers: &[KnownAddress]) -> anyhow::Result<ExitCode> {
+/// Asks what the files leave open, and opens the same scenario with the answers; none if there is no question.
+pub(super) fn ask(folder: &Folder, scenario: &Scenario) -> anyhow::Result<Option<ExitCode>> {
+    let Some(answers) = gui::ask(folder, &scenario.choices.choices()).transpose()? else {
+        return Ok(None);
+    };
+    let Some(answers) = answers else { return Ok(Some(ExitCode::SUCCESS)) };
     let mut program = process::Command::new(open::program_path()?);
     program.args(std::env::args_os().skip(1));
-    program.args(answers.iter().map(|answer| format!("--address={answer}")));
-    start_again(program)
+    program.args(answers.addresses.iter().map(|answer| format!("--address={answer}")));
+    program.args(answers.variants.iter().map(|file| format!("--variant={file}")));
+    start_again(program).map(Some)
 }
 
 /// Opens the next scenario.
@@ -169,11 +166,20 @@ pub(super) struct SimWindows {
 
 impl SimWindows {
     /// Opens the windows and waits until the Lab is closed.
-    pub(super) fn show(&self, system: Arc<System>, spec: RunSpec) -> anyhow::Result<ExitCode> {
+    pub(super) fn show(
+        &self,
+        folder: Folder,
+        system: Arc<System>,
+        spec: RunSpec,
+    ) -> anyhow::Result<ExitCode> {
         let engine = EngineOverride { board: None, engine: Engine::Native };
         let source = gui::Source {
             engines: vec![engine],
-            ..source(spec.scenario.folder()?, HOST, Data::root(None).ok().as_deref())
+            ..source(
+                folder,
+                HOST,
+                Data::root(std::env::var_os(DATA).as_deref().map(Path::new)).ok().as_deref(),
+            )
         };
         let options = gui::Options {
             title: format!("{} in simulated time", system.title),
@@ -187,13 +193,24 @@ impl SimWindows {
 
 /// The files of a scenario, for the windows. Those of a changed system are kept in the folder `data`.
 fn source(folder: Folder, host: &str, data: Option<&Path>) -> gui::Source {
+    /// The functions of [`gui::Disk`] have no other way to know it. A process shows one scenario.
+    static ROOT: OnceLock<Option<PathBuf>> = OnceLock::new();
+    fn remember(folder: &Path) {
+        if let Some(Some(root)) = ROOT.get()
+            && let Ok(folder) = std::path::absolute(folder)
+        {
+            recent::add(root, &folder);
+        }
+    }
+    ROOT.get_or_init(|| data.map(Path::to_owned));
+    folder.path().or(folder.originals.as_deref()).into_iter().for_each(remember);
     let disk = gui::Disk {
-        save_as: Folder::save_as,
+        save_as: |folder, path| folder.save_as(path).inspect(|()| remember(path)),
         replace_text: save::replace_text,
         keep: Folder::keep,
         forget: save::forget,
     };
-    let draft = data.map(|data| data.join(save::DRAFT));
+    let draft = data.map(|data| recent::draft(data, &folder));
     gui::Source {
         disk,
         draft,

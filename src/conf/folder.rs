@@ -1,18 +1,24 @@
 //! A scenario's folder: `scenario.toml` and the boards' conf files. It is read from the disk or is
 //! built into the program.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::builtin;
 use super::engine::{Engine, EngineOverride};
 use super::error::{ConfError, Mistake, shown_line};
+use super::machines::{HOME_FILE, Home};
 use super::mosquitto::include::{self, ScenarioFiles};
-use super::mosquitto::{Config, Disk, Line, Origins, parse_lines, read_for};
+use super::mosquitto::{Config, HOST, Line, Origins, read_for};
+use super::project::tree::{self, Tree};
+use super::project::{self, Choices, KnownAddress, Project, UnclearAddress};
+use super::save::{DRAFT, draft_time};
 use super::scenario::lesson::{LESSON_FILE, language_of};
 use super::scenario::{Balancer, Board, Scenario, Step, read::suggestion};
 use super::text_file;
-use super::without_scenario::{self, Files, KnownAddress, UnclearAddress, with_scenario};
+use super::transaction;
+use super::without_scenario::{self, with_scenario};
 use crate::broker::Address;
 
 /// Every scenario's folder has this file.
@@ -37,6 +43,9 @@ pub struct Folder {
     pub original_texts: BTreeMap<String, (String, String)>,
     /// The language of its lesson, if that is a translation.
     language: Option<String>,
+    /// The brokers of which the conf files are copies, as they were opened.
+    pub(crate) project: Option<Arc<Project>>,
+    pub(crate) home: Arc<Home>,
 }
 
 /// The text of a board's conf file.
@@ -151,12 +160,14 @@ impl Folder {
             originals: None,
             original_texts: BTreeMap::new(),
             language: None,
+            project: None,
+            home: Arc::default(),
         }
     }
 
     /// Without a `scenario.toml` of the user, nothing is expected of bridges that are not in the conf files any more.
     pub fn forget_removed_bridges(&mut self) {
-        if self.unclear_addresses.is_some() {
+        if self.project.is_some() {
             without_scenario::forget_removed_bridges(&mut self.files);
         }
     }
@@ -182,7 +193,7 @@ impl Folder {
         }
     }
 
-    /// Reads a folder: `scenario.toml` and every `.conf` file beside it. Without `scenario.toml`,
+    /// Reads a folder, or a file in it: `scenario.toml` and every `.conf` file beside it. Without `scenario.toml`,
     /// it is the system of the conf files, as copies: see `without_scenario`.
     ///
     /// # Errors
@@ -197,46 +208,96 @@ impl Folder {
     /// # Errors
     /// As [`Folder::read`], and when `known` does not fit the folder.
     pub fn read_with(path: &Path, known: &[KnownAddress]) -> Result<Self, ConfError> {
-        let shown = path.display().to_string();
-        // A path such as `.` has a name only when it is absolute.
-        let absolute = std::path::absolute(path).ok();
-        let name = absolute.as_deref().and_then(Path::file_name);
-        let name = name.map_or("scenario".into(), |name| name.to_string_lossy().into_owned());
-        if !path.join(SCENARIO_FILE).exists()
-            && let files = conf_files(path)?
-            && !files.is_empty()
+        Self::read_choosing(
+            path,
+            &Choices { addresses: known.to_vec(), variants: Vec::new() },
+            HOST,
+        )
+    }
+
+    /// The same with all choices. `host` is the name of the machine in messages.
+    pub(crate) fn read_choosing(
+        path: &Path,
+        choices: &Choices,
+        host: &str,
+    ) -> Result<Self, ConfError> {
+        let folder = Some(if path.is_file() { tree::parent(path) } else { path })
+            .filter(|folder| *folder != Path::new(""))
+            .unwrap_or(Path::new("."));
+        // A path such as `.` has a name only when it is absolute. All drafts share a folder for their state.
+        let (shown, absolute) = (folder.display().to_string(), Tree::on_disk(folder).root);
+        let name = Some(tree::name(if draft_time(&absolute).is_some() {
+            DRAFT.as_ref()
+        } else {
+            &absolute
+        }))
+        .filter(|name| !name.is_empty())
+        .unwrap_or("scenario");
+        if path.exists() && !is_scenario(path) {
+            let copies = Self::of_project(name, Project::read(&[path], choices, host)?)?;
+            return Ok(Self { originals: Some(folder.to_owned()), ..copies });
+        }
+        let options = choices.addresses.iter().map(|known| format!("--address {known}"));
+        if let Some(option) =
+            options.chain(choices.variants.iter().map(|file| format!("--variant {file}"))).next()
         {
-            let path = absolute.as_deref().unwrap_or(path);
-            let others = Files { root: path, others: &Disk::default() };
-            let (files, unclear, original_texts) = with_scenario(&name, others, &files, known)?;
-            let (unclear_addresses, originals) = (Some(unclear), Some(PathBuf::from(&shown)));
-            return Ok(Self {
-                unclear_addresses,
-                originals,
-                original_texts,
-                ..Self::of(&name, files)
-            });
-        }
-        if let Some(known) = known.first() {
             let what = format!("{shown} has a {SCENARIO_FILE}, which says where bridges lead");
-            let help = "leave out this option";
-            return Err(Mistake::of_file(&format!("--address {known}"), what, help).into());
+            return Err(Mistake::of_file(&option, what, "leave out this option").into());
         }
-        let scenario = read_text(&path.join(SCENARIO_FILE))?;
-        let unreadable = |why: std::io::Error| {
-            let what = format!("the folder cannot be read: {why}");
-            Mistake::of_file(&shown, what, "check the path")
-        };
-        let mut files = BTreeMap::from([(SCENARIO_FILE.to_owned(), scenario)]);
-        for entry in std::fs::read_dir(path).map_err(unreadable)? {
-            let file = entry.map_err(unreadable)?.path();
-            let Some(name) = file.file_name().and_then(|name| name.to_str()) else { continue };
-            if is_conf(&file) || is_lesson(name) {
-                files.insert(name.to_owned(), read_text(&file)?);
-            }
+        let current = |name: &str| transaction::current(folder, &folder.join(name));
+        let mut files =
+            BTreeMap::from([(SCENARIO_FILE.to_owned(), read_text(&current(SCENARIO_FILE))?)]);
+        let names = Tree::on_disk(folder).names_in(folder).map_err(|why| {
+            Mistake::of_file(&shown, format!("the folder cannot be read: {why}"), "check the path")
+        })?;
+        for name in names
+            .iter()
+            .map(|name| transaction::final_name(name))
+            .filter(|name| is_part(name) && current(name).is_file())
+        {
+            files.insert(name.to_owned(), read_text(&current(name))?);
         }
-        let prefix = format!("{shown}/");
-        Ok(Self { prefix, path: absolute, ..Self::of(&name, files) })
+        Ok(Self {
+            prefix: format!("{shown}/"),
+            path: Some(absolute.clone()),
+            ..Self::with_home(name, files)?
+        })
+    }
+
+    fn with_home(name: &str, mut files: BTreeMap<String, String>) -> Result<Self, Mistake> {
+        let home = files
+            .remove(HOME_FILE)
+            .filter(|text| text.contains("\"originals\""))
+            .map(|text| serde_json::from_str(&text))
+            .transpose();
+        let help =
+            "restore it from a backup: it has the real addresses, passwords and certificates";
+        let home = home.map_err(|why| {
+            Mistake::of_file(
+                HOME_FILE,
+                format!("the file is damaged, in line {}", why.line()),
+                help,
+            )
+        })?;
+        Ok(Self { home: home.unwrap_or_default(), ..Self::of(name, files) })
+    }
+
+    /// The copies of a project's brokers.
+    fn of_project(name: &str, project: Project) -> Result<Self, ConfError> {
+        if project.brokers.is_empty() {
+            return Err(ConfError { mistakes: project.mistakes });
+        }
+        let (files, originals) = with_scenario(name, &project);
+        let texts = project.brokers.iter().map(|broker| {
+            (format!("{}.conf", broker.name), (broker.relative(), broker.text.clone()))
+        });
+        Ok(Self {
+            unclear_addresses: Some(project.unclear()),
+            original_texts: texts.collect(),
+            home: Arc::new(Home { originals, ..Home::default() }),
+            project: Some(Arc::new(project)),
+            ..Self::of(name, files)
+        })
     }
 
     /// A scenario from files that are not on this disk. Their names are paths in a folder. As for
@@ -249,35 +310,38 @@ impl Folder {
         given: &BTreeMap<String, String>,
         known: &[KnownAddress],
     ) -> Result<Self, ConfError> {
-        let select = |is_part: &dyn Fn(&str) -> bool| {
-            let parts = given.iter().filter(|(path, _)| is_part(path));
-            parts.map(|(path, text)| (path.clone(), text.clone())).collect::<BTreeMap<_, _>>()
-        };
-        let mut folder = if given.contains_key(SCENARIO_FILE) {
-            Self::of(
+        Self::from_files_choosing(
+            name,
+            given,
+            &Choices { addresses: known.to_vec(), variants: Vec::new() },
+        )
+    }
+
+    /// The same with all choices.
+    pub(crate) fn from_files_choosing(
+        name: &str,
+        given: &BTreeMap<String, String>,
+        choices: &Choices,
+    ) -> Result<Self, ConfError> {
+        if !given.contains_key(SCENARIO_FILE) {
+            let only = given
+                .keys()
+                .next()
+                .filter(|file| given.len() == 1 && is_conf(file.as_ref()))
+                .map(PathBuf::from);
+            return Self::of_project(
                 name,
-                select(&|path| is_conf(path.as_ref()) || path == SCENARIO_FILE || is_lesson(path)),
-            )
-        } else {
-            let brokers = select(&|path| match path.split_once('/') {
-                None => is_conf(path.as_ref()),
-                Some((_, file)) => file == "mosquitto.conf",
-            });
-            if brokers.is_empty() {
-                let help = "choose a mosquitto.conf, or a folder with conf files";
-                return Err(Mistake::of_file(name, "there is no conf file".to_owned(), help).into());
-            }
-            let others = ScenarioFiles { files: given, folder: None };
-            let others = Files { root: Path::new(""), others: &others };
-            let (files, unclear, _) = with_scenario(name, others, &brokers, known)?;
-            Self { unclear_addresses: Some(unclear), ..Self::of(name, files) }
-        };
-        let lines = folder.files.values().flat_map(|text| parse_lines(text));
-        let named = lines.filter(|line| ["password_file", "acl_file"].contains(&line.option));
-        let named = named.filter_map(|line| given.get_key_value(line.value));
-        let named: Vec<_> = named.map(|(path, text)| (path.clone(), text.clone())).collect();
-        folder.files.extend(named);
-        Ok(folder)
+                Project::search(&[(Tree::in_memory(given), only)], choices, "host")?,
+            );
+        }
+        let all = Self::of(name, given.clone());
+        let parts = given
+            .iter()
+            .filter(|(path, _)| !path.contains('/') && (*path == SCENARIO_FILE || is_part(path)));
+        let files = parts.flat_map(|(path, text)| {
+            all.files_named_in(text).into_iter().chain([(path.clone(), text.clone())])
+        });
+        Ok(Self::with_home(name, files.collect())?)
     }
 
     /// Parses all files and checks the references between them. `host` is the machine's name, which
@@ -319,10 +383,20 @@ impl Folder {
     ) -> Result<PartialScenario, ConfError> {
         let file = self.shown_name(SCENARIO_FILE);
         let mut scenario = Scenario::parse(&file, self.scenario())?;
-        override_engines(&mut scenario, engines)?;
+        let engines = engines.iter().map(|choice| EngineOverride {
+            board: choice.board.as_ref().map(|name| self.board_name(name).to_owned()),
+            ..choice.clone()
+        });
+        override_engines(&mut scenario, &engines.collect::<Vec<_>>())?;
         leave_out_steps(&mut scenario);
         let mut mistakes = Vec::new();
         let (mut confs, mut texts) = (Vec::new(), Vec::new());
+        let real: BTreeMap<_, _> = self
+            .project
+            .iter()
+            .flat_map(|project| &project.brokers)
+            .map(|broker| (&broker.name, &broker.conf))
+            .collect();
         for board in &scenario.boards {
             let mut text = self.conf_text(board, &file).unwrap_or_else(|missing| {
                 mistakes.push(missing);
@@ -338,6 +412,14 @@ impl Folder {
                     }
                     mistakes.extend(read.1);
                     (text.text, text.origins) = (joined.text, joined.origins);
+                    mistakes.extend(self.leaving_bridges(&read.0));
+                    text.origins.reach =
+                        real.get(&board.name).map_or_else(|| read.0.reach(), |conf| conf.reach());
+                    let named = super::mosquitto::parse_lines(&text.text)
+                        .filter(|line| matches!(line.option, "password_file" | "acl_file"));
+                    let named = named.filter_map(|line| self.files.get_key_value(line.value));
+                    text.origins.unsaved =
+                        named.map(|(name, text)| (name.clone(), text.clone())).collect();
                     Some(read.0)
                 }
                 None => board.needs_no_conf().then(Config::default),
@@ -351,6 +433,32 @@ impl Folder {
             mistakes.extend(self.check_ports(&scenario, &confs, &file));
         }
         Ok(PartialScenario { scenario, confs, texts, mistakes })
+    }
+
+    /// The name that a board has today.
+    fn board_name<'a>(&'a self, name: &'a str) -> &'a str {
+        let brokers = self.project.as_ref().map_or(&[][..], |project| &project.brokers);
+        project::position(brokers, name).map_or(name, |at| &brokers[at].name)
+    }
+
+    /// The bridges of an edited copy that would leave this machine, with their passwords and without their TLS.
+    fn leaving_bridges(&self, conf: &Config) -> Vec<Mistake> {
+        let bridges = conf
+            .settings
+            .bridges
+            .iter()
+            .zip(&conf.lines.bridges)
+            .filter(|_| !self.home.originals.brokers.is_empty());
+        let leaving = bridges.filter(|(bridge, _)| {
+            bridge.tls.is_none() && !bridge.addresses.iter().all(Address::is_loopback)
+        });
+        let help = "write the port of a board; *Save as…* takes the real addresses";
+        leaving
+            .map(|(_, lines)| Mistake {
+                line: Some(lines.line_or_start("address")),
+                ..Mistake::of_file(&conf.file, "no bridge of a copy may leave this machine", help)
+            })
+            .collect()
     }
 
     /// The text of a board's conf file; none for a remote broker without one.
@@ -465,43 +573,27 @@ impl Folder {
     }
 }
 
-/// The conf files of brokers in a folder, each with its name there: those in it, and each `mosquitto.conf` one level
-/// below. Hidden files do not count, nor those that another file includes.
+/// The conf files of the brokers in a folder, each with its path there.
 ///
 /// # Errors
 /// When the folder cannot be read.
 pub fn conf_paths(folder: &Path) -> std::io::Result<BTreeMap<String, PathBuf>> {
-    let entries = std::fs::read_dir(folder)?.filter_map(Result::ok);
-    let found = entries.filter_map(|entry| {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        if name.starts_with('.') {
-            return None;
-        }
-        let below = path.join("mosquitto.conf");
-        if below.is_file() {
-            return Some((format!("{name}/mosquitto.conf"), below));
-        }
-        (path.is_file() && is_conf(&path)).then_some((name, path))
-    });
-    let mut found: BTreeMap<_, _> = found.collect();
-    let texts = found.values().filter_map(|path| text_file::read(path).ok());
-    let included: BTreeSet<_> = texts.flat_map(|text| included_folders(&text)).collect();
-    found.retain(|name, _| {
-        name.split_once('/').is_none_or(|(folder, _)| !included.contains(folder))
-    });
-    Ok(found)
+    let project = Project::read(&[folder], &Choices::default(), HOST)
+        .map_err(|why| std::io::Error::other(why.message))?;
+    let files = project.brokers.iter().filter(|broker| is_conf(&broker.path));
+    Ok(files.map(|broker| (broker.relative(), folder.join(broker.relative()))).collect())
 }
 
-/// The names of the folders that a conf file includes.
-fn included_folders(text: &str) -> Vec<String> {
-    let lines = parse_lines(text).filter(|line| line.option == "include_dir");
-    let names = lines.filter_map(|line| Path::new(line.value).file_name()?.to_str());
-    names.map(str::to_owned).collect()
+/// Whether the path is that of a scenario's folder, or of its main file.
+pub(crate) fn is_scenario(path: &Path) -> bool {
+    path.ends_with(SCENARIO_FILE)
+        || is_lesson(tree::name(path))
+        || transaction::current(path, &path.join(SCENARIO_FILE)).exists()
 }
 
-fn conf_files(folder: &Path) -> Result<BTreeMap<String, String>, ConfError> {
-    let read = |(name, path): (String, PathBuf)| Ok((name, read_text(&path)?));
-    conf_paths(folder).unwrap_or_default().into_iter().map(read).collect()
+/// Whether a file beside `scenario.toml` is read with it.
+fn is_part(name: &str) -> bool {
+    !name.starts_with("._") && (is_conf(name.as_ref()) || is_lesson(name) || name == HOME_FILE)
 }
 
 pub fn is_conf(path: &Path) -> bool {
@@ -631,7 +723,7 @@ mod tests {
         let folder = Folder::from_files("two", &given.clone().into(), &[]).expect("a scenario");
         assert_eq!(folder, Folder::of("two", given.into()));
         let error = Folder::from_files("field", &BTreeMap::new(), &[]).expect_err("no files");
-        assert!(error.to_string().contains("there is no conf file"), "{error}");
+        assert!(error.to_string().contains("no .conf file of a broker"), "{error}");
     }
 
     #[test]
@@ -778,8 +870,8 @@ mod tests {
     fn a_folder_without_a_scenario() {
         let empty = tempfile::tempdir().expect("a folder");
         let error = Folder::read(empty.path()).expect_err("no scenario").to_string();
-        assert!(error.contains("scenario.toml: cannot be read"), "{error}");
-        assert!(error.contains("help: a scenario is a folder with"), "{error}");
+        assert!(error.contains("there is no scenario.toml and no .conf file"), "{error}");
+        assert!(error.contains("help: name a scenario's folder"), "{error}");
     }
 
     #[test]

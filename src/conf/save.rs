@@ -1,20 +1,88 @@
 //! Saves the files of a scenario. Texts are written as they are, with their comments.
 
-use std::io::ErrorKind;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Component, Path};
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
+use super::Folder;
 use super::edit::line_end;
-use super::{Folder, text_file};
+use super::folder::is_conf;
+use super::machines::{HOME_FILE, Home};
+use super::mosquitto::include::{self, ScenarioFiles};
+use super::mosquitto::value::Kind;
+use super::mosquitto::{Document, OtherFiles};
+use super::project::tree::{name, parent};
+use super::transaction::{Contents, Transaction};
 
-/// The end of the path at which the files of a changed system are kept until the user saves them.
+/// The files of a changed system are kept until the user saves them. Their folder has this name, and the time.
 pub const DRAFT: &str = "unsaved/system";
 
+/// The day and the time in the name of a draft's folder; none if it is no draft.
+pub(crate) fn draft_time(path: &Path) -> Option<String> {
+    let time = name(path)
+        .strip_prefix(name(DRAFT.as_ref()))
+        .filter(|_| parent(path).ends_with(parent(DRAFT.as_ref())))?;
+    (time.is_empty() || time.starts_with(" 2"))
+        .then(|| time.get(1..17).unwrap_or_default().replace('.', ":"))
+}
+
+fn is_inside(path: &str) -> bool {
+    Path::new(path)
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+}
+
+/// Files by their paths. Names from a link cannot lead out of the folder.
+pub(crate) fn contents(files: BTreeMap<String, String>) -> Contents {
+    files
+        .into_iter()
+        .filter(|(name, _)| is_inside(name))
+        .map(|(name, text)| (name.trim_start_matches("./").into(), text))
+        .collect()
+}
+
 impl Folder {
+    /// The files of this folder that a conf file includes or names.
+    pub(super) fn files_named_in(&self, text: &str) -> BTreeMap<String, String> {
+        let others = ScenarioFiles { files: &self.files, folder: self.path() };
+        let joined = include::join("", text, &others);
+        let document = Document::new(&joined.text);
+        let paths = document
+            .entries()
+            .filter(|entry| entry.option.is_some_and(|option| matches!(option.kind, Kind::Path(_))))
+            .map(|entry| entry.text());
+        let paths = paths.filter(|path| is_inside(path)).flat_map(|path| {
+            others.names_in(path).map_or_else(
+                |_| vec![path.to_owned()],
+                |names| names.iter().map(|name| format!("{path}/{name}")).collect(),
+            )
+        });
+        let named = paths.filter_map(|path| Some((path.clone(), others.text(&path).ok()?)));
+        named.chain(joined.included.into_iter().filter(|(path, _)| is_inside(path))).collect()
+    }
+
+    /// Its files, and what it knows of the real machines.
+    pub(crate) fn own_files(&self) -> BTreeMap<String, String> {
+        let home = (*self.home != Home::default())
+            .then(|| serde_json::to_string(&self.home).ok())
+            .flatten();
+        self.files
+            .clone()
+            .into_iter()
+            .chain(home.map(|text| (HOME_FILE.to_owned(), text)))
+            .collect()
+    }
+
+    /// The same with all that they name: with these, it runs in another place.
+    pub(crate) fn all_files(&self) -> BTreeMap<String, String> {
+        let confs = self.files.iter().filter(|(name, _)| is_conf(name.as_ref()));
+        confs.flat_map(|(_, text)| self.files_named_in(text)).chain(self.own_files()).collect()
+    }
+
     /// Whether these are files that the user has not saved yet.
     pub fn is_draft(&self) -> bool {
-        self.path().is_some_and(|path| path.ends_with(DRAFT))
+        self.path().is_some_and(|path| draft_time(path).is_some())
     }
 
     /// Writes all files to a new or empty folder.
@@ -23,16 +91,29 @@ impl Folder {
     /// In words, when there is something at `path` already, or when a file cannot be written.
     pub fn save_as(&self, path: &Path) -> Result<(), String> {
         let is_empty = || std::fs::read_dir(path).is_ok_and(|mut files| files.next().is_none());
-        match std::fs::create_dir(path) {
-            Err(why) if why.kind() == ErrorKind::AlreadyExists && !is_empty() => {
-                return Err(format!("{} exists already: choose another name", path.display()));
-            }
-            Err(why) if why.kind() != ErrorKind::AlreadyExists => {
-                return Err(format!("the folder {} cannot be made: {why}", path.display()));
-            }
-            _ => {}
+        if path.exists() && !is_empty() {
+            return Err(format!("{} exists already: choose another name", path.display()));
         }
-        self.files.iter().try_for_each(|(name, text)| write(&path.join(name), text))
+        let write = |folder: &Path| {
+            Transaction {
+                folder: folder.to_owned(),
+                old: Contents::new(),
+                new: contents(self.all_files()),
+            }
+            .write()
+        };
+        if path.exists() {
+            return write(path);
+        }
+        // The folder appears with all its files, or not at all.
+        let new = path.with_file_name(format!(".{}.twinboard-new", name(path)));
+        let failed = |why| format!("the folder {} cannot be made: {why}", path.display());
+        forget(&new);
+        std::fs::create_dir(&new).map_err(failed)?;
+        let written = write(&new).map_err(|why| why.replace(name(&new), name(path)));
+        written
+            .and_then(|()| std::fs::rename(&new, path).map_err(failed))
+            .inspect_err(|_| forget(&new))
     }
 
     /// Keeps the files in a folder of the program's own, so that they are there again after a crash. What was there is replaced.
@@ -40,15 +121,8 @@ impl Folder {
     /// # Errors
     /// In words, when a file cannot be written.
     pub fn keep(&self, path: &Path) -> Result<(), String> {
-        let new = path.with_extension("new");
-        // They may be missing.
-        let _ = std::fs::remove_dir_all(&new);
-        let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-        folder.map_err(|why| format!("{} cannot be made: {why}", path.display()))?;
-        self.save_as(&new)?;
-        let _ = std::fs::remove_dir_all(path);
-        std::fs::rename(&new, path)
-            .map_err(|why| format!("{} cannot be written: {why}", path.display()))
+        let old = Self::read(path).map(|old| contents(old.all_files())).unwrap_or_default();
+        Transaction { folder: path.to_owned(), old, new: contents(self.all_files()) }.write()
     }
 }
 
@@ -120,42 +194,12 @@ pub fn merge(original: &str, copy: &str, edited: &str) -> Result<String, String>
 /// # Errors
 /// In words, when the file has another text than `old`, or cannot be read or written.
 pub fn replace_text(file: &Path, old: &str, new: &str) -> Result<(), String> {
-    if old.is_empty() && !file.exists() {
-        return write(file, new);
+    let one = |text: &str| Contents::from([(name(file).into(), text.to_owned())]);
+    let change = Transaction { folder: parent(file).to_owned(), old: one(old), new: one(new) };
+    if !change.conflicts().is_empty() {
+        return Err(format!("{} was changed by another program", file.display()));
     }
-    let current =
-        text_file::read(file).map_err(|why| format!("{} cannot be read: {why}", file.display()))?;
-    if current != old {
-        return Err(format!(
-            "{} was changed by another program: start Twinboard again to see its new text",
-            file.display()
-        ));
-    }
-    let raw = std::fs::read(file).unwrap_or_default();
-    write(file, encode(&raw, old, new))
-}
-
-/// The new text; lines that stay keep their bytes, because comments may be in Latin-1.
-fn encode(raw: &[u8], old: &str, new: &str) -> Vec<u8> {
-    if str::from_utf8(raw).is_ok() {
-        return new.into();
-    }
-    let raw: Vec<_> = raw.split_inclusive(|byte| *byte == b'\n').collect();
-    let (old, new): (Vec<_>, Vec<_>) =
-        (old.split_inclusive('\n').collect(), new.split_inclusive('\n').collect());
-    let hunks = capture_diff_slices(Algorithm::Patience, &old, &new).into_iter();
-    let parts = hunks.flat_map(|hunk| match hunk.tag() {
-        DiffTag::Equal => raw[hunk.old_range()].concat(),
-        _ => new[hunk.new_range()].concat().into_bytes(),
-    });
-    parts.collect()
-}
-
-fn write(file: &Path, text: impl AsRef<[u8]>) -> Result<(), String> {
-    let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
-    folder
-        .and_then(|()| std::fs::write(file, text))
-        .map_err(|why| format!("{} cannot be written: {why}", file.display()))
+    change.write()
 }
 
 #[cfg(test)]

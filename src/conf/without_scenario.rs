@@ -10,165 +10,176 @@
 //! The copies of the files have other ports and addresses, so that all brokers run on this machine
 //! and no bridge leaves it. Passwords, access lists and certificates stay, if their files are here.
 
-mod address;
-mod conf_copy;
+pub(super) mod conf_copy;
 mod probes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
-use std::path::Path;
 
-pub use self::address::{KnownAddress, UnclearAddress};
 use self::conf_copy::ConfCopy;
-pub(super) use self::conf_copy::Files;
 pub(super) use self::conf_copy::free_port;
-use self::probes::{Board, Programs};
-use super::error::Mistake;
+use self::probes::Probes;
+use super::error::MistakeKind;
 use super::folder::SCENARIO_FILE;
-use super::mosquitto::{BECAUSE, Config, HOST, Line};
+use super::mosquitto::{BECAUSE, Document, bridge_address};
+use super::originals::Originals;
+use super::project::{Project, Source, listed};
 use super::remote::short_name;
+use super::scenario::write::quoted;
 use crate::broker::{Address, service};
-
-/// The end of the conf file of a broker outside the folder.
-const OUTSIDE: &str = "allow_anonymous true\npersistence true\n";
-
-/// The end of a copy: its broker saves and drops what mosquitto does.
-const LIKE_MOSQUITTO: &str = "like_mosquitto true\n";
 
 /// What is expected of each bridge; its name follows.
 const EXPECT: &str = "\n[[expect]]\nconnected = ";
-
 /// The last sentence of the description.
 const ABOUT: &str = "Copies of the conf files in this folder: all brokers run on this machine, and \
                      no bridge leaves it. They save and drop messages as mosquitto does.";
 
-/// A conf file that becomes that of a board.
-struct BoardCopy {
-    /// The board's name.
-    name: String,
-    conf: ConfCopy,
-}
-
 /// The brokers outside the folder to which bridges lead, each with its new port.
 type Outside = BTreeMap<Address, u16>;
 
-/// The files of the copies with their scenario, the unclear addresses, and for each copy the path and the text of the original.
-type WithScenario =
-    (BTreeMap<String, String>, Vec<UnclearAddress>, BTreeMap<String, (String, String)>);
-
-/// The same files with a `scenario.toml` for them, and the addresses that more than one of the
-/// brokers may have. The keys of `files` are paths in the folder of `others`.
-///
-/// # Errors
-/// When `known` names a broker that is not in the folder.
+/// The copies with a `scenario.toml` for them, and the way back to the user's files.
 pub(super) fn with_scenario(
     name: &str,
-    others: Files<'_>,
-    files: &BTreeMap<String, String>,
-    known: &[KnownAddress],
-) -> Result<WithScenario, Mistake> {
+    project: &Project,
+) -> (BTreeMap<String, String>, Originals) {
     let mut taken = BTreeSet::new();
-    let mut copies: Vec<BoardCopy> = Vec::new();
-    for (file, text) in files {
-        let name = board_name(file, &copies);
-        let conf = ConfCopy::new(others, file, text, &mut taken);
-        copies.push(BoardCopy { name, conf });
-    }
-    known.iter().try_for_each(|known| known.check(&copies))?;
-    let mut addresses = Addresses {
-        known,
-        taken,
-        outside: Outside::new(),
-        unclear: Vec::new(),
-        guessed: BTreeMap::new(),
-    };
-    for at in 0..copies.len() {
-        let mut lines = std::mem::take(&mut copies[at].conf.lines);
-        addresses.replace(&mut lines, at, &copies);
-        copies[at].conf.lines = lines;
-    }
-    let description = description(&copies, &addresses);
-    let Addresses { outside, unclear, .. } = addresses;
-    let mut names: BTreeSet<String> = copies.iter().map(|copy| copy.name.clone()).collect();
-    let services = outside.iter().map(|(address, port)| {
+    let mut copies: Vec<_> =
+        project.brokers.iter().map(|broker| ConfCopy::new(broker, &mut taken)).collect();
+    let outside = move_addresses(project, &mut copies, &mut taken);
+    let mut titles: Vec<_> = copies.iter().map(|copy| copy.name.clone()).collect();
+    let mut names: BTreeSet<_> = titles.iter().cloned().collect();
+    for (address, port) in &outside {
         let shown = shown_address(address, &outside);
         let name = unique(plain(&shown), |name| names.contains(name));
-        names.insert(name.clone());
-        (name, format!("{shown} (simulated)"), address, *port)
-    });
-    let services: Vec<_> = services.collect();
+        copies.push(ConfCopy::of_text(
+            &name,
+            &format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n"),
+        ));
+        titles.push(format!("{shown} (simulated)"));
+        names.insert(name);
+    }
     let bridges = name_bridges(&mut copies, names);
-    let outside = services.into_iter().map(|(name, title, address, port)| {
-        let limits = service_limits(address, &copies);
-        (name, title, format!("listener {port} 127.0.0.1\n{OUTSIDE}{limits}"))
-    });
-    let outside: Vec<_> = outside.collect();
-    let originals = copies.iter().filter_map(|copy| {
-        let file = copy.conf.file.clone();
-        let text = files.get(&file).filter(|_| copy.conf.is_like_mosquitto)?.clone();
-        Some((format!("{}.conf", copy.name), (file, text)))
-    });
-    let originals = originals.collect();
-    let mut scenario = format!("title = {name:?}\ndescription = {description:?}\n");
+    let confs: Vec<_> = copies.iter().map(|copy| copy.read().0).collect();
+    let (own, others) = copies.split_at_mut(project.brokers.len());
+    for (copy, address) in others.iter_mut().zip(outside.keys()) {
+        copy.document.append(service_limits(address, project, own));
+    }
+    for (copy, _) in own
+        .iter_mut()
+        .zip(&project.brokers)
+        .filter(|(_, broker)| !matches!(broker.source, Source::VerneMq | Source::Toml))
+    {
+        copy.document.append(["like_mosquitto true"]);
+    }
+    let probes = Probes::new(&confs, project.brokers.len());
+    for client in &probes.logins {
+        client.add_login(&mut copies[client.board]);
+    }
+    let description = description(project, &copies, &outside, &probes);
+    let originals = Originals::new(project, &copies, &outside);
+    let mut scenario =
+        format!("title = {}\ndescription = {}\n", quoted(name), quoted(&description));
     let mut files = BTreeMap::new();
-    let copies = copies.into_iter().map(|copy| {
-        let end = if copy.conf.is_like_mosquitto { LIKE_MOSQUITTO } else { "" };
-        (copy.name.clone(), copy.name, copy.conf.lines.join("\n") + "\n" + end)
-    });
-    let boards: Vec<_> = copies.chain(outside).collect();
-    let confs: Vec<_> =
-        boards.iter().map(|(_, _, text)| Config::read("", text, "host").0).collect();
-    let names = boards.iter().zip(&confs).map(|((name, ..), conf)| Board { name, conf });
-    let Programs { programs, steps } = Programs::new(&names.collect::<Vec<_>>());
-    for (name, title, text) in boards {
-        let file = format!("{name}.conf");
-        // Writing to a string cannot fail.
-        let _ =
-            write!(scenario, "\n[[board]]\nname = {name:?}\ntitle = {title:?}\nconf = {file:?}\n");
-        let own = programs.iter().filter(|(board, _)| *board == name);
-        scenario.extend(own.map(|(_, program)| program.as_str()));
-        files.insert(file, text);
+    for (at, (copy, title)) in copies.into_iter().zip(titles).enumerate() {
+        let name = copy.name;
+        scenario += &format!(
+            "\n[[board]]\nname = \"{name}\"\ntitle = {}\nconf = \"{name}.conf\"\n",
+            quoted(&title)
+        );
+        scenario += probes.programs.get(&at).map_or("", String::as_str);
+        files.insert(format!("{name}.conf"), copy.document.to_string());
+        files.extend(copy.files);
     }
-    scenario.push_str(&steps);
-    for bridge in bridges {
-        let _ = writeln!(scenario, "{EXPECT}{bridge:?}");
-    }
+    scenario += &probes.steps();
+    scenario.extend(bridges.iter().map(|bridge| format!("{EXPECT}{}\n", quoted(bridge))));
     files.insert(SCENARIO_FILE.to_owned(), scenario);
-    Ok((files, unclear, originals))
+    (files, originals)
 }
 
-/// The lines of a simulated broker that has the limits of a public service, for the bridges that lead there; empty if
-/// the address is not that of a known service.
-fn service_limits(address: &Address, copies: &[BoardCopy]) -> String {
-    let Some(service) = service::find(&address.host) else { return String::new() };
-    let mut text = format!("service {}\n", service.id);
-    for copy in copies {
-        let (config, _) = Config::read("", &copy.conf.lines.join("\n"), HOST);
-        for (old, new) in copy.conf.bridges.iter().zip(config.settings.bridges) {
-            if old.addresses.contains(address) {
-                let problem = service.transport_problem(address.port, old.tls.as_ref());
-                let reason = problem.map(|problem| format!("{BECAUSE}{problem}"));
-                let id = new.remote_clientid;
-                // Writing to a string cannot fail.
-                let _ = writeln!(text, "service_client {id}{}", reason.unwrap_or_default());
+/// Lets all bridges lead to this machine.
+fn move_addresses(
+    project: &Project,
+    copies: &mut [ConfCopy],
+    taken: &mut BTreeSet<u16>,
+) -> Outside {
+    let mut outside = Outside::new();
+    for (at, broker) in project.brokers.iter().enumerate() {
+        let mut document = std::mem::take(&mut copies[at].document);
+        let mut moved = |index: usize, word: &str| {
+            // In `address hub 1883`, no host answers to the second word.
+            let address =
+                bridge_address(word).filter(|_| index == 0 || word.parse::<u16>().is_err())?;
+            let port = match broker.lead(&address).broker() {
+                Some((to, port)) => copies[to].port(port),
+                None => *outside
+                    .entry(address)
+                    .or_insert_with_key(|address| free_port(address.port, taken)),
+            };
+            Some(format!("127.0.0.1:{port}"))
+        };
+        document.edit(|entry| {
+            matches!(entry.name(), "address" | "standby" | "standby_of").then(|| {
+                vec![entry.with_words(|index, word| Some(moved(index, word).unwrap_or_default()))]
+            })
+        });
+        copies[at].document = document;
+    }
+    outside
+}
+
+/// The lines of a simulated broker that has the limits of a public service, for the bridges that lead there.
+fn service_limits(address: &Address, project: &Project, copies: &[ConfCopy]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (broker, copy) in project.brokers.iter().zip(copies) {
+        for (old, place) in broker
+            .conf
+            .settings
+            .bridges
+            .iter()
+            .zip(&broker.conf.lines.bridges)
+            .filter(|(old, _)| old.addresses.contains(address))
+        {
+            let Some(service) = service::of_bridge(address, &old.rules) else { continue };
+            let (conf, line) = (
+                copy.read().0,
+                copy.document.lines().position(|(_, origin)| origin == Some(place.connection)),
+            );
+            let Some(new) =
+                conf.lines.bridges.iter().position(|own| Some(own.connection - 1) == line)
+            else {
+                continue;
+            };
+            if lines.is_empty() {
+                lines.push(format!("service {}", service.id));
             }
+            let reason = service
+                .transport_problem(address.port, old.tls.as_ref())
+                .map(|problem| format!("{BECAUSE}{problem}"));
+            lines.push(format!(
+                "service_client {}{}",
+                conf.settings.bridges[new].remote_clientid,
+                reason.unwrap_or_default()
+            ));
         }
     }
-    text
+    lines
 }
 
 /// Removes from a scenario of [`with_scenario`] what it expects of bridges that no conf file has.
 pub(super) fn forget_removed_bridges(files: &mut BTreeMap<String, String>) {
-    let texts = files.iter().filter(|(name, _)| *name != SCENARIO_FILE);
-    let lines = texts.flat_map(|(_, text)| text.lines());
-    let bridges = lines.filter_map(|line| line.strip_prefix("connection "));
-    let bridges: BTreeSet<_> = bridges.map(|name| format!("{:?}", name.trim())).collect();
+    let documents: Vec<_> = files.values().map(|text| Document::new(text)).collect();
+    let bridges: BTreeSet<_> = documents
+        .iter()
+        .flat_map(|document| document.all("connection"))
+        .map(|entry| quoted(entry.word()))
+        .collect();
     let Some(scenario) = files.get(SCENARIO_FILE) else { return };
     let mut parts = scenario.split(EXPECT);
     let mut left = parts.next().unwrap_or_default().to_owned();
-    for bridge in parts.filter(|part| bridges.contains(part.trim_end())) {
-        left.push_str(EXPECT);
-        left.push_str(bridge);
+    for (bridge, rest) in parts.map(|part| part.split_once('\n').unwrap_or((part, ""))) {
+        if bridges.contains(bridge) {
+            left += &format!("{EXPECT}{bridge}\n");
+        }
+        left += rest;
     }
     files.insert(SCENARIO_FILE.to_owned(), left);
 }
@@ -179,21 +190,17 @@ fn shown_address(address: &Address, outside: &Outside) -> String {
     if brokers.count() > 1 { address.to_string() } else { address.host.clone() }
 }
 
-/// `east` for `east.conf` and for `east/mosquitto.conf`.
-fn board_name(file: &str, copies: &[BoardCopy]) -> String {
-    let path = Path::new(file);
-    let folder = path.parent().and_then(Path::file_name);
-    let name = folder.or(path.file_stem()).unwrap_or_default().to_string_lossy();
-    unique(plain(&name), |name| copies.iter().any(|copy| copy.name == name))
+/// The first part of a host name, as the name of a board.
+pub(super) fn plain(name: &str) -> String {
+    let (host, port) = name.rsplit_once(':').unwrap_or((name, ""));
+    let name =
+        plain_letters(&[short_name(host), port].join(if port.is_empty() { "" } else { "_" }));
+    if name.is_empty() { "broker".to_owned() } else { name }
 }
 
-/// The first part of a host name, with the characters that a board's name may have.
-fn plain(name: &str) -> String {
-    let (host, port) = name.rsplit_once(':').unwrap_or((name, ""));
-    let first = [short_name(host), port].join(if port.is_empty() { "" } else { "_" });
-    let fits = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let name: String = first.chars().map(|c| if fits(c) { c } else { '_' }).collect();
-    if name.is_empty() { "broker".to_owned() } else { name }
+/// With only the characters that names may have.
+fn plain_letters(name: &str) -> String {
+    name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_")
 }
 
 pub(super) fn unique(name: String, is_taken: impl Fn(&str) -> bool) -> String {
@@ -202,129 +209,104 @@ pub(super) fn unique(name: String, is_taken: impl Fn(&str) -> bool) -> String {
     names.find(|name| !is_taken(name)).unwrap_or(name)
 }
 
-/// Replaces the addresses of bridges.
-struct Addresses<'a> {
-    known: &'a [KnownAddress],
-    /// The ports of all brokers.
-    taken: BTreeSet<u16>,
-    outside: Outside,
-    unclear: Vec<UnclearAddress>,
-    /// Addresses of the only broker that listens on their port, each with its name.
-    guessed: BTreeMap<String, String>,
-}
-
-impl Addresses<'_> {
-    /// Lets the bridges in these lines, which are of the broker `from`, lead to this machine.
-    fn replace(&mut self, lines: &mut [String], from: usize, copies: &[BoardCopy]) {
-        let mut bridge = String::new();
-        for text in lines {
-            let Some(line) = Line::parse(0, text) else { continue };
-            match line.option {
-                "connection" => bridge = format!("`{}` of {}", line.value, copies[from].conf.file),
-                "address" | "addresses" | "standby" | "standby_of" => {
-                    let words = line.words().map(|word| match super::mosquitto::address(word) {
-                        Ok(address) => {
-                            format!("127.0.0.1:{}", self.port(address, &bridge, from, copies))
-                        }
-                        // This is reported when the copy is read.
-                        Err(_) => word.to_owned(),
-                    });
-                    *text = format!("{} {}", line.option, words.collect::<Vec<_>>().join(" "));
-                }
-                _ => {}
-            }
-        }
-    }
-
-    /// The port of this machine that takes the place of an address.
-    fn port(&mut self, address: Address, bridge: &str, from: usize, copies: &[BoardCopy]) -> u16 {
-        let (found, is_sure) = address::candidates(&address, from, copies, self.known);
-        if let [(copy, port)] = found[..] {
-            if !is_sure {
-                self.guessed.insert(address.to_string(), copy.name.clone());
-            }
-            return port;
-        }
-        if !found.is_empty() && self.unclear.iter().all(|other| other.address != address) {
-            let brokers = found.iter().map(|(copy, _)| copy.name.clone()).collect();
-            let (address, bridge) = (address.clone(), bridge.to_owned());
-            self.unclear.push(UnclearAddress { address, bridge, brokers });
-        }
-        let port = address.port;
-        *self.outside.entry(address).or_insert_with(|| free_port(port, &mut self.taken))
-    }
-}
-
 /// Gives each bridge a name that no other bridge and no board has. `names` are those of the boards. Returns
 /// the names of the bridges.
-fn name_bridges(copies: &mut [BoardCopy], mut names: BTreeSet<String>) -> Vec<String> {
+fn name_bridges(copies: &mut [ConfCopy], mut names: BTreeSet<String>) -> Vec<String> {
     let mut bridges = Vec::new();
     for copy in copies {
-        for text in &mut copy.conf.lines {
-            let line = Line::parse(0, text).filter(|line| line.option == "connection");
-            let Some(old) = line.map(|line| line.words().next().unwrap_or_default()) else {
-                continue;
-            };
-            let is_taken = names.contains(old);
-            let name = if is_taken { format!("{}_{old}", copy.name) } else { old.to_owned() };
+        copy.document.edit(|entry| {
+            let old = Some(entry.word()).filter(|_| entry.name() == "connection")?;
+            let name =
+                if names.contains(old) { format!("{}_{old}", copy.name) } else { old.to_owned() };
             let name = unique(name, |name| names.contains(name));
             names.insert(name.clone());
-            *text = format!("connection {name}");
-            bridges.push(name);
-        }
+            bridges.push(name.clone());
+            (name != old).then(|| vec![entry.with_value(&name)])
+        });
     }
     bridges
 }
 
-/// What was changed, in a few sentences.
-fn description(copies: &[BoardCopy], addresses: &Addresses<'_>) -> String {
-    let Addresses { outside, unclear, guessed, .. } = addresses;
-    // What is special comes first: the window may show only the beginning.
-    let mut text = String::new();
-    // Writing to a string cannot fail.
+/// How the lab differs from the real system, a sentence in each line. The worst comes first.
+fn description(
+    project: &Project,
+    copies: &[ConfCopy],
+    outside: &Outside,
+    probes: &Probes<'_>,
+) -> String {
+    let mut lines: Vec<_> = project
+        .mistakes
+        .iter()
+        .map(|mistake| {
+            format!(
+                "Not used: {}: {}.",
+                super::project::tree::name(mistake.file.as_ref()),
+                mistake.message
+            )
+        })
+        .collect();
+    for broker in &project.brokers {
+        let has_note = |kind| broker.conf.notes.iter().filter(move |note| note.kind == kind);
+        if let Some(first) = broker
+            .mistakes
+            .iter()
+            .filter(|mistake| mistake.stops_mosquitto())
+            .chain(has_note(MistakeKind::Refused))
+            .next()
+        {
+            let file = super::project::tree::name(first.file.as_ref());
+            lines.push(format!(
+                "The real {} would not start: {file}:{}: {}.",
+                broker.name,
+                first.line.unwrap_or(1),
+                first.message
+            ));
+        }
+        if has_note(MistakeKind::RefusesAll).next().is_some() {
+            lines.push(format!("Mosquitto refuses all clients with {}, which has no passwords and no `allow_anonymous true`: the copy accepts those of the lab.", broker.relative()));
+        } else if broker.conf.reach().iter().all(|port| !port.from_machine && !port.from_containers)
+        {
+            lines.push(format!("The real {} refuses everybody outside its container: it has no `listener` for them.", broker.name));
+        }
+    }
+    lines.extend(project.summary());
     if !outside.is_empty() {
-        let hosts = outside.keys().map(|address| shown_address(address, outside));
-        let hosts: Vec<_> = hosts.collect();
-        let _ = write!(text, " Simulated brokers take the place of {}.", hosts.join(", "));
+        lines.push(format!(
+            "Simulated brokers take the place of {}.",
+            listed(outside.keys().map(|address| shown_address(address, outside)))
+        ));
     }
-    for UnclearAddress { address, bridge, brokers } in unclear {
-        let _ = write!(
-            text,
-            " {address}, where the bridge {bridge} leads, may be {}: choose with `--address \
-             {address}={}`.",
-            brokers.join(" or "),
-            brokers[0]
-        );
+    for (copy, broker) in
+        copies.iter().zip(&project.brokers).filter(|(copy, _)| !copy.left_out.is_empty())
+    {
+        lines.push(format!(
+            "Left out of {}: {}.",
+            broker.relative(),
+            listed(copy.left_out.iter().cloned())
+        ));
     }
-    for (address, broker) in guessed {
-        let _ = write!(
-            text,
-            " {address} is taken for {broker}, the only broker with that port. If it is another one: \
-             `twinboard FOLDER --address {address}=simulated`."
-        );
+    if !probes.logins.is_empty() {
+        let clients = probes.logins.iter().map(|client| {
+            client.like.as_ref().map_or(client.name.clone(), |user| {
+                format!("{} (with the rights of {user})", client.name)
+            })
+        });
+        lines.push(format!("The lab gives its own clients a login: {}.", listed(clients)));
     }
-    for ConfCopy { file, left_out, refuses_all, .. } in copies.iter().map(|copy| &copy.conf) {
-        if !left_out.is_empty() {
-            let left_out: Vec<_> = left_out.iter().map(String::as_str).collect();
-            let _ = write!(text, " Left out of {file}: {}.", left_out.join(", "));
-        }
-        if *refuses_all {
-            let _ = write!(
-                text,
-                " Mosquitto refuses all clients with {file}, which has no passwords and no \
-                 `allow_anonymous true`: the copy accepts them."
-            );
-        }
+    if probes.programs.is_empty() {
+        lines.push("Nothing can be tried: the access list lets no user publish.".to_owned());
     }
-    format!("{text} {ABOUT}").trim_start().to_owned()
+    lines.push(ABOUT.to_owned());
+    lines.join("\n")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::broker::password::PasswordHash;
-    use crate::conf::mosquitto::Disk;
+    use crate::conf::UnclearAddress;
     use crate::conf::{CheckedScenario, Folder};
+    use std::path::Path;
 
     /// The files of the scenario for these conf files, and the unclear addresses.
     fn copy(
@@ -335,10 +317,17 @@ mod tests {
         let files = files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
         let known = known.split_whitespace().map(|known| known.parse().expect("an address"));
         let known: Vec<_> = known.collect();
-        let others = Files { root, others: &Disk::default() };
-        let (files, unclear, _) =
-            with_scenario("field", others, &files.collect(), &known).expect("a scenario");
-        (files, unclear)
+        let files: BTreeMap<_, _> = files.collect();
+        let folder = if root.exists() {
+            for (name, text) in &files {
+                std::fs::write(root.join(name), text).expect("a file");
+            }
+            Folder::read_with(root, &known)
+        } else {
+            Folder::from_files("field", &files, &known)
+        };
+        let folder = folder.expect("a scenario");
+        (folder.files, folder.unclear_addresses.expect("no scenario of the user"))
     }
 
     fn open(files: BTreeMap<String, String>) -> CheckedScenario {
@@ -419,8 +408,7 @@ mod tests {
         let (_, unclear) = copy(Path::new("/nowhere"), &files, "10.0.0.7=simulated");
         assert_eq!(unclear, []);
         let known = ["10.0.0.7=d".parse().expect("an address")];
-        let others = Files { root: Path::new("/nowhere"), others: &Disk::default() };
-        let error = with_scenario("field", others, &BTreeMap::new(), &known);
+        let error = Folder::from_files("field", &BTreeMap::new(), &known);
         let error = error.expect_err("no such broker").to_string();
         assert!(error.starts_with("--address 10.0.0.7:1883=d: there is no broker `d`"), "{error}");
     }
@@ -492,12 +480,14 @@ mod tests {
         let root = tempfile::tempdir().expect("a folder");
         std::fs::create_dir_all(root.path().join("hub/certs")).expect("a folder");
         let user = format!("ann:{}\n", PasswordHash::quick(b"right"));
-        for (name, text) in [("pw", &*user), ("certs/a.crt", ""), ("certs/a.key", ""), ("acl", "")]
+        for (name, text) in
+            [("pw", &*user), ("certs/a.crt", ""), ("certs/a.key", "PRIVATE KEY-----"), ("acl", "")]
         {
             std::fs::write(root.path().join("hub").join(name), text).expect("a file");
         }
         // A comment in a certificate may have letters that are no UTF-8.
-        std::fs::write(root.path().join("hub/certs/a.crt"), b"M\xFCller").expect("a file");
+        std::fs::write(root.path().join("hub/certs/a.crt"), b"M\xFCller CERTIFICATE-----")
+            .expect("a file");
         let text = "per_listener_settings true\nlistener 1\npassword_file /etc/mosquitto/pw\n\
                     acl_file acl\nlistener 2\ncertfile /etc/mosquitto/certs/a.crt\n\
                     keyfile /etc/mosquitto/certs/a.key\ncafile no\nrequire_certificate true\n";

@@ -12,7 +12,8 @@ use std::path::Path;
 use toml::{Table, Value};
 
 use super::Folder;
-use super::folder::SCENARIO_FILE;
+use super::folder::{SCENARIO_FILE, is_conf};
+use super::machines::{HOME_FILE, LOGINS_FILE};
 use super::mosquitto::include::{self, ScenarioFiles};
 use super::mosquitto::{Line, OtherFiles, replace_secrets};
 use crate::broker::password::PasswordHash;
@@ -32,12 +33,13 @@ impl Folder {
                 secrets.len() - 1
             })
         };
-        let is_conf = |name: &str| Path::new(name).extension().is_some_and(|end| end == "conf");
-        for (name, text) in files.iter_mut().filter(|(name, _)| is_conf(name)) {
+
+        for (name, text) in files.iter_mut().filter(|(name, _)| is_conf(name.as_ref())) {
             let joined = include::join(name, text, &others).text;
             let lines = joined.split('\n').map(|raw| match Line::parse(0, raw) {
                 Some(line) if matches!(line.option, "password_file" | "acl_file") => {
                     // A missing file is reported when the scenario is opened.
+                    let line = Line { value: line.value.trim_ascii(), ..line };
                     let Ok(text) = others.text(line.value) else { return raw.to_owned() };
                     let name = match line.value {
                         path if path.contains(['/', '\\']) => {
@@ -55,7 +57,14 @@ impl Folder {
             let lines = lines.collect::<Vec<_>>().join("\n");
             *text = replace_secrets(&lines, |secret| placeholder(Some(number_of(secret))));
         }
-        files.retain(|name, _| !named_files.contains_key(name));
+        // Also the password file of a board that was removed.
+        files.retain(|name, text| {
+            !named_files.contains_key(name)
+                && (is_conf(name.as_ref())
+                    || name == SCENARIO_FILE
+                    || name.starts_with("lesson")
+                    || !has_secrets(name, text))
+        });
         if let Some(text) = files.get_mut(SCENARIO_FILE)
             && text.contains("password")
             // A mistake is reported when the scenario is opened.
@@ -70,8 +79,22 @@ impl Folder {
             (file.name, text)
         });
         files.extend(named_files);
-        Self::of(&self.name, files)
+        let mut folder = Self::of(&self.name, files);
+        // No link has it.
+        folder.project.clone_from(&self.project);
+        folder
     }
+}
+
+/// Whether a file has a password, the hash of one, or a key.
+pub(super) fn has_secrets(name: &str, text: &str) -> bool {
+    let has_secret_line =
+        || is_conf(name.as_ref()) && replace_secrets(text, |_| String::new()) != text;
+    [HOME_FILE, LOGINS_FILE].iter().any(|file| Path::new(file).ends_with(name))
+        || ["PRIVATE KEY", ":$6$", ":$7$", ":$argon2"].iter().any(|sign| text.contains(sign))
+        || ["passw", "psk"].iter().any(|sign| name.contains(sign))
+        || (name == SCENARIO_FILE && text.contains("password"))
+        || has_secret_line()
 }
 
 /// A password file or an access list.

@@ -1,9 +1,11 @@
-//! Writes texts as a zip file, without compression: a web page lets the user download a folder so. The crates for it
-//! need a source of random numbers, which a page does not have. [PKWARE's APPNOTE, sections 4.3.7, 4.3.12 and 4.3.16]
+//! Writes texts as a zip file, without compression: a web page lets the user download a folder so.
+//! [PKWARE's APPNOTE, sections 4.3.7, 4.3.12 and 4.3.16]
 
 use std::collections::BTreeMap;
 
 use flate2::Crc;
+
+use super::without_secrets::has_secrets;
 
 /// The bytes of a zip file with these files. The names are paths.
 ///
@@ -31,10 +33,12 @@ pub fn zip(files: &BTreeMap<String, String>) -> Result<Vec<u8>, String> {
         zip.extend(&head);
         zip.extend(name.as_bytes());
         zip.extend(text.as_bytes());
-        index.extend(b"PK\x01\x02\x14\x00");
+        index.extend(b"PK\x01\x02\x14\x03");
         index.extend(&head);
-        // No comment, the first disk, and no attributes.
-        index.extend([0; 10]);
+        // No comment, the first disk, and the rights of Unix.
+        index.extend([0; 8]);
+        let is_secret = has_secrets(name.rsplit('/').next().unwrap_or(name), text);
+        index.extend(if is_secret { 0o100_600_u16 } else { 0o100_644 }.to_le_bytes());
         index.extend(start.to_le_bytes());
         index.extend(name.as_bytes());
     }
@@ -65,6 +69,6 @@ mod tests {
         let bytes = zip(&files.into()).expect("small files");
         let mut crc = Crc::new();
         crc.update(&bytes);
-        assert_eq!((bytes.len(), crc.sum()), (211, 0xff83_0dac));
+        assert_eq!((bytes.len(), crc.sum()), (211, 0xe239_ebcb));
     }
 }

@@ -13,6 +13,8 @@ use std::sync::OnceLock;
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, find_program, free_ports, io_error, output_of};
 use crate::conf::ConfText;
+use crate::conf::mosquitto::Document;
+use crate::conf::transaction::{Contents, Transaction};
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
 
 /// Folders that may be missing in a user's `PATH`. Debian keeps daemons in `/usr/sbin`.
@@ -75,7 +77,22 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
     let replacements =
         Replacements { ports: &ports, bridges: options.bridges, folder: &state, root: is_root() };
     let conf = state.join("mosquitto.conf");
-    std::fs::write(&conf, derive_conf(&options.conf.text, &replacements))
+    let (mut document, mut files) = (Document::new(&options.conf.text), Contents::new());
+    document.edit(|entry| {
+        let text = options
+            .conf
+            .origins
+            .unsaved
+            .get(entry.text())
+            .filter(|_| matches!(entry.name(), "password_file" | "acl_file"))?;
+        let file = state.join(format!("{}.{}", entry.name(), files.len()));
+        files.insert(file.clone(), text.clone());
+        Some(vec![entry.with_value(&file.display().to_string())])
+    });
+    files.insert(conf.clone(), derive_conf(&document.to_string(), &replacements));
+    Transaction { folder: state.clone(), old: Contents::new(), new: files }
+        .write()
+        .map_err(std::io::Error::other)
         .map_err(io_error(format!("cannot write {}", conf.display())))?;
     let addresses: Vec<_> =
         ports.iter().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port))).collect();
@@ -114,5 +131,85 @@ mod tests {
         assert_eq!(dropped_client(line), Some("lab.b"));
         assert_eq!(dropped_client("Client lab disconnected."), None);
         assert_eq!(dropped_client(DROP_PREFIX), None);
+    }
+
+    #[test]
+    #[ignore = "needs mosquitto"]
+    fn saved_files_with_passwords_and_tls_run_in_mosquitto() {
+        use std::process::{Command, Stdio};
+
+        use crate::conf::security::{Security, Tls};
+        use crate::conf::{Folder, builtin, edit::Template};
+
+        for program in [find().expect("mosquitto")]
+            .into_iter()
+            .chain(std::env::var_os("TWINBOARD_MOSQUITTO").map(PathBuf::from))
+        {
+            let (root, ports) =
+                (tempfile::tempdir().expect("a folder"), free_ports(2).expect("ports"));
+            let mut folder = Folder::builtin(builtin::EMPTY).expect("a scenario");
+            for (board, port) in ["a", "b"].into_iter().zip(&ports) {
+                folder
+                    .add_board(Template::Sensors, board)
+                    .and_then(|_| folder.set_machine(board, &format!("127.0.0.1:{port}")))
+                    .expect("a board");
+            }
+            let mut security = Security::default();
+            (security.has_passwords, security.tls, security.folder) =
+                (true, Tls::New, "{board}".to_owned());
+            folder
+                .add_bridge("a", "b", None)
+                .and_then(|_| folder.secure(security))
+                .expect("a system");
+            let mut files = folder.machine_files();
+            for (board, port) in ["a", "b"].into_iter().zip(&ports) {
+                let conf =
+                    files.get_mut(&format!("machines/{board}/mosquitto.conf")).expect("a file");
+                *conf = conf
+                    .replace(
+                        &format!("listener {port}"),
+                        &format!("user root\nlistener {port} 127.0.0.1"),
+                    )
+                    .replace("/var/lib/mosquitto", board);
+            }
+            Folder::of("", files.clone()).save_as(root.path()).expect("the files");
+            let here = root.path().join("machines");
+            let brokers = ["b", "a"].map(|board| {
+                Command::new(&program)
+                    .args(["-c", &format!("{board}/mosquitto.conf")])
+                    .current_dir(&here)
+                    .stderr(Stdio::null())
+                    .spawn()
+                    .expect("mosquitto")
+            });
+            let client = |tool: &str, port: u16, user: &str, more: &str| {
+                let password = files["machines/logins.txt"]
+                    .lines()
+                    .find_map(|line| line.split_once(&format!("\t{user}\t")))
+                    .expect("a login")
+                    .1;
+                let arguments = format!(
+                    "-h 127.0.0.1 -p {port} --cafile a/ca.crt -u {user} -P {password} -t a/sensor1 {more}"
+                );
+                Command::new(tool)
+                    .args(arguments.split(' '))
+                    .current_dir(&here)
+                    .output()
+                    .expect("a client")
+                    .status
+                    .success()
+            };
+            let mut tries =
+                (0..100).inspect(|_| std::thread::sleep(std::time::Duration::from_millis(100)));
+            let arrives = tries.any(|_| {
+                client("mosquitto_pub", ports[0], "a_sensors", "-q 1 -r -m 1")
+                    && client("mosquitto_sub", ports[1], "b_reader", "-C 1 -W 1")
+            });
+            let is_open = client("mosquitto_pub", ports[1], "a_sensors", "-q 1 -m 1");
+            for mut broker in brokers {
+                broker.kill().and_then(|()| broker.wait()).expect("it ends");
+            }
+            assert!(arrives && !is_open, "{}", program.display());
+        }
     }
 }

@@ -44,7 +44,7 @@ pub struct App {
     outbox: Outbox,
     latest: Option<(Arc<Snapshot>, Clock)>,
     windows: Windows,
-    lab: Lab,
+    pub(super) lab: Lab,
     docked: bool,
     geometries: Geometries,
     quitting: bool,

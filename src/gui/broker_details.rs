@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use egui::{CollapsingHeader, Label, RichText, ScrollArea, Ui};
+use egui::{CollapsingHeader, Grid, Label, RichText, ScrollArea, Ui};
 
 use super::clock::Clock;
 use super::outbox::{AppRequest, Outbox};
 use super::{controls, events, theme};
 use crate::conf::mosquitto::without_passwords;
+use crate::conf::reach::{COLUMNS, Reach};
 use crate::mqtt::ClientId;
 use crate::system::{Command, Role};
 use crate::trace::{Entry, Event};
@@ -37,6 +38,10 @@ pub fn show(
     if runs {
         sessions(ui, host, broker, outbox);
     }
+    if let Some(Role::Broker(settings)) = snapshot.system.find(&broker.name).map(|node| &node.role)
+    {
+        reach(ui, &settings.conf.origins.reach);
+    }
     log(ui, snapshot, clock, host);
     if let Some(Role::Broker(settings)) = snapshot.system.find(&broker.name).map(|node| &node.role)
         && !settings.conf.text.is_empty()
@@ -51,6 +56,27 @@ pub fn show(
             },
         );
     }
+}
+
+/// Who can reach each port of the real broker.
+fn reach(ui: &mut Ui, ports: &[Reach]) {
+    CollapsingHeader::new("Who can reach it")
+        .default_open(ports.iter().any(|port| port.from_network || !port.from_machine))
+        .show(ui, |ui| {
+            ScrollArea::horizontal().show(ui, |ui| {
+                Grid::new("reach").striped(true).show(ui, |ui| {
+                    for row in [COLUMNS.map(str::to_owned)]
+                        .into_iter()
+                        .chain(ports.iter().map(Reach::cells))
+                    {
+                        for cell in row {
+                            ui.add(Label::new(cell).extend());
+                        }
+                        ui.end_row();
+                    }
+                });
+            });
+        });
 }
 
 fn sessions(ui: &mut Ui, host: &HostView, broker: &BrokerView, outbox: &Outbox) {

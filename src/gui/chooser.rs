@@ -2,7 +2,7 @@
 //! were opened before, and any other folder. It opens nothing itself: the caller gets the choice.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use egui::{
@@ -10,9 +10,9 @@ use egui::{
     Ui, WidgetInfo, vec2,
 };
 
-use super::{IN_BROWSER, map, theme};
+use super::{IN_BROWSER, controls, drafts, map, theme};
 use crate::conf::folder::is_conf;
-use crate::conf::save::DRAFT;
+use crate::conf::save;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::{Folder, builtin};
 use crate::run::lesson;
@@ -73,6 +73,12 @@ pub struct Chooser {
     scenarios: Option<Scenarios>,
     pub mode: Mode,
     folder: String,
+    /// The last folders and the unsaved systems, each with its text.
+    recent: Vec<(String, String)>,
+    /// The unsaved system whose *Discard* was clicked once.
+    doomed: Option<String>,
+    /// Those that were discarded.
+    pub discarded: Vec<String>,
     /// Why the folder cannot be opened.
     error: Option<String>,
 }
@@ -101,6 +107,14 @@ fn show_lessons(ui: &mut Ui, done: &[String]) -> Option<String> {
         }
     }
     chosen
+}
+
+/// A path as it is typed or pasted: with `~` for the home folder, or in quotes.
+pub(super) fn typed_path(text: &str) -> PathBuf {
+    let text = text.trim().trim_matches('"');
+    text.strip_prefix("~/")
+        .zip(std::env::home_dir())
+        .map_or_else(|| text.into(), |(rest, home)| home.join(rest))
 }
 
 /// A built-in scenario.
@@ -144,6 +158,21 @@ impl Chooser {
             Some(Card { name, picture: world.snapshot() })
         });
         self.cards = Some(cards.collect());
+        let recent = self
+            .scenarios
+            .iter()
+            .flat_map(|scenarios| scenarios.recent.iter().map(move |path| (path, scenarios.read)));
+        let recent =
+            recent.filter(|(path, _)| !self.discarded.contains(path)).filter_map(|(path, read)| {
+                Some((
+                    path.clone(),
+                    match save::draft_time(path.as_ref()) {
+                        Some(time) => drafts::label(&read(path).ok()?, &time),
+                        None => path.clone(),
+                    },
+                ))
+            });
+        (self.recent, self.doomed) = (recent.collect(), None);
         self.error = None;
     }
 
@@ -193,6 +222,7 @@ impl Chooser {
                     }
                     return;
                 }
+chosen = self.show_recent(ui, &scenarios);
                 let hint = "A map without boards. You add them, their sensors and the bridges.";
                 if ui.button("New, empty").on_hover_text(hint).clicked() {
                     chosen = Some(builtin::EMPTY.to_owned());
@@ -203,16 +233,6 @@ impl Chooser {
                     }
                 }
             });
-            let shows_folders = self.mode != Mode::Lesson;
-            let folders = scenarios.recent.iter().filter(|_| shows_folders);
-            for folder in folders {
-                let is_draft = Path::new(folder).ends_with(DRAFT);
-                let text = if is_draft { "The system that you have changed and not saved" } else { folder };
-                if ui.add(Button::new(text).truncate()).clicked() {
-                    self.folder.clone_from(folder);
-                    chosen = self.check_folder(&scenarios);
-                }
-            }
             if let Some(error) = &self.error {
                 let error = RichText::new(error).color(theme::palette(ui).bad);
                 ui.add(Label::new(error).wrap());
@@ -237,7 +257,8 @@ impl Chooser {
                 let edit = ui.add(edit);
                 edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Folder to open"));
                 let has_folder = !self.folder.trim().is_empty();
-                if ui.add_enabled(has_folder, Button::new("Open")).clicked() {
+                let is_entered = has_folder && edit.lost_focus() && ui.input(|input| input.key_pressed(egui::Key::Enter));
+if ui.add_enabled(has_folder, Button::new("Open")).clicked() || is_entered {
                     chosen = self.check_folder(&scenarios);
                 }
                 ui.button("Cancel").clicked()
@@ -251,9 +272,55 @@ impl Chooser {
         chosen.map(|scenario| Choice { scenario, mode: self.mode, theme })
     }
 
+    /// Offers the folder in which the system was saved, too.
+    pub fn remember(&mut self, folder: Option<String>) {
+        if let Some((scenarios, folder)) = self
+            .scenarios
+            .as_mut()
+            .zip(folder)
+            .filter(|(scenarios, folder)| !scenarios.recent.contains(folder))
+        {
+            scenarios.recent.insert(0, folder);
+        }
+    }
+
+    /// The last folders and the unsaved systems. Returns the one that is chosen.
+    fn show_recent(&mut self, ui: &mut Ui, scenarios: &Scenarios) -> Option<String> {
+        let mut chosen = None;
+        for (path, text) in self.recent.clone() {
+            ui.horizontal(|ui| {
+                let is_sure = self.doomed.as_ref() == Some(&path);
+                if (IN_BROWSER || path != text)
+                    && controls::labeled_button(
+                        ui,
+                        if is_sure { "Discard for good" } else { "Discard" },
+                        &text,
+                    )
+                    .clicked()
+                {
+                    self.doomed = Some(path.clone());
+                    if is_sure {
+                        save::forget(path.as_ref());
+                        self.recent.retain(|(other, _)| *other != path);
+                        self.discarded.push(path.clone());
+                    }
+                }
+                if ui.add(Button::new(text).truncate()).clicked() {
+                    self.folder.clone_from(&path);
+                    chosen = if scenarios.choose_folder.is_some() {
+                        Some(path)
+                    } else {
+                        self.check_folder(scenarios)
+                    };
+                }
+            });
+        }
+        chosen
+    }
+
     /// The entered folder, if its files have no mistakes.
     fn check_folder(&mut self, scenarios: &Scenarios) -> Option<String> {
-        let path = self.folder.trim().to_owned();
+        let path = typed_path(&self.folder).display().to_string();
         let opened = (scenarios.read)(&path).and_then(|folder| {
             if self.mode == Mode::Lesson {
                 lesson::read(&folder)?;

@@ -23,11 +23,12 @@ use crate::world::condition::holds;
 /// How long a sentence of the demo stays before the next step.
 const READING_TIME: Duration = Duration::from_secs(4);
 
-const KEYS: [(&str, &str); 9] = [
+const KEYS: [(&str, &str); 10] = [
     ("1 to 6", "Click a sensor"),
     ("F9", "Show all windows in one, or each by itself"),
     ("S", "Show the last message again, slowly"),
     ("Ctrl and Z or Y", "Undo the last change of the system, or do it again"),
+    ("Ctrl and S", "Save the system"),
     ("Ctrl and C or V", "Copy the selected board, or add the copy"),
     ("Ctrl and mouse wheel", "Zoom the map"),
     ("Ctrl and + or -", "Larger or smaller text"),
@@ -42,6 +43,8 @@ pub type Notice = (String, egui::Color32);
 pub struct Guide {
     /// Whether the user has followed the hints or closed them, now or at an earlier start.
     pub is_done: bool,
+    /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
+    pub has_copies: bool,
     demo: Option<Demo>,
     help_is_open: bool,
     /// Whether a simulated run played its script in the last frame.
@@ -109,6 +112,17 @@ impl Guide {
 
     /// Shows the buttons of the next hint, and returns it.
     pub fn hint(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) -> Option<Notice> {
+        if self.has_copies {
+            self.has_copies = !controls::labeled_button(ui, "Close", "what was found").clicked();
+            self.help_is_open |=
+                controls::labeled_button(ui, "More…", "about the copies").clicked();
+            if can_play(snapshot) && ui.button("Send messages").clicked() {
+                self.play_demo(snapshot, clock);
+            }
+            let mut lines = snapshot.system.description.lines();
+            let ends: Vec<_> = [lines.next(), lines.next_back()].into_iter().flatten().collect();
+            return Some((ends.join(" "), theme::palette(ui).statistics));
+        }
         let hint = if self.is_done { None } else { next_hint(snapshot) };
         self.is_done = hint.is_none();
         let hint = hint?;

@@ -11,7 +11,7 @@ use egui::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::build::Source;
+use super::build::{SaveAction, Source};
 use super::chooser::{Choice, Chooser, Mode, Scenarios};
 use super::clock::Clock;
 use super::controls;
@@ -67,14 +67,14 @@ pub struct Lab {
     events: Events,
     restore: Restore,
     ladder: LadderView,
-    rules: RuleEditor,
+    pub rules: RuleEditor,
     map: Map,
     /// What the map needed at first.
     map_height: Option<f32>,
     fresh_start: FreshStart,
     guide: Guide,
     lesson: Option<LessonPage>,
-    chooser: Chooser,
+    pub chooser: Chooser,
     save_run: SaveRun,
     what_if: WhatIf,
     /// Whether a small Lab, which has no room for both, shows the details instead of the map.
@@ -174,6 +174,8 @@ impl Lab {
 
     /// Lets the user edit the bridge rules in these files.
     pub fn edit_rules(&mut self, source: Source) {
+        // It says what was found, and how the lab differs from the real system.
+        self.guide.has_copies = source.folder.project.is_some();
         self.rules = RuleEditor::new(source);
     }
 
@@ -319,6 +321,8 @@ impl Lab {
             self.set_up(Selection::Host(board));
         }
         self.keys(ui, outbox);
+        self.send_error = self.rules.take_error().or(self.send_error.take());
+        self.chooser.remember(self.rules.place());
         self.chooser.show(ui).map(LabRequest::Open).or(request)
     }
 
@@ -330,6 +334,11 @@ impl Lab {
 
     /// Undo, copy and paste, unless the user is typing.
     fn keys(&mut self, ui: &Ui, outbox: &Outbox) {
+        if !self.is_teaching()
+            && ui.input_mut(|input| input.consume_key(Modifiers::COMMAND, Key::S))
+        {
+            self.rules.save(SaveAction::Save);
+        }
         if ui.ctx().text_edit_focused() || self.is_teaching() || !self.rules.can_build() {
             return;
         }
@@ -555,8 +564,18 @@ impl Lab {
             }
         }
         let can_build = self.rules.can_build() && !self.is_teaching();
-        if can_build && controls::labeled_button(ui, "Save…", "the system").clicked() {
-            self.rules.save();
+        if can_build {
+            ui.horizontal(|ui| {
+                for (action, text) in [
+                    (SaveAction::Save, "Save"),
+                    (SaveAction::SaveAs, "Save as…"),
+                    (SaveAction::Machines, "Machines…"),
+                ] {
+                    if controls::labeled_button(ui, text, "the system").clicked() {
+                        self.rules.save(action);
+                    }
+                }
+            });
         }
         let hint = "Copy a link that opens this system in a browser, without its passwords";
         if can_build && controls::labeled_button(ui, "Share…", "").on_hover_text(hint).clicked() {

@@ -23,6 +23,7 @@ mod controls;
 mod desktop;
 mod display;
 mod dock;
+mod drafts;
 mod episodes;
 mod event_text;
 mod events;
@@ -78,6 +79,8 @@ pub use desktop::{Options, Waker, run};
 pub use page::{Browser, Files, Page};
 #[cfg(not(target_arch = "wasm32"))]
 pub use screen::{DisplayError, display_available};
+#[cfg(feature = "live")]
+pub(crate) use start::ask;
 #[cfg(not(target_arch = "wasm32"))]
 pub use start::{ask_for_brokers, show_error};
 

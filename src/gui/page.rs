@@ -17,15 +17,17 @@ use egui::{Context, DroppedFileHandle, Id, Modal, Ui, Visuals};
 use super::app::App;
 use super::build::{Disk, Source};
 use super::chooser::{Choice, Mode, Scenarios};
+use super::drafts::Drafts;
 use super::event_text::Level;
 use super::outbox::Outbox;
 use super::question::Question;
 use super::{lab, theme};
+use crate::conf::Folder;
+use crate::conf::project::Choices;
 use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::conf::{Folder, KnownAddress};
-use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{Controller, Timeline};
+use crate::run::{costs, lesson};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
@@ -37,9 +39,10 @@ const FIRST: &str = "dual-board";
 const MAX_WAITING_COMMANDS: usize = 256;
 /// The time between two saves of the run that is shown.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
-/// The storage keys for the run that is shown, whether its time passes, and the lessons that were
+/// The storage keys for the run that is shown, the unsaved systems, whether its time passes, and the lessons that were
 /// finished.
 const RUN: &str = "run";
+const DRAFTS: &str = "drafts";
 const PLAYS: &str = "plays";
 const LESSONS_DONE: &str = "lessons";
 /// The error of everything that needs a disk. No button leads to it.
@@ -78,6 +81,7 @@ pub struct Page {
     /// The files that open when the user has said where their bridges lead.
     question: Option<(Files, Question)>,
     app: App,
+    drafts: Drafts,
     controller: Controller,
     commands: Receiver<Command>,
     snapshots: SnapshotSender,
@@ -110,6 +114,11 @@ impl Page {
             folder.map_or(run, lesson::run)
         });
         let first = || chosen(FIRST, Mode::Simulated).map(|spec| spec.with_steps(Vec::new()));
+        let mut drafts: Drafts =
+            storage.and_then(|storage| eframe::get_value(storage, DRAFTS)).unwrap_or_default();
+        if !link.is_empty() || stored.is_none() {
+            drafts.open("");
+        }
         let (spec, error) = match (RunSpec::read(link), stored) {
             (Ok(linked), _) => (linked, None),
             (Err(_), Some(stored)) if link.is_empty() => (stored, None),
@@ -117,8 +126,15 @@ impl Page {
             (Err(why), _) => (first()?, Some(format!("this link cannot be opened: {why}"))),
         };
         let lessons_done = storage.and_then(|storage| eframe::get_value(storage, LESSONS_DONE));
-        let mut page =
-            Self::open(ctx, storage, spec, lessons_done.unwrap_or_default(), browser, address)?;
+        let mut page = Self::open(
+            ctx,
+            storage,
+            spec,
+            drafts,
+            lessons_done.unwrap_or_default(),
+            browser,
+            address,
+        )?;
         if plays {
             page.controller.play();
         }
@@ -132,11 +148,15 @@ impl Page {
         ctx: &Context,
         storage: Option<&dyn Storage>,
         spec: RunSpec,
+        drafts: Drafts,
         lessons_done: Vec<String>,
         browser: Browser,
         page: &str,
     ) -> Result<Self, String> {
         let folder = spec.scenario.folder().map_err(|why| why.to_string())?;
+        let project = folder.project.clone();
+        let mut folder = drafts.shown().unwrap_or(folder);
+        folder.project = project;
         let folder = folder.in_language(&(browser.language)());
         let has_lesson = folder.files.contains_key(LESSON_FILE);
         let lesson = has_lesson.then(|| lesson::read(&folder)).transpose()?;
@@ -156,7 +176,7 @@ impl Page {
         }
         let next = Arc::default();
         let scenarios = Scenarios {
-            recent: Vec::new(),
+            recent: drafts.labels(),
             read: |_| Err(NO_FILES.to_owned()),
             lessons_done,
             finish_lesson: |_| {},
@@ -171,6 +191,7 @@ impl Page {
             title: String::new(),
             files: bounded(1),
             question: None,
+            drafts,
             app,
             controller,
             commands,
@@ -252,28 +273,54 @@ impl Page {
     }
 
     /// What the user has chosen or dropped on the page.
-    fn next(&mut self) -> Option<Result<RunSpec, String>> {
-        let to_run = |folder: Result<_, _>| folder.map(|folder| RunSpec::new(folder, 0));
-        let answered = self.question.take_if(|(_, question)| question.is_answered);
-        if let Some((files, question)) = answered {
-            return Some(to_run(to_folder(&files, &question.answers)));
+    fn next(&mut self) -> Option<Result<(RunSpec, Drafts), String>> {
+        let answered = self
+            .question
+            .take_if(|(_, question)| question.is_answered)
+            .map(|(files, question)| (files, question.answers));
+        let dropped =
+            answered.or_else(|| Some((self.files.1.try_recv().ok()?, Choices::default())));
+        let choice = self.next.get().cloned();
+        if dropped.is_none() && choice.is_none() {
+            return None;
         }
-        if let Ok(files) = self.files.1.try_recv() {
-            match to_folder(&files, &[]) {
-                Ok(Folder { unclear_addresses: Some(unclear), .. }) if !unclear.is_empty() => {
-                    self.question = Some((files, Question::new(&unclear)));
-                }
-                folder => return Some(to_run(folder)),
+        self.keep_draft();
+        let mut drafts = self.drafts.clone();
+        drafts.open(choice.as_ref().map_or("", |choice| &choice.scenario));
+        let spec = match (dropped, drafts.shown()) {
+            (Some((files, choices)), _) => {
+                let folder = to_folder(&files, &choices);
+                self.question = folder
+                    .as_ref()
+                    .ok()
+                    .and_then(|folder| Some((files, Question::about(folder, &choices)?)));
+                self.question.is_none().then(|| {
+                    folder
+                        .inspect(|folder| drafts.update(folder, false))
+                        .map(|folder| RunSpec::new(folder, 0))
+                })?
             }
+            (None, Some(draft)) => Ok(RunSpec::new(draft, 0)),
+            (None, None) => choice.map(|choice| chosen(&choice.scenario, choice.mode))?,
+        };
+        Some(spec.map(|spec| (spec, drafts)))
+    }
+
+    fn keep_draft(&mut self) {
+        let lab = &self.app.lab;
+        lab.chooser.discarded.iter().for_each(|label| self.drafts.discard(label));
+        if let Some((folder, is_changed)) = lab.rules.folder().filter(|_| !lab.is_teaching()) {
+            self.drafts.update(folder, is_changed);
         }
-        self.next.get().map(|choice| chosen(&choice.scenario, choice.mode))
     }
 
     fn open_next(&mut self, ctx: &Context, storage: Option<&dyn Storage>) {
         let Some(next) = self.next() else { return };
         let lessons_done = self.app.lessons_done().to_vec();
         let address = self.controller.page.clone();
-        let open = |spec| Self::open(ctx, storage, spec, lessons_done, self.browser, &address);
+        let open = |(spec, drafts)| {
+            Self::open(ctx, storage, spec, drafts, lessons_done, self.browser, &address)
+        };
         match next.and_then(open) {
             Ok(page) => *self = page,
             Err(why) => self.app.show_error(why),
@@ -291,8 +338,8 @@ fn chosen(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
     Ok(RunSpec::new(Folder::builtin(scenario).ok_or_else(unknown)?, 0))
 }
 
-/// The folder with these files. `known` says where bridges lead.
-fn to_folder(files: &Files, known: &[KnownAddress]) -> Result<Folder, String> {
+/// The folder with these files.
+fn to_folder(files: &Files, choices: &Choices) -> Result<Folder, String> {
     // All files of a chosen folder have its name in front.
     let first = files.keys().next().and_then(|path| path.split_once('/'));
     let start = first.map(|(name, _)| format!("{name}/"));
@@ -300,7 +347,9 @@ fn to_folder(files: &Files, known: &[KnownAddress]) -> Result<Folder, String> {
     let start = start.unwrap_or_default();
     let name = start.strip_suffix('/').unwrap_or("files");
     let files = files.iter().map(|(path, text)| (path[start.len()..].to_owned(), text.clone()));
-    Folder::from_files(name, &files.collect(), known).map_err(|why| why.to_string())
+    Folder::from_files_choosing(name, &files.collect(), choices)
+        .map(costs::described)
+        .map_err(|why| why.to_string())
 }
 
 impl eframe::App for Page {
@@ -318,6 +367,8 @@ impl eframe::App for Page {
 
     fn save(&mut self, storage: &mut dyn Storage) {
         self.app.save(storage);
+        self.keep_draft();
+        eframe::set_value(storage, DRAFTS, &self.drafts);
         eframe::set_value(storage, LESSONS_DONE, &self.app.lessons_done());
         match self.controller.string(None) {
             Ok(run) => storage.set_string(RUN, run),
@@ -447,7 +498,7 @@ mod tests {
         assert_eq!(snapshot.system.name, "site");
         assert_eq!(snapshot.hosts.len(), 2);
         page.drop_files(&[("notes.txt", "nothing")]);
-        assert!(page.0.query_all_by_label_contains("there is no conf file").next().is_some());
+        assert!(page.0.query_all_by_label_contains("no .conf file of a broker").next().is_some());
         page.drop_files(&[
             ("edge.conf", bridge),
             ("one.conf", "listener 1883"),
@@ -477,7 +528,7 @@ mod tests {
         page.buttons("Bridge from House", true);
         page.buttons("Bridge to Garden", true);
         // The other direction, too.
-        page.0.get_by_role_and_label(Role::CheckBox, "house/sensor2").click();
+        page.0.get_by_role_and_label(Role::CheckBox, "garden/sensor1").click();
         page.0.run_steps(100);
         page.buttons("Click sensor1 of garden_sensors", true);
         page.0.run_steps(100);

@@ -1,15 +1,17 @@
-//! Asks where bridges lead, if more than one broker of a folder may have the address.
+//! Asks what the files of a folder leave open: which variant of a broker runs, and where bridges lead.
 
 use egui::{ScrollArea, Ui};
 
 use super::theme;
-use crate::conf::{KnownAddress, UnclearAddress};
+use crate::conf::project::Choices;
+use crate::conf::{Folder, KnownAddress, UnclearAddress};
 
 /// One question for each address.
 #[derive(Clone)]
 pub struct Question {
     unclear: Vec<UnclearAddress>,
-    pub answers: Vec<KnownAddress>,
+    variants: Vec<Vec<String>>,
+    pub answers: Choices,
     pub is_answered: bool,
 }
 
@@ -19,15 +21,46 @@ impl Question {
             address: unclear.address.clone(),
             broker: None,
         };
-        let answers = unclear.iter().map(answer).collect();
-        Self { unclear: unclear.to_vec(), answers, is_answered: false }
+        let answers =
+            Choices { addresses: unclear.iter().map(answer).collect(), variants: Vec::new() };
+        Self { unclear: unclear.to_vec(), variants: Vec::new(), answers, is_answered: false }
+    }
+
+    /// The next question about a folder that was read with these choices. Addresses depend on the variants.
+    pub fn about(folder: &Folder, chosen: &Choices) -> Option<Self> {
+        let project = folder.project.as_ref()?;
+        if project.variants.is_empty() || !chosen.variants.is_empty() {
+            let mut question = Self::new(&project.unclear());
+            question.answers.variants.clone_from(&chosen.variants);
+            return (!question.unclear.is_empty()).then_some(question);
+        }
+        let answers = Choices {
+            addresses: Vec::new(),
+            variants: project.variants.iter().map(|files| files[0].clone()).collect(),
+        };
+        Some(Self {
+            unclear: Vec::new(),
+            variants: project.variants.clone(),
+            answers,
+            is_answered: false,
+        })
     }
 
     pub fn show(&mut self, ui: &mut Ui) {
-        ui.heading("Where do these bridges lead?");
+        ui.heading(if self.variants.is_empty() {
+            "Where do these bridges lead?"
+        } else {
+            "With which file does the broker run?"
+        });
         let height = ui.available_height() - 40.0;
         ScrollArea::vertical().max_height(height).show(ui, |ui| {
-            for (unclear, answer) in self.unclear.iter().zip(&mut self.answers) {
+            for (files, answer) in self.variants.iter().zip(&mut self.answers.variants) {
+                for file in files {
+                    ui.radio_value(answer, file.clone(), file);
+                }
+                ui.separator();
+            }
+            for (unclear, answer) in self.unclear.iter().zip(&mut self.answers.addresses) {
                 let UnclearAddress { address, bridge, brokers } = unclear;
                 ui.label(format!("{address}, for the bridge {bridge}:"));
                 for broker in brokers {
@@ -66,6 +99,6 @@ mod tests {
         harness.step();
         harness.step();
         assert!(harness.state().is_answered);
-        assert_eq!(harness.state().answers, [known("one=simulated"), known("two=two-c")]);
+        assert_eq!(harness.state().answers.addresses, [known("one=simulated"), known("two=two-c")]);
     }
 }

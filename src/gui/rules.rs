@@ -21,7 +21,7 @@ use egui::{
     Ui, WidgetInfo,
 };
 
-use super::build::{self, BoardForm, BridgeForm, Files, NewBoard, Saving, Source};
+use super::build::{self, BoardForm, BridgeForm, Files, NewBoard, SaveAction, Saving, Source};
 use super::map::Selection;
 use super::outbox::Outbox;
 use super::theme;
@@ -131,9 +131,9 @@ impl RuleEditor {
     }
 
     /// Saves the files, or asks where.
-    pub fn save(&mut self) {
+    pub fn save(&mut self, action: SaveAction) {
         if let Some(editor) = &mut self.editor {
-            editor.saving.save(&mut editor.files);
+            editor.saving.begin(action, &mut editor.files);
         }
     }
 
@@ -165,6 +165,23 @@ impl RuleEditor {
     pub fn take_message(&mut self) -> Option<String> {
         let message = std::mem::take(&mut self.editor.as_mut()?.files.message);
         (!message.is_empty()).then_some(message)
+    }
+
+    /// Why files have just not been written.
+    pub fn take_error(&mut self) -> Option<String> {
+        self.editor.as_mut()?.files.error.take()
+    }
+
+    /// The files, and whether they have changes that are not saved.
+    pub fn folder(&self) -> Option<(&Folder, bool)> {
+        self.editor
+            .as_ref()
+            .map(|editor| (&editor.files.source.folder, editor.saving.is_changed(&editor.files)))
+    }
+
+    /// The folder in which the system is saved.
+    pub fn place(&self) -> Option<String> {
+        Some(self.editor.as_ref()?.saving.place()?.display().to_string())
     }
 
     /// Whether boards can be added.
@@ -400,7 +417,12 @@ impl Editor {
             return;
         }
         self.build_at = None;
-        self.system = Some(self.files.system());
+        if self.system.insert(self.files.system()).is_ok()
+            && self.files.is_edited()
+            && self.saving.is_changed(&self.files)
+        {
+            self.files.keep_draft();
+        }
         self.start_preview();
     }
 
@@ -467,7 +489,7 @@ impl Editor {
         if apply.clicked()
             && let Some(system) = system
         {
-            self.files.run("Change the text", system, outbox);
+            self.files.run(build::TEXT, system, outbox);
             self.board_form.forget();
         }
         let revert = ui.add_enabled(is_changed, Button::new("Revert"));

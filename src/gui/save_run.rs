@@ -112,7 +112,7 @@ fn show_link(ui: &mut Ui, shared: &Shared) {
                 if ui.button("Copy link").clicked() {
                     ui.ctx().copy_text(link.clone());
                 }
-                ui.add(Label::new(RichText::new(link).monospace()).truncate());
+                ui.add(Label::new(RichText::new(link).monospace()).truncate().selectable(true));
             });
         }
     }

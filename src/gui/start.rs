@@ -6,6 +6,7 @@ use egui::{CentralPanel, ScrollArea, Ui, ViewportBuilder, ViewportCommand};
 
 use super::question::Question;
 use super::screen::{DisplayError, display_available};
+use crate::conf::project::Choices;
 use crate::conf::{KnownAddress, UnclearAddress};
 
 /// Shows an error in a window of its own, until the user closes it.
@@ -28,7 +29,19 @@ pub fn show_error(text: &str) -> Result<(), DisplayError> {
 pub fn ask_for_brokers(
     unclear: &[UnclearAddress],
 ) -> Result<Option<Vec<KnownAddress>>, DisplayError> {
-    let mut question = Question::new(unclear);
+    Ok(show_question(Question::new(unclear))?.map(|answers| answers.addresses))
+}
+
+/// The same for all that a folder leaves open; none if there is no question.
+#[cfg(feature = "live")]
+pub(crate) fn ask(
+    folder: &crate::conf::Folder,
+    chosen: &Choices,
+) -> Option<Result<Option<Choices>, DisplayError>> {
+    Question::about(folder, chosen).map(show_question)
+}
+
+fn show_question(mut question: Question) -> Result<Option<Choices>, DisplayError> {
     let answered = Arc::new(OnceLock::new());
     let result = Arc::clone(&answered);
     show(move |ui| {

@@ -5,6 +5,7 @@ use crate::broker::BridgeSettings;
 use crate::conf::Mistake;
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
+use crate::conf::project::Project;
 use crate::conf::remote::{self, Reachable};
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
@@ -49,6 +50,19 @@ pub struct Link<'a> {
 }
 
 impl System {
+    pub(crate) fn of_project(project: &Project) -> Self {
+        let nodes = project.brokers.iter().map(|broker| Node {
+            name: broker.name.clone(),
+            conf: broker.conf.clone(),
+            clients: Vec::new(),
+        });
+        let mistakes = project
+            .mistakes
+            .iter()
+            .chain(project.brokers.iter().flat_map(|broker| &broker.mistakes));
+        Self { nodes: nodes.collect(), mistakes: mistakes.cloned().collect() }
+    }
+
     /// All bridges, in the order of the brokers and their files.
     pub fn links(&self) -> impl Iterator<Item = Link<'_>> {
         let brokers: Vec<_> = self.nodes.iter().map(Node::reachable).collect();
@@ -59,6 +73,10 @@ impl System {
         all.enumerate().map(move |(number, (local_node, node, settings, lines))| {
             let mut addresses = settings.addresses.iter();
             let remote_node = addresses.find_map(|address| {
+                if let Some(site) = node.conf.site() {
+                    return Some(site.leads.get(address)?.broker()?.0)
+                        .filter(|at| *at < self.nodes.len());
+                }
                 match remote::named(address, local_node, &brokers)[..] {
                     [only] => Some(only),
                     // The files are for different machines.

@@ -318,7 +318,7 @@ fn file_error(path: &Path, error: &pem::Error, missing: &str) -> String {
     }
 }
 
-fn trusted(authorities: &Authorities) -> Result<Vec<CertificateDer<'static>>, String> {
+pub(super) fn trusted(authorities: &Authorities) -> Result<Vec<CertificateDer<'static>>, String> {
     let mut trusted = Vec::new();
     if let Some(file) = &authorities.file {
         trusted.extend(certificates(file)?);

@@ -4,6 +4,11 @@ use crate::lint::{Finding, Severity};
 
 /// Findings for a terminal. `files` is how many files were checked.
 pub fn text(findings: &[Finding], files: usize) -> String {
+    text_with(findings, "", files)
+}
+
+/// The same with more lines above the last one.
+pub(crate) fn text_with(findings: &[Finding], more: &str, files: usize) -> String {
     let mut text = String::new();
     for finding in findings {
         text += &format!("{finding}\n    cure: {}\n", finding.fix);
@@ -17,7 +22,7 @@ pub fn text(findings: &[Finding], files: usize) -> String {
             first.id
         ),
     };
-    text + &end
+    text + more + &end
 }
 
 /// One line for a program that starts a broker or scenario with this finding.

@@ -15,6 +15,8 @@ pub mod matrix;
 pub mod message_path;
 pub mod pcapng;
 #[cfg(feature = "live")]
+pub(crate) mod ports;
+#[cfg(feature = "live")]
 pub mod recorder;
 pub mod routes;
 pub mod verdict;
@@ -140,7 +142,7 @@ mod tests {
     #[test]
     fn text_shows_kept_and_broken_expectations() {
         let good = "  kept    all agree\n\
-                    \x20 kept    every promise: 0 published, 0 bridged, 0 delivered\n\
+                    \x20 nothing was tried: 0 published, 0 bridged, 0 delivered\n\
                     PASSED: dual-board, 1 steps done, 1 of 1 expectations kept, 1.2 s\n";
         assert_eq!(report(true).text_within(None), good);
         let bad = report(false).text_within(None);

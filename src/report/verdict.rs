@@ -95,6 +95,7 @@ impl VerdictReport {
         let Counts { published, bridged, delivered, .. } = self.counts;
         let sum = format!("{published} published, {bridged} bridged, {delivered} delivered");
         let line = match self.ruling {
+            Ruling::Kept if published + delivered == 0 => format!("nothing was tried: {sum}"),
             Ruling::Kept => format!("kept    every promise: {sum}"),
             Ruling::Broken => {
                 format!("broken  {}{}: {sum}", self.summary(), as_expected(self.as_expected))

@@ -1,6 +1,7 @@
 //! What can be done with a system: play its script, test brokers with the same trials, explore
 //! random schedules, go back in simulated time, see what a changed bridge would lose, and check lessons.
 
+pub(crate) mod costs;
 #[cfg(test)]
 mod defect_tests;
 pub mod explore;

@@ -10,11 +10,22 @@ use super::{
 use crate::broker::{Address, Settings, Standby, Transport};
 use crate::conf::mosquitto::{DEFAULT_PORT, Listener};
 use crate::conf::scenario::{self};
-use crate::conf::{CheckedScenario, ConfError, Engine, Mistake, MistakeKind, compatibility};
+use crate::conf::{
+    CheckedScenario, ConfError, Engine, Folder, Mistake, MistakeKind, compatibility,
+};
 use crate::lint;
 use crate::program::Link;
 
 impl System {
+    /// The system of a folder as it was opened. The findings about copies are those about their originals.
+    pub(crate) fn of_folder(folder: &Folder, scenario: CheckedScenario) -> Result<Self, String> {
+        let mut system = Self::new(&folder.name, scenario)?;
+        if let Some(project) = &folder.project {
+            system.findings = lint::check(&lint::System::of_project(project)).into();
+        }
+        Ok(system)
+    }
+
     /// Builds the system of a scenario.
     ///
     /// # Errors

@@ -193,7 +193,7 @@ impl System {
         })
     }
 
-    /// The user name and the password of a bridge that the broker of this host accepts, if it does not
+    /// The user name and the password of a bridge or a program that the broker of this host accepts, if it does not
     /// accept clients without a password.
     #[must_use]
     pub fn known_login(&self, host: &HostName) -> Option<(&str, &str)> {
@@ -201,12 +201,15 @@ impl System {
         let access = &broker.settings.access.common;
         let users = access.users.as_ref().filter(|_| !access.allow_anonymous)?;
         let bridges = self.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
-        let mut logins = bridges.filter_map(|bridge| {
+        let links = self.programs().map(|(.., program)| &program.link);
+        let logins = bridges.filter_map(|bridge| {
             Some((bridge.remote_username.as_deref()?, bridge.remote_password.as_deref()?))
         });
-        logins.find(|(user, password)| {
-            users.get(*user).is_some_and(|hash| hash.is_of(password.as_bytes()))
-        })
+        logins
+            .chain(links.filter_map(|link| link.username.as_deref().zip(link.password.as_deref())))
+            .find(|(user, password)| {
+                users.get(*user).is_some_and(|hash| hash.is_of(password.as_bytes()))
+            })
     }
 
     /// All programs, with their places and names.

@@ -137,14 +137,23 @@ fn uncapitalized(text: &str) -> String {
 /// The first sensor that two programs show differently. With `all_known`, a sensor that a program
 /// does not know counts too.
 pub(super) fn disagreement(snapshot: &Snapshot, all_known: bool) -> Option<String> {
-    let mut first: BTreeMap<&SensorName, (&NodeName, &SensorState)> = BTreeMap::new();
-    for (_, program) in snapshot.programs() {
+    let mut owners: BTreeMap<&SensorName, usize> = BTreeMap::new();
+    for (_, program) in
+        snapshot.programs().filter(|(_, program)| program.setup.kind.name == "sensors")
+    {
+        program.setup.facts.buttons().for_each(|name| *owners.entry(name).or_default() += 1);
+    }
+    let mut first = BTreeMap::new();
+    for (host, program) in snapshot.programs() {
         for sensor in program.state.sensors() {
             let (title, name) = (sensor.name.title(), &program.name);
             if all_known && sensor.state.is_none() {
                 return Some(format!("{name} does not know {title}"));
             }
-            let (other, expected) = *first.entry(&sensor.name).or_insert((name, sensor));
+            // Several boards may have a sensor with this name.
+            let board = (owners.get(&sensor.name) > Some(&1))
+                .then(|| sensor.of.as_deref().unwrap_or(host.name.as_str()).to_lowercase());
+            let (other, expected) = *first.entry((&sensor.name, board)).or_insert((name, sensor));
             if (sensor.state, &sensor.text) != (expected.state, &expected.text) {
                 let (ours, theirs) = (sensor.words(), expected.words());
                 return Some(format!(

@@ -20,6 +20,7 @@ mod dual_board;
 mod engines;
 mod faults;
 mod first_start;
+mod folders;
 mod fuse;
 mod fuzz;
 mod leaks;

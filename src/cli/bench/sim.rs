@@ -11,6 +11,7 @@ use indicatif::HumanCount;
 use crate::bench::process_usage;
 use crate::bench::results::to_f64;
 use crate::cli::open;
+use crate::conf::project::Choices;
 use crate::program::SensorName;
 use crate::run::explore::search::{Options, Search};
 use crate::system::System;
@@ -32,8 +33,9 @@ pub struct SimBenchArgs {
 
 /// Runs the measurements.
 pub fn run(args: &SimBenchArgs) -> anyhow::Result<ExitCode> {
-    let system =
-        |name: &str| anyhow::Ok(Arc::new(open::system(&open::folder(name, &[])?, &[], "lab")?));
+    let system = |name: &str| {
+        anyhow::Ok(Arc::new(open::system(&open::folder(name, &Choices::default())?, &[], "lab")?))
+    };
     let (dual_board, counting) = (system("dual-board")?, system("counting")?);
     let world = ten_minutes(&dual_board)?;
     copies(&world);

@@ -126,7 +126,12 @@ impl Folder {
     /// # Errors
     /// When this is no address, or there is no such board.
     pub fn set_machine(&mut self, board: &str, address: &str) -> Result<(), String> {
-        parse_address(address)?;
+        let parsed = parse_address(address)?;
+        let address = if parsed.port == DEFAULT_PORT && !parsed.host.contains(':') {
+            parsed.host
+        } else {
+            parsed.to_string()
+        };
         self.edit_scenario(|document| {
             set(find(document, board)?, "machine", address.into());
             Ok(())
@@ -184,12 +189,49 @@ impl Folder {
     /// The own sensors of a program of the kind `sensors`.
     #[must_use]
     pub fn sensors(&self, program: &str) -> Vec<SensorText> {
-        let Ok(mut document) = self.scenario().trim_start_matches('\u{feff}').parse() else {
-            return Vec::new();
-        };
-        let Ok(sensors) = sensors_of(&mut document, program) else { return Vec::new() };
-        let own = sensors.iter().filter_map(Value::as_inline_table);
-        own.filter(|sensor| !sensor.contains_key("of")).map(sensor_text).collect()
+        own_sensors(&mut self.document().unwrap_or_default(), program)
+            .map(|sensor| sensor_text(sensor))
+            .collect()
+    }
+
+    /// The `unit` or the interval `every` of each of these sensors; empty if it has none.
+    pub(crate) fn sensor_keys(&self, program: &str, key: &str) -> Vec<String> {
+        let mut document = self.document().unwrap_or_default();
+        own_sensors(&mut document, program)
+            .map(|sensor| sensor.get(key).map(plain).unwrap_or_default())
+            .collect()
+    }
+
+    /// Sets one of them, as the user has typed it.
+    pub(crate) fn set_sensor_key(
+        &mut self,
+        program: &str,
+        at: usize,
+        key: &str,
+        text: &str,
+    ) -> Result<(), String> {
+        self.edit_scenario(|document| {
+            let (sensor, text) =
+                (own_sensors(document, program).nth(at).ok_or("the sensor is gone")?, text.trim());
+            let seconds = || {
+                text.trim_end_matches(['s', ' '])
+                    .replace(',', ".")
+                    .parse::<Value>()
+                    .ok()
+                    .filter(|value| value.is_integer() || value.is_float())
+            };
+            match key {
+                _ if text.is_empty() => drop(sensor.remove(key)),
+                "every" => set(
+                    sensor,
+                    key,
+                    seconds().ok_or("the interval is a number of seconds, such as 2.5")?,
+                ),
+                _ => set(sensor, key, text.into()),
+            }
+            sensor.fmt();
+            Ok(())
+        })
     }
 
     /// Adds a sensor to a program, changes one, or removes one. `at` counts only the own ones of the program.
@@ -236,7 +278,9 @@ impl Folder {
     fn new_numbered(&self, kind: &str) -> String {
         let taken = self.names();
         let mut numbered = (1..).map(|number| format!("{kind}{number}"));
-        numbered.find(|name| !taken.contains(name)).unwrap_or_default()
+        numbered
+            .find(|name| !taken.contains(name) && !self.scenario().contains(&quoted(name)))
+            .unwrap_or_default()
     }
 }
 
@@ -251,18 +295,21 @@ fn boards(document: &mut DocumentMut) -> Result<&mut ArrayOfTables, String> {
     })
 }
 
-fn find<'a>(document: &'a mut DocumentMut, board: &str) -> Result<&'a mut Table, String> {
+pub(super) fn find<'a>(
+    document: &'a mut DocumentMut,
+    board: &str,
+) -> Result<&'a mut Table, String> {
     let mut found = boards(document)?.iter_mut();
     let found = found.find(|found| text(*found, "name") == Some(board));
     found.ok_or_else(|| format!("there is no board {board}"))
 }
 
-fn text<'a>(table: &'a dyn TableLike, key: &str) -> Option<&'a str> {
+pub(super) fn text<'a>(table: &'a dyn TableLike, key: &str) -> Option<&'a str> {
     table.get(key)?.as_str()
 }
 
 /// The programs of a board, in sections of their own or in one line.
-fn programs(board: &Table) -> impl Iterator<Item = &dyn TableLike> {
+pub(super) fn programs(board: &Table) -> impl Iterator<Item = &dyn TableLike> {
     let programs = board.get("program");
     let sections = programs.and_then(Item::as_array_of_tables).into_iter().flatten();
     let inline = programs.and_then(Item::as_array).into_iter().flatten();
@@ -294,6 +341,14 @@ fn sensors_of<'a>(document: &'a mut DocumentMut, program: &str) -> Result<&'a mu
     Err(missing())
 }
 
+fn own_sensors<'a>(
+    document: &'a mut DocumentMut,
+    program: &str,
+) -> impl Iterator<Item = &'a mut InlineTable> + use<'a> {
+    let sensors = sensors_of(document, program).into_iter().flat_map(Array::iter_mut);
+    sensors.filter_map(Value::as_inline_table_mut).filter(|sensor| !sensor.contains_key("of"))
+}
+
 /// Adds a value on a line of its own, if the others are so.
 fn push(values: &mut Array, mut value: Value) {
     let last = values.iter().last().map(|last| last.decor().clone());
@@ -313,7 +368,7 @@ fn push(values: &mut Array, mut value: Value) {
 }
 
 /// Changes a value, and keeps the comment behind it.
-fn set(table: &mut dyn TableLike, key: &str, value: Value) {
+pub(super) fn set(table: &mut dyn TableLike, key: &str, value: Value) {
     match table.get_mut(key).and_then(Item::as_value_mut) {
         Some(old) => {
             let decor = old.decor().clone();
@@ -324,11 +379,12 @@ fn set(table: &mut dyn TableLike, key: &str, value: Value) {
     }
 }
 
+/// A text without its quotes, or a number.
+pub(super) fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string().trim().to_owned(), str::to_owned)
+}
+
 fn sensor_text(sensor: &InlineTable) -> SensorText {
-    let plain = |value: &Value| match value.as_str() {
-        Some(text) => text.to_owned(),
-        None => value.to_string().trim().to_owned(),
-    };
     let list = |key: &str, between: &str| {
         let values = sensor.get(key)?.as_array()?;
         Some(values.iter().map(plain).collect::<Vec<_>>().join(between))
@@ -343,6 +399,11 @@ fn write_sensor(sensor: &mut InlineTable, new: &SensorText) -> Result<(), String
     let name = new.name.trim();
     if name.is_empty() {
         return Err("a sensor needs a name".to_owned());
+    }
+    if name.contains(['+', '#']) || name.contains(char::is_control) {
+        return Err(
+            "the name of a sensor is a part of its topic: write it without + and #".to_owned()
+        );
     }
     if old.name != name {
         let number = name.parse::<i64>().ok().filter(|number| (1..=255).contains(number));
@@ -364,7 +425,7 @@ fn write_sensor(sensor: &mut InlineTable, new: &SensorText) -> Result<(), String
     }
     if is_number && !sensor.contains_key("every") {
         set(sensor, "every", 5.into());
-    } else if !is_number {
+    } else if !is_number && old.values.contains(" to ") {
         sensor.remove("every");
     }
     // Blanks only between the braces and the text: `{ name = "pump", values = … }`.

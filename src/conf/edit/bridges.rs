@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use crate::broker::{BridgeSettings, Transport};
 use crate::conf::Folder;
 use crate::conf::folder::SCENARIO_FILE;
-use crate::conf::mosquitto::{self, Config, Document, HOST};
+use crate::conf::mosquitto::{self, Config, Document, Entry, HOST};
 use crate::conf::scenario::Scenario;
-use crate::mqtt::BridgeRule;
+use crate::mqtt::{BridgeRule, Direction, Filter, Topic, TopicSet};
 
 impl Folder {
-    /// Adds a bridge from the broker of a board, which dials, to that of another one. It brings what the programs there
-    /// publish. Returns its name.
+    /// Adds a bridge from the broker of a board, which dials, to that of another one. It takes there what the programs
+    /// of the first one publish. Returns its name.
     /// `login` are the user name and the password that the other broker wants.
     ///
     /// # Errors
@@ -24,8 +24,11 @@ impl Folder {
     ) -> Result<String, String> {
         let (from_file, to_file) = (self.conf_of(from)?, self.conf_of(to)?);
         let (config, _) = Config::read(&to_file, &self.files[&to_file], HOST);
-        let plain =
-            config.listeners.iter().find(|listener| listener.transport == Transport::default());
+        let plain = config.listeners.iter().find(|listener| {
+            listener.transport.protocol == Transport::default().protocol
+                && (listener.transport.tls.is_none()
+                    || self.home.originals.brokers.contains_key(&to_file))
+        });
         let port = match (plain, config.listeners.is_empty()) {
             (Some(listener), _) => listener.port,
             (None, true) => mosquitto::DEFAULT_PORT,
@@ -59,10 +62,27 @@ impl Folder {
             let boards = scenario.iter().flat_map(|scenario| &scenario.boards);
             let programs = boards.filter(|own| own.name == board).flat_map(|own| &own.programs);
             let topics = programs.flat_map(|program| &program.setup.facts.publishes);
-            let topics: BTreeSet<_> = topics.map(|(topic, _)| topic).collect();
-            topics.iter().map(|topic| format!("topic {topic} {direction} 2\n")).collect::<String>()
+            // Mosquitto 2.0 takes no pattern with a blank.
+            let pattern = |topic: &Topic| {
+                topic
+                    .levels()
+                    .map(|level| if level.contains([' ', '"']) { "+" } else { level })
+                    .collect::<Vec<_>>()
+                    .join("/")
+            };
+            let all: BTreeSet<_> =
+                topics.filter_map(|(topic, _)| Filter::parse(&pattern(topic)).ok()).collect();
+            let is_covered = |own: &Filter| {
+                all.iter().any(|other| {
+                    other != own && TopicSet::of(other).is_superset(&TopicSet::of(own))
+                })
+            };
+            all.iter()
+                .filter(|own| !is_covered(own))
+                .map(|topic| format!("topic {topic} {direction} 2\n"))
+                .collect::<String>()
         };
-        let rules = [published(to, "in"), published(from, "out"), "topic # in 2\n".to_owned()];
+        let rules = [published(from, "out"), published(to, "in"), "topic # out 2\n".to_owned()];
         rules.into_iter().find(|rules| !rules.is_empty()).unwrap_or_default()
     }
 
@@ -76,11 +96,28 @@ impl Folder {
         old: Option<&BridgeRule>,
         new: Option<&BridgeRule>,
     ) -> Result<(), String> {
+        if let Some(new) = new {
+            let text = format!("topic {}", topic_value(new));
+            if mosquitto::parse_lines(&text).next().and_then(|line| mosquitto::rule(&line)).as_ref()
+                != Some(new)
+            {
+                return Err(format!(
+                    "mosquitto cannot read `{text}`: a prefix has no blank, and a pattern not both blanks and quotes"
+                ));
+            }
+        }
         let (file, mut document, start) = self.find_bridge(bridge)?;
         let own: Vec<_> = document.entries().filter(|entry| entry.section == Some(start)).collect();
         let mut topics = own.iter().filter(|entry| entry.name() == "topic");
         let last =
             topics.clone().next_back().or(own.last()).map_or(start, |entry| entry.line.number);
+        // Below an `in` rule, an `out` rule for the same topics would undo it.
+        let is_undone = |entry: &&Entry<'_>| {
+            let both = mosquitto::rule(&entry.line)
+                .zip(new.filter(|new| new.direction() == Direction::Out));
+            both.is_some_and(|(rule, new)| rule.remote_filter() == new.remote_filter())
+        };
+        let last = topics.clone().find(is_undone).map_or(last, |entry| entry.line.number - 1);
         match (
             topics.find(|entry| old.is_some() && mosquitto::rule(&entry.line).as_ref() == old),
             new,
@@ -96,6 +133,29 @@ impl Folder {
         }
         self.files.insert(file, document.to_string());
         Ok(())
+    }
+
+    /// Changes or removes what a rule does in one direction. A rule for both becomes two.
+    pub(crate) fn change_direction(
+        &mut self,
+        bridge: &str,
+        old: &BridgeRule,
+        direction: Direction,
+        new: Option<&BridgeRule>,
+    ) -> Result<(), String> {
+        if old.direction() != Direction::Both {
+            return self.change_rule(bridge, Some(old), new);
+        }
+        let other = if direction == Direction::Out { Direction::In } else { Direction::Out };
+        let rest = BridgeRule::new(
+            old.pattern(),
+            other,
+            old.qos(),
+            old.local_prefix(),
+            old.remote_prefix(),
+        );
+        self.change_rule(bridge, Some(old), rest.ok().as_ref())?;
+        new.map_or(Ok(()), |new| self.change_rule(bridge, None, Some(new)))
     }
 
     /// Removes a bridge with all its lines.

@@ -8,7 +8,9 @@
 
 mod boards;
 mod bridges;
+mod displays;
 mod paste;
+mod rename;
 #[cfg(test)]
 mod tests;
 
@@ -22,18 +24,34 @@ use super::mosquitto::{Config, HOST};
 use super::without_scenario::unique;
 
 pub use boards::{SensorText, Template};
+pub(crate) use displays::SensorId;
 
 impl Folder {
+    fn document(&self) -> Result<DocumentMut, String> {
+        self.scenario()
+            .trim_start_matches('\u{feff}')
+            .parse()
+            .map_err(|error| format!("{SCENARIO_FILE} has a mistake: {error}"))
+    }
+
+    /// Adds sentences to the description.
+    pub(crate) fn describe(&mut self, more: &[String]) -> Result<(), String> {
+        self.edit_scenario(|document| {
+            let old =
+                document.get("description").and_then(toml_edit::Item::as_str).unwrap_or_default();
+            document["description"] =
+                toml_edit::value([&[old.to_owned()], more].concat().join("\n"));
+            Ok(())
+        })
+    }
+
     /// Changes `scenario.toml`.
     fn edit_scenario<T>(
         &mut self,
         change: impl FnOnce(&mut DocumentMut) -> Result<T, String>,
     ) -> Result<T, String> {
         let old = self.scenario();
-        let mut document: DocumentMut = old
-            .trim_start_matches('\u{feff}')
-            .parse()
-            .map_err(|error| format!("{SCENARIO_FILE} has a mistake: {error}"))?;
+        let mut document = self.document()?;
         let result = change(&mut document)?;
         let new = keep_lines(old, &document.to_string());
         self.files.insert(SCENARIO_FILE.to_owned(), new);
@@ -43,9 +61,19 @@ impl Folder {
     /// A name that no board, program, bridge or balancer has. `wanted` is a title of the user.
     fn new_name(&self, wanted: &str) -> String {
         let fits = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-        let plain = wanted.trim().to_ascii_lowercase().replace(' ', "_");
+        let plain = wanted
+            .trim()
+            .to_lowercase()
+            .replace(' ', "_")
+            .replace('ä', "ae")
+            .replace('ö', "oe")
+            .replace('ü', "ue")
+            .replace('ß', "ss");
         let plain: String = plain.chars().filter(|c| fits(*c)).collect();
-        let plain = if plain.is_empty() { "board".to_owned() } else { plain };
+        let plain = Some(plain.trim_matches(['_', '-']))
+            .filter(|plain| !plain.is_empty())
+            .unwrap_or("board")
+            .to_owned();
         let taken = self.names();
         unique(plain, |name| {
             taken.contains(name) || self.files.contains_key(&format!("{name}.conf"))
@@ -59,6 +87,14 @@ impl Folder {
             scenario.values().for_each(|value| add_names(value, &mut names));
         }
         names.extend(self.files.keys().flat_map(|file| self.bridges_of(file)));
+        // A board that is removed can come back.
+        names.extend(
+            self.home
+                .originals
+                .brokers
+                .keys()
+                .map(|file| file.trim_end_matches(".conf").to_owned()),
+        );
         names
     }
 
@@ -75,12 +111,15 @@ impl Folder {
     }
 }
 
-/// Adds each string with the key `name`.
+/// Adds each string with the key `name`. Sensors of different boards may have the same.
 fn add_names(value: &toml::Value, names: &mut BTreeSet<String>) {
     match value {
         toml::Value::Table(table) => {
             names.extend(table.get("name").and_then(toml::Value::as_str).map(str::to_owned));
-            table.values().for_each(|value| add_names(value, names));
+            table
+                .iter()
+                .filter(|(key, _)| *key != "sensors")
+                .for_each(|(_, value)| add_names(value, names));
         }
         toml::Value::Array(values) => values.iter().for_each(|value| add_names(value, names)),
         _ => {}

@@ -1,13 +1,14 @@
 //! A board as text, for the clipboard, and its copy with names and ports of its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use toml_edit::{DocumentMut, Item, Value, visit_mut::VisitMut};
+use toml_edit::{ArrayOfTables, DocumentMut, Item, Value, visit_mut::VisitMut};
 
-use super::boards::section_of;
+use super::boards::{section_of, set, text};
 use crate::broker::Address;
 use crate::conf::Folder;
-use crate::conf::folder::SCENARIO_FILE;
+use crate::conf::folder::{SCENARIO_FILE, is_conf};
 use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, Edit, Entry, HOST, bridge_address};
 use crate::conf::without_scenario::{free_port, unique};
 
@@ -24,6 +25,13 @@ impl Folder {
         let mut text = copy.edit_scenario(|document| section_of(document, board))?;
         if let Ok(conf) = self.conf_of(board) {
             text.push_str(&format!("\n{FILE}{conf}\n{}", self.files[&conf]));
+            for (name, file) in self
+                .files_named_in(&self.files[&conf])
+                .iter()
+                .filter(|(name, _)| self.files.contains_key(*name))
+            {
+                text.push_str(&format!("\n{FILE}{name}\n{file}"));
+            }
         }
         Ok(text)
     }
@@ -60,14 +68,59 @@ impl Folder {
     fn merge(&mut self, other: &Self) -> Result<String, String> {
         let mut taken = self.names();
         let mut names = BTreeMap::new();
-        for name in other.names() {
+        // The names of conf files and the client ids of bridges must differ, too.
+        let ids = |folder: &Self| -> Vec<String> {
+            let own = |(file, conf): (&str, Config)| {
+                conf.settings
+                    .bridges
+                    .into_iter()
+                    .map(|bridge| bridge.remote_clientid.to_string())
+                    .chain([file.trim_end_matches(".conf").to_owned()])
+            };
+            folder.confs().flat_map(own).collect()
+        };
+        taken.extend(ids(self));
+        for name in other.names().into_iter().chain(ids(other)).collect::<BTreeSet<_>>() {
             let new = unique(name.clone(), |name| taken.contains(name));
             taken.insert(new.clone());
             names.insert(name, new);
         }
+        // Two boards must not publish their sensors on the same topics.
+        let first_levels = |folder: &Self| -> BTreeSet<String> {
+            let programs = folder
+                .boards()
+                .into_iter()
+                .flat_map(|board| board.programs)
+                .filter(|own| own.setup.kind.name == "sensors");
+            programs
+                .flat_map(|own| own.setup.facts.publishes.clone())
+                .filter_map(|(topic, _)| Some(topic.levels().next()?.to_owned()))
+                .collect()
+        };
+        let used = first_levels(self);
+        for level in first_levels(other) {
+            names
+                .entry(level)
+                .or_insert_with_key(|level| unique(level.clone(), |name| used.contains(name)));
+        }
         let mut document: DocumentMut =
             other.scenario().parse().map_err(|error| format!("the text has a mistake: {error}"))?;
         Rename(&names).visit_document_mut(&mut document);
+        let titles: BTreeSet<_> = self.boards().into_iter().map(|board| board.title).collect();
+        for board in document
+            .get_mut("board")
+            .and_then(Item::as_array_of_tables_mut)
+            .into_iter()
+            .flat_map(ArrayOfTables::iter_mut)
+        {
+            board.remove("machine");
+            if let Some(title) = text(board, "title").filter(|title| titles.contains(*title)) {
+                let new = (2..=titles.len() + 2)
+                    .map(|number| format!("{title} {number}"))
+                    .find(|new| !titles.contains(new));
+                set(board, "title", new.unwrap_or_default().into());
+            }
+        }
         let first = document.get("board").and_then(|boards| boards.as_array_of_tables()?.get(0));
         let first =
             first.and_then(|board| board.get("name")?.as_str()).unwrap_or_default().to_owned();
@@ -83,7 +136,21 @@ impl Folder {
         for (name, text) in confs {
             let mut conf = Document::new(text);
             conf.edit(|entry| rename_line(entry, &names, &ports));
-            self.files.insert(new_file(name, &names), conf.to_string());
+            let file = new_file(name, &names);
+            if let Some(mut original) = other.home.originals.brokers.get(name).cloned() {
+                original.ports = original
+                    .ports
+                    .into_iter()
+                    .map(|(old, real)| (ports.get(&old).copied().unwrap_or(old), real))
+                    .collect();
+                original.copy = conf.to_string();
+                Arc::make_mut(&mut self.home).originals.brokers.insert(file.clone(), original);
+            }
+            if is_conf(name.as_ref()) {
+                self.files.insert(file, conf.to_string());
+            } else {
+                self.files.entry(file).or_insert_with(|| text.clone());
+            }
         }
         Ok(first)
     }
@@ -112,8 +179,10 @@ impl Rename<'_> {
 
 impl VisitMut for Rename<'_> {
     fn visit_table_like_kv_mut(&mut self, key: toml_edit::KeyMut<'_>, node: &mut Item) {
-        // The user reads these.
-        if !["title", "description", "kind"].contains(&key.get()) {
+        // These name no board, program or topic.
+        if !["title", "description", "kind", "sensors", "payload", "username", "password"]
+            .contains(&key.get())
+        {
             self.visit_item_mut(node);
         }
     }
@@ -148,6 +217,11 @@ fn rename_line(
             entry.with_value(&format!("{}.db", names.get(entry.text().strip_suffix(".db")?)?))
         }
         "connection" => first_word(names.get(entry.word())?.clone()),
+        "topic" => entry.with_words(|at, word| {
+            let plain = word.trim_start_matches('"');
+            let new = Rename(names).new_text(plain).filter(|_| !matches!(at, 1 | 2))?;
+            Some(word.replacen(plain, &new, 1))
+        }),
         "remote_clientid" | "local_clientid" => entry.with_value(names.get(entry.text())?),
         _ => return None,
     }])

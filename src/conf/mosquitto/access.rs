@@ -136,6 +136,11 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
         let general = all.anonymous.map(|(allowed, _)| allowed);
         let all = Section { anonymous: first.or(all.anonymous), ..all };
         let common = all.into_access(reader, &listeners);
+        let of_listeners = listeners
+            .iter()
+            .zip(&own)
+            .filter_map(|(listener, (_, own))| Some((*listener, own.as_ref()?.1.number)));
+        reader.config.origins.logins.extend(of_listeners);
         let mut by_port = BTreeMap::new();
         if own.iter().any(|(_, anonymous)| anonymous.is_some()) {
             for (port, anonymous) in own {
@@ -170,6 +175,14 @@ impl Section<'_> {
         let allow_anonymous = self.anonymous.map_or(listeners.is_empty(), |(allowed, _)| allowed);
         let line = self.anonymous.map(|(_, line)| line);
         let line = line.or_else(|| Some(reader.line(*listeners.first()?)));
+        if let Some(decides) = self.password_file.filter(|_| !allow_anonymous).or(line) {
+            // 0 stands for a missing `listener` line.
+            reader
+                .config
+                .origins
+                .logins
+                .extend(listeners.iter().chain(&[0]).map(|listener| (*listener, decides.number)));
+        }
         let have_certificates = !listeners.is_empty()
             && listeners.iter().all(|line| reader.listeners.certificates_name_users(*line));
         let help = "create it with `mosquitto_passwd -c FILE USER`, or correct the path";

@@ -10,6 +10,13 @@ use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::error::Mistake;
 use crate::mqtt::Filter;
 
+const PERMISSIONS: [(&str, Permission); 4] = [
+    ("read", Permission::Read),
+    ("write", Permission::Write),
+    ("readwrite", Permission::ReadWrite),
+    ("deny", Permission::Deny),
+];
+
 /// The users of a password file, and remarks with the numbers of their lines. They show no password.
 pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
     let (mut users, mut remarks, mut lines) = (Users::new(), Vec::new(), BTreeMap::new());
@@ -58,7 +65,7 @@ pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
 }
 
 /// The rules of an access list, and its mistakes and remarks with the numbers of their lines.
-pub(super) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
+pub(in crate::conf) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
     let (mut acl, mut mistakes) = (Acl::default(), Vec::new());
     let mut user: Option<String> = None;
     for (raw, number) in text.lines().map(str::trim_ascii_end).zip(1..) {
@@ -111,14 +118,40 @@ pub(super) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
     (acl, mistakes)
 }
 
+/// The lines of a password file with which a user can log in.
+pub(in crate::conf) fn usable_users(text: &str) -> String {
+    let users = text.lines().filter_map(|line| {
+        Some((parse_users(line).0.pop_first()?.0, line.split(':').nth(1)?.trim()))
+    });
+    users
+        .filter(|(name, _)| !name.is_empty())
+        .collect::<BTreeMap<_, _>>()
+        .iter()
+        .map(|(name, hash)| format!("{name}:{hash}\n"))
+        .collect()
+}
+
+/// An access list as a file.
+pub(in crate::conf) fn acl_text(acl: &Acl) -> String {
+    let lines = |start: &str, rules: &[Rule]| -> String {
+        let word = |rule: &Rule| {
+            PERMISSIONS
+                .iter()
+                .find(|(_, known)| *known == rule.permission)
+                .map_or("", |(word, _)| *word)
+        };
+        rules.iter().map(|rule| format!("{start} {} {}\n", word(rule), rule.filter)).collect()
+    };
+    let users =
+        acl.users.iter().map(|(user, rules)| format!("user {user}\n{}", lines("topic", rules)));
+    [lines("topic", &acl.anonymous), lines("pattern", &acl.patterns)]
+        .into_iter()
+        .chain(users)
+        .collect()
+}
+
 fn permission(word: &str) -> Option<Permission> {
-    match word {
-        "read" => Some(Permission::Read),
-        "write" => Some(Permission::Write),
-        "readwrite" => Some(Permission::ReadWrite),
-        "deny" => Some(Permission::Deny),
-        _ => None,
-    }
+    PERMISSIONS.iter().find(|(known, _)| *known == word).map(|(_, permission)| *permission)
 }
 
 /// Parses `[read|write|readwrite|deny] filter`. A filter may have spaces only after one of these words.

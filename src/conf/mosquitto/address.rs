@@ -2,9 +2,11 @@
 
 use super::value::{Remarks, loose_number, parse_in_range};
 use crate::broker::Address;
+use crate::conf::characters::first_odd;
 use crate::conf::error::Mistake;
 
 pub const DEFAULT_PORT: u16 = 1883;
+pub(crate) const TLS_PORT: u16 = 8883;
 const PORTS: std::ops::RangeInclusive<i64> = 1..=65_535;
 
 /// Parses an address that is not in a conf file, for example from the command line.
@@ -12,10 +14,41 @@ const PORTS: std::ops::RangeInclusive<i64> = 1..=65_535;
 /// # Errors
 /// What is wrong with it, in words.
 pub fn address(text: &str) -> Result<Address, String> {
-    parse(text).map_err(|error| match error.help {
+    typed(text).map_err(|error| match error.help {
         Some(help) => format!("{}; {help}", error.message),
         None => error.message,
     })
+}
+
+/// Parses an address as people type or paste it: in any letter case, with blanks, or as a URL.
+fn typed(text: &str) -> Result<Address, Mistake> {
+    let plain =
+        text.trim_matches(|c: char| c.is_whitespace() || "\"'<>".contains(c)).to_lowercase();
+    let rest = match plain.split_once("://") {
+        None => &*plain,
+        Some(("mqtt" | "tcp", rest)) => rest,
+        Some((scheme, _)) => {
+            return Err(Mistake::new(format!("`{scheme}://` is not plain MQTT"))
+                .with_help("write HOST:PORT"));
+        }
+    };
+    if rest.contains('@') {
+        return Err(
+            Mistake::new("an address has no user and no password").with_help("write HOST:PORT")
+        );
+    }
+    let parts: Vec<_> = rest
+        .trim_end_matches('/')
+        .split(':')
+        .map(|part| part.split_whitespace().collect::<Vec<_>>().join(":"))
+        .collect();
+    let address = parse(&parts.join(":")).map_err(|mistake| mistake.with_cause(first_odd(text)))?;
+    let wrong = || {
+        Mistake::new(format!("`{}` is no host", text.trim().escape_debug()))
+            .with_help("write HOST:PORT")
+            .with_cause(first_odd(text))
+    };
+    is_host(&address.host).then_some(address).ok_or_else(wrong)
 }
 
 /// Parses `host`, `host:port`, `[ipv6]`, `[ipv6]:port` and mosquitto's own form `ipv6:port`.
@@ -33,7 +66,7 @@ pub(super) fn parse_with(text: &str, default_port: u16) -> Result<Address, Mista
         None => default_port,
         Some(digits) => parse_in_range("port", digits, &PORTS)?,
     };
-    Ok(Address { host: host.to_owned(), port })
+    Ok(Address { host: host.to_ascii_lowercase(), port })
 }
 
 /// Parses a word of an `address` line as mosquitto does: the digits after the last colon are the port.
@@ -62,7 +95,7 @@ pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mi
             help,
         ));
     }
-    Ok(Address { host: host.to_owned(), port })
+    Ok(Address { host: host.to_ascii_lowercase(), port })
 }
 
 /// Whether the text can be a host name or an IP address.
@@ -131,5 +164,23 @@ mod tests {
         check("::1", "has no port");
         check("[::1", "no closing bracket");
         check("[::1]1883", "only :port can follow");
+    }
+
+    #[test]
+    fn addresses_as_people_write_them() {
+        for text in [
+            "Hub",
+            " hub:1883\u{a0}",
+            "MQTT://HUB:1883/",
+            "tcp://hub",
+            "hub : 1883",
+            "hub 1883",
+            "<mqtt://hub/>",
+        ] {
+            assert_eq!(address(text).expect(text).to_string(), "hub:1883");
+        }
+        for text in ["mqtts://hub", "mqtt://ann:hidden@hub", "hub/topic", "a\nlistener 1"] {
+            assert!(!address(text).expect_err(text).contains("hidden"));
+        }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use super::include::Origins;
 use super::line::Line;
 use super::options::{self, ConfOption, Section};
 use super::order::Sections;
@@ -105,6 +106,26 @@ impl Document {
             self.rows
                 .extend(texts.iter().map(|text| Row::new(text, row.has_crlf, row.origin.take())));
         }
+    }
+
+    /// Lets a text that is joined of several files mean the same as one file. A line of the main file whose section begins
+    /// above an included file moves up to the end of that section.
+    pub fn join_sections(&mut self, origins: &Origins) {
+        let main = origins.locate("", usize::MAX / 2).0;
+        let (mut sections, mut breaks) = (Sections::default(), Vec::new());
+        let keys = self.rows.iter().zip(1..).map(|(row, number)| {
+            if !["", main].contains(&origins.locate("", number).0) {
+                breaks.push(number);
+                return number;
+            }
+            let section = Line::parse(number, &row.text)
+                .and_then(|line| sections.enter(&line, options::find(line.option)?));
+            section
+                .and_then(|start| breaks.get(breaks.partition_point(|at| *at < start)))
+                .map_or(number, |at| at - 1)
+        });
+        let keys: Vec<_> = keys.collect();
+        self.rows.sort_by_key(|row| row.origin.map(|number| keys[number - 1]));
     }
 
     /// Adds lines below the line with this number; with 0, at the top.

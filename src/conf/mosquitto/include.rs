@@ -6,11 +6,14 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::line::Line;
 use super::value::{Kind, more_than};
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
+use crate::conf::project::Site;
+use crate::conf::reach::Reach;
 use crate::conf::{text_file, vernemq};
 
 /// Reads the files that a conf file names.
@@ -155,11 +158,30 @@ impl OtherFiles for ScenarioFiles<'_> {
         let names: Vec<_> = names.filter(|name| !name.contains('/')).map(str::to_owned).collect();
         if names.is_empty() { self.disk(folder)?.names_in(folder) } else { Ok(names) }
     }
+
+    fn check(&self, path: &str) -> Result<(), String> {
+        if self.files.contains_key(path) || self.names_in(path).is_ok() {
+            Ok(())
+        } else {
+            self.disk(path)?.check(path)
+        }
+    }
 }
 
-/// Which file and line each line of a joined text comes from.
+/// Where a configuration comes from: the file and the line of each line of a joined text, and the real machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Origins(Vec<Part>);
+pub struct Origins {
+    parts: Vec<Part>,
+    /// The one line for all of a text that no file has as it is.
+    only_line: Option<usize>,
+    /// The line that decides how clients log in, by the line of their listener.
+    pub(in crate::conf) logins: BTreeMap<usize, usize>,
+    pub(in crate::conf) site: Option<Arc<Site>>,
+    /// Who can reach the real broker.
+    pub(crate) reach: Vec<Reach>,
+    /// The password files and access lists that may be on no disk, by their names.
+    pub(crate) unsaved: BTreeMap<String, String>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Part {
@@ -172,11 +194,16 @@ struct Part {
 impl Origins {
     /// The file and the line from which a line of the joined text comes. `main` is the main file.
     pub fn locate<'a>(&'a self, main: &'a str, line: usize) -> (&'a str, usize) {
-        let after = self.0.partition_point(|part| part.first <= line);
-        match after.checked_sub(1).map(|at| &self.0[at]) {
+        let after = self.parts.partition_point(|part| part.first <= line);
+        match after.checked_sub(1).map(|at| &self.parts[at]) {
             Some(part) => (&part.file, part.first_in_file + line - part.first),
-            None => (main, line),
+            None => (main, self.only_line.unwrap_or(line)),
         }
+    }
+
+    /// Lets all lines of the main file count as one of it.
+    pub(in crate::conf) fn place_all(&mut self, line: usize) {
+        self.only_line = Some(line);
     }
 
     /// Gives a mistake the file and the line from which its line comes.
@@ -189,7 +216,10 @@ impl Origins {
 }
 
 /// A conf file with the files that it includes.
+#[derive(Debug, Clone, Default)]
 pub(in crate::conf) struct Joined {
+    /// The paths and texts of the included files.
+    pub included: Vec<(String, String)>,
     pub text: String,
     pub origins: Origins,
     /// Files that cannot be read, with lines of the joined text.
@@ -204,9 +234,10 @@ impl Joined {
             first_in_file: *line,
             file: file.to_owned(),
         };
-        let origins = Origins(lines.iter().enumerate().map(part).collect());
+        let origins =
+            Origins { parts: lines.iter().enumerate().map(part).collect(), ..Origins::default() };
         let texts: Vec<_> = lines.iter().map(|(_, text)| text.as_str()).collect();
-        Self { text: texts.join("\n"), origins, mistakes: Vec::new() }
+        Self { text: texts.join("\n"), origins, ..Self::default() }
     }
 }
 
@@ -215,14 +246,13 @@ pub(in crate::conf) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> 
     if let Some(lines) = vernemq::as_conf(text) {
         return Joined::of_lines(file, &lines);
     }
-    let mut joined =
-        Joined { text: text.to_owned(), origins: Origins::default(), mistakes: Vec::new() };
+    let mut joined = Joined { text: text.to_owned(), ..Joined::default() };
     if !super::parse_lines(text).any(|line| line.option == "include_dir") {
         return joined;
     }
     let mut lines = Vec::new();
     let mut part = |first: usize, first_in_file, file: &str| {
-        joined.origins.0.push(Part { first, first_in_file, file: file.to_owned() });
+        joined.origins.parts.push(Part { first, first_in_file, file: file.to_owned() });
     };
     for (index, raw) in text.split('\n').enumerate() {
         let line = Line::parse(lines.len() + 1, raw);
@@ -238,8 +268,9 @@ pub(in crate::conf) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> 
         match included(&line, others) {
             Ok(files) => {
                 for (name, text) in files {
-                    part(lines.len() + 1, 1, &name);
+                    part(lines.len() + 1, 1, &others.shown(&name));
                     lines.extend(text.split('\n').map(str::to_owned));
+                    joined.included.push((name, text));
                 }
             }
             Err(mistake) => {
@@ -253,10 +284,7 @@ pub(in crate::conf) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> 
 }
 
 /// The names and texts of the files that a line includes, in mosquitto's order.
-pub(in crate::conf) fn included(
-    line: &Line<'_>,
-    others: &dyn OtherFiles,
-) -> Result<Vec<(String, String)>, Mistake> {
+fn included(line: &Line<'_>, others: &dyn OtherFiles) -> Result<Vec<(String, String)>, Mistake> {
     let folder = Kind::Words("a folder").read(line, line.text, &mut Vec::new())?;
     let mut names = others.names_in(folder).map_err(|why| {
         Mistake::new(format!("the folder `{folder}` cannot be read: {why}"))
@@ -270,7 +298,7 @@ pub(in crate::conf) fn included(
             Mistake::new(format!("`{path}` cannot be read: {why}"))
                 .with_help("check that the file can be read as text in UTF-8, or remove it")
         });
-        Ok((others.shown(&path), text?))
+        Ok((path, text?))
     };
     names.into_iter().map(read).collect()
 }

@@ -40,13 +40,13 @@ impl<'a> Line<'a> {
     }
 
     /// The option without what follows a tab, `=` or another sign that does not separate words: it may be a secret.
-    pub(super) fn name(&self) -> &'a str {
+    pub(in crate::conf) fn name(&self) -> &'a str {
         let mut parts = self.text.split(|c: char| !(c.is_alphanumeric() || "_.-".contains(c)));
         parts.find(|part| !part.is_empty()).unwrap_or(self.option)
     }
 
     /// Whether messages must not show the value. A mistyped name has a secret value, too.
-    pub(super) fn is_secret(&self) -> bool {
+    pub(in crate::conf) fn is_secret(&self) -> bool {
         let option =
             options::find(self.name()).or_else(|| options::find(options::similar(self.name())?));
         option.is_some_and(|option| option.is_secret)

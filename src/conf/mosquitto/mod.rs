@@ -16,7 +16,7 @@
 //! With a mistake, Twinboard's broker does not start; with a note, it does. The kind of either says what mosquitto does.
 
 mod access;
-mod access_files;
+pub(in crate::conf) mod access_files;
 mod address;
 mod bridge;
 mod cluster;
@@ -27,7 +27,7 @@ mod line;
 pub mod line_numbers;
 mod listener;
 pub mod log;
-mod named_files;
+pub(in crate::conf) mod named_files;
 pub(crate) mod options;
 mod order;
 mod reader;
@@ -44,6 +44,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub use address::DEFAULT_PORT;
+pub(crate) use address::TLS_PORT;
 pub use address::address;
 pub use cluster::{Discovery, GOSSIP_PORT};
 pub(crate) use document::{Document, Edit, Entry};
@@ -59,6 +60,7 @@ pub(super) use topic::comment;
 use super::cluster_toml;
 use super::engine::Engine;
 use super::error::{ConfError, Mistake};
+use super::project::Site;
 use super::text_file;
 use crate::broker::transport::{BridgeTls, ListenerTls};
 use crate::broker::{Address, Settings, Transport};
@@ -80,7 +82,7 @@ pub struct Listener {
 
 impl Listener {
     /// A listener for plain TCP.
-    fn new(port: u16, bind_address: Option<String>, line: usize) -> Self {
+    pub(super) fn new(port: u16, bind_address: Option<String>, line: usize) -> Self {
         Self { port, bind_address, line, transport: Transport::default() }
     }
 }
@@ -143,12 +145,17 @@ impl Config {
         }
     }
 
+    /// None for the broker of a scenario.
+    pub(crate) fn site(&self) -> Option<&Site> {
+        self.origins.site.as_deref()
+    }
+
     pub fn listens_on(&self, port: u16) -> bool {
         self.ports().contains(&port)
     }
 
     /// The ports of the listeners, or the default one.
-    pub(super) fn ports(&self) -> Vec<u16> {
+    pub(crate) fn ports(&self) -> Vec<u16> {
         match self.listeners.as_slice() {
             [] => vec![DEFAULT_PORT],
             listeners => listeners.iter().map(|listener| listener.port).collect(),
@@ -230,7 +237,7 @@ pub fn without_passwords(text: &str) -> String {
 /// The text of a conf file with other words in place of secrets, also in comments.
 pub(super) fn replace_secrets(text: &str, mut new: impl FnMut(&str) -> String) -> String {
     let mut replaced = |raw: &str| {
-        let start = raw.len() - raw.trim_start_matches(['#', ' ']).len();
+        let start = raw.len() - raw.trim_start_matches(['#', ' ', '\t', '\u{feff}']).len();
         match Line::parse(1, &raw[start..]) {
             Some(line) if line.is_secret() => {
                 format!("{}{} {}", &raw[..start], line.name(), new(line.value.trim_ascii()))
@@ -252,5 +259,5 @@ pub(super) fn rule(line: &Line<'_>) -> Option<BridgeRule> {
 }
 
 pub(in crate::conf) fn parse_address(text: &str) -> Result<Address, String> {
-    address::parse(text).map_err(|error| error.message)
+    address(text)
 }

@@ -366,7 +366,7 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
 }
 
 /// The name that a mistyped one may mean.
-pub(super) fn similar(typed: &str) -> Option<&'static str> {
+pub(in crate::conf) fn similar(typed: &str) -> Option<&'static str> {
     nearest(&typed.to_ascii_lowercase(), names())
 }
 

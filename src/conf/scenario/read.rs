@@ -20,7 +20,7 @@ use crate::conf::nearest::nearest;
 use crate::conf::toml_error;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::program::keys::parse_seconds;
-use crate::program::sensors::describe_shown;
+use crate::program::sensors::describe_shown_on;
 use crate::program::{KINDS, SensorName, Setup};
 
 /// The most boards of a scenario: a simulation of so many still ends.
@@ -167,8 +167,12 @@ impl ScenarioReader<'_> {
             self.add_mistake(0, what, Some("add a `[[board]]` with `name` and `conf`".to_owned()));
             return Vec::new();
         };
+        let names: Vec<_> = raw
+            .iter()
+            .flat_map(|board| board.program.iter().map(|_| board.name.get_ref().clone()))
+            .collect();
         let programs = raw.iter_mut().flat_map(|board| &mut board.program);
-        describe_shown(&mut programs.map(Spanned::get_mut).collect::<Vec<_>>());
+        describe_shown_on(&names, &mut programs.map(Spanned::get_mut).collect::<Vec<_>>());
         let mut boards: Vec<Board> = Vec::new();
         let mut balancers = Vec::new();
         for board in raw {

@@ -90,7 +90,7 @@ impl ScenarioReader<'_> {
         Some(Duration::from_secs_f64(*limit.get_ref()))
     }
 
-    /// Two boards with the same sensor would never agree, and each would correct what the other one publishes.
+    /// Two boards with the same topic would never agree, and each would correct what the other one publishes.
     fn check_sensors(&mut self, at: usize, setup: &Setup) {
         let is_described = |setup: &Setup| setup.kind.name == "sensors";
         if !is_described(setup) {
@@ -98,18 +98,14 @@ impl ScenarioReader<'_> {
         }
         let others = self.programs.iter().filter_map(|(name, other)| Some((name, other.as_ref()?)));
         let mistake = others.filter(|(_, other)| is_described(other)).find_map(|(name, other)| {
-            let twice =
-                setup.facts.buttons().find(|own| other.facts.buttons().any(|one| one == *own));
             let topics = &other.facts.publishes;
             let topic =
                 setup.facts.publishes.iter().find(|own| topics.iter().any(|one| one.0 == own.0));
-            twice
-                .map(|sensor| format!("`{name}` has a sensor `{sensor}`, too"))
-                .or_else(|| topic.map(|(topic, _)| format!("`{name}` publishes `{topic}`, too")))
+            topic.map(|(topic, _)| format!("`{name}` publishes `{topic}`, too"))
         });
         if let Some(what) = mistake {
             let help =
-                "choose another name, or say with `of` that it is a sensor of the other board";
+                "choose another topic, or say with `of` that it is a sensor of the other board";
             self.add_mistake(at, what, Some(help.to_owned()));
         }
     }

@@ -1,106 +1,230 @@
-//! Clients that try the bridges of copied conf files: a counter publishes on a topic of each rule, and a tally counts
-//! what arrives at the other end.
+//! Clients that try copied conf files: a counter publishes, and a tally counts what arrives. There is a pair for each
+//! rule of a bridge, and for each broker without one. Each client has a login of its own, with the rights of one of the
+//! broker's users.
 
-use std::collections::BTreeSet;
-use std::fmt::Write as _;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::conf_copy::ConfCopy;
+use crate::broker::acl::{Acl, Action, Permission, Rule};
+use crate::broker::password::PasswordHash;
 use crate::conf::mosquitto::Config;
-use crate::mqtt::{Direction, QoS, Topic, TopicSet};
+use crate::conf::mosquitto::access_files::acl_text;
+use crate::conf::scenario::write::quoted;
+use crate::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};
 
-/// The limit of rules that are tried.
+/// The limit of pairs.
 const MAX_PROBES: usize = 12;
+/// So many rules of an access list are looked at for a topic.
+const MAX_RULES: usize = 64;
 /// How many numbers each counter publishes.
 const NUMBERS: u8 = 5;
-
-/// A board of the scenario.
-pub(super) struct Board<'a> {
-    pub name: &'a str,
-    pub conf: &'a Config,
-}
-
-struct Probe<'a> {
-    from: &'a str,
-    to: &'a str,
-    topic: Topic,
-    renamed: Topic,
-    qos: QoS,
-}
+/// It is no secret: only the copies accept it, and they listen only on this machine.
+const PASSWORD: &str = "lab";
 
 /// The programs of each board, and the steps for them.
-#[derive(Default)]
-pub(super) struct Programs {
-    /// For each program its board, and its lines.
-    pub programs: Vec<(String, String)>,
-    pub steps: String,
+pub(super) struct Probes<'a> {
+    confs: &'a [Config],
+    /// The lines of the programs, by the index of their board.
+    pub programs: BTreeMap<usize, String>,
+    waits: String,
+    publishes: String,
+    /// Each topic is used once at a board.
+    topics: BTreeSet<(usize, Topic)>,
+    /// The clients that need a login.
+    pub logins: Vec<Client>,
+    count: usize,
 }
 
-impl Programs {
-    pub fn new(boards: &[Board<'_>]) -> Self {
-        let mut all = Self::default();
-        let mut publish = String::new();
-        for (number, probe) in probes(boards).iter().enumerate() {
-            let number = number + 1;
-            let Probe { from, to, topic, renamed, qos } = probe;
-            let qos = qos.level();
-            let program = |kind, topic, more| {
-                format!(
-                    "\n[[board.program]]\nname = \"{kind}{number}\"\nkind = \"{kind}\"\n\
-                         topic = {topic:?}\nqos = {qos}\n{more}"
-                )
-            };
-            let counter = program("counter", topic.as_str(), "rate = 0\n");
-            all.programs.push(((*from).to_owned(), counter));
-            all.programs.push(((*to).to_owned(), program("tally", renamed.as_str(), "")));
-            // Writing to a string cannot fail.
-            let _ = write!(
-                all.steps,
-                "\n[[step]]\nwait_until = {{ counted = {{ program = \"tally{number}\", received = 0 }} }}\n\
-                 within = 30\n"
-            );
-            let _ = write!(
-                publish,
-                "\n[[step]]\npublish = {{ program = \"counter{number}\", count = {NUMBERS} }}\n"
-            );
-        }
-        all.steps.push_str(&publish);
-        all
-    }
+pub(super) struct Client {
+    pub board: usize,
+    pub name: String,
+    /// The user whose rules it has; none for those of clients without a name.
+    pub like: Option<String>,
+    rules: Vec<Rule>,
 }
 
-/// A probe for each rule of the bridges, as long as both brokers accept every client.
-fn probes<'a>(boards: &[Board<'a>]) -> Vec<Probe<'a>> {
-    let is_open = |board: &Board<'_>| {
-        let access = &board.conf.settings.access.common;
-        access.allow_anonymous && access.acl.is_none()
-    };
-    let mut topics = BTreeSet::new();
-    let mut probes = Vec::new();
-    for local in boards {
-        for bridge in &local.conf.settings.bridges {
-            let mut addresses = bridge.addresses.iter();
-            let remote = addresses.find_map(|address| {
-                boards.iter().find(|board| board.conf.listens_on(address.port))
-            });
-            let Some(remote) = remote.filter(|remote| is_open(remote) && is_open(local)) else {
+impl<'a> Probes<'a> {
+    /// The first `own` of the boards are those of the user.
+    pub fn new(confs: &'a [Config], own: usize) -> Self {
+        let mut probes = Self {
+            confs,
+            programs: BTreeMap::new(),
+            waits: String::new(),
+            publishes: String::new(),
+            topics: BTreeSet::new(),
+            logins: Vec::new(),
+            count: 0,
+        };
+        let by_port: BTreeMap<_, _> = confs
+            .iter()
+            .enumerate()
+            .flat_map(|(at, conf)| conf.listeners.iter().map(move |own| (own.port, at)))
+            .collect();
+        for (local, bridge) in confs
+            .iter()
+            .enumerate()
+            .flat_map(|(at, conf)| conf.settings.bridges.iter().map(move |bridge| (at, bridge)))
+        {
+            let Some(&remote) =
+                bridge.addresses.iter().find_map(|address| by_port.get(&address.port))
+            else {
                 continue;
             };
-            for (direction, from, to) in
-                [(Direction::Out, local, remote), (Direction::In, remote, local)]
+            for (direction, ends) in
+                [(Direction::Out, (local, remote)), (Direction::In, (remote, local))]
             {
                 for (_, rule) in bridge.rules.subscribing(direction) {
-                    let set = TopicSet::of(rule.filter(direction));
-                    let Some(topic) = set.example("x", set.depth()) else { continue };
-                    let renamed = bridge.rules.rename(direction, &topic);
-                    let Some(renamed) = renamed.filter(|_| !topic.is_dollar()) else { continue };
-                    let is_new = topics.insert((from.name, topic.clone()))
-                        && topics.insert((to.name, renamed.clone()));
-                    if is_new && probes.len() < MAX_PROBES {
-                        let (from, to, qos) = (from.name, to.name, rule.qos());
-                        probes.push(Probe { from, to, topic, renamed, qos });
-                    }
+                    probes.add(ends, rule.filter(direction), rule.qos(), |topic| {
+                        bridge.rules.rename(direction, topic)
+                    });
                 }
             }
         }
+        for board in 0..own {
+            for filter in ["lab/count", "#"].map(|filter| Filter::parse(filter).expect("a filter"))
+            {
+                if !probes.programs.contains_key(&board) {
+                    probes.add((board, board), &filter, QoS::AtLeastOnce, |topic| {
+                        Some(topic.clone())
+                    });
+                }
+            }
+        }
+        probes
     }
-    probes
+
+    pub fn steps(&self) -> String {
+        format!("{}{}", self.waits, self.publishes)
+    }
+
+    /// Adds a pair with a topic of the filter, if the access lists let one be published.
+    fn add(
+        &mut self,
+        (from, to): (usize, usize),
+        filter: &Filter,
+        qos: QoS,
+        rename: impl Fn(&Topic) -> Option<Topic>,
+    ) {
+        if self.count == MAX_PROBES {
+            return;
+        }
+        let names = [(from, "counter"), (to, "tally")].map(|(board, kind)| {
+            format!(
+                "{}{kind}{}",
+                super::plain_letters(&self.confs[board].settings.limits.client_id_prefix),
+                self.count + 1
+            )
+        });
+        let wanted = TopicSet::of(filter);
+        let (written, read) = (
+            self.named_topics(from, &names[0], &wanted),
+            self.named_topics(to, &names[1], &wanted),
+        );
+        let sets =
+            written.iter().flat_map(|one| read.iter().filter_map(|other| one.intersection(other)));
+        let pairs = sets.filter_map(|set| {
+            let fill = if self.topics.iter().any(|(board, _)| *board == from) {
+                format!("x{}", self.count + 1)
+            } else {
+                "x".to_owned()
+            };
+            let topic = set.example(&fill, set.depth() + 1).filter(|topic| !topic.is_dollar())?;
+            let renamed = rename(&topic)?;
+            let is_new = !self.topics.contains(&(from, topic.clone()))
+                && !self.topics.contains(&(to, renamed.clone()));
+            let counter = self.client(from, &names[0], Action::Write, &topic).filter(|_| is_new)?;
+            Some((counter, self.client(to, &names[1], Action::Read, &renamed), topic, renamed))
+        });
+        // If no user may read what another one writes, the run shows that.
+        let alone = pairs.clone().next();
+        let Some((counter, tally, topic, renamed)) =
+            pairs.clone().find(|(_, tally, ..)| tally.is_some()).or(alone)
+        else {
+            return;
+        };
+        self.count += 1;
+        self.publishes += &format!(
+            "\n[[step]]\npublish = {{ program = \"{}\", count = {NUMBERS} }}\n",
+            counter.name
+        );
+        self.write(counter, "kind = \"counter\"\nrate = 0", topic, qos);
+        if let Some(tally) = tally {
+            self.waits += &format!(
+                "\n[[step]]\nwait_until = {{ counted = {{ program = \"{}\", received = 0 }} }}\nwithin = 30\n",
+                tally.name
+            );
+            self.write(tally, "kind = \"tally\"", renamed, qos);
+        }
+    }
+
+    /// The wanted topics, and those of them that each rule of a board's access list names for a client.
+    fn named_topics(&self, board: usize, client: &str, wanted: &TopicSet) -> Vec<TopicSet> {
+        let acl = self.confs[board].settings.access.common.acl.iter();
+        let rules = acl.flat_map(|acl| {
+            acl.patterns.iter().chain(&acl.anonymous).chain(acl.users.values().flatten())
+        });
+        let filters = rules
+            .filter(|rule| rule.permission != Permission::Deny)
+            .map(|rule| rule.filter.as_str().replace("%c", client).replace("%u", client));
+        let sets = filters
+            .filter_map(|filter| TopicSet::of(&Filter::parse(&filter).ok()?).intersection(wanted));
+        sets.take(MAX_RULES).chain([wanted.clone()]).collect()
+    }
+
+    /// A client with the rules of the first user who may do this.
+    fn client(&self, board: usize, name: &str, action: Action, topic: &Topic) -> Option<Client> {
+        let access = &self.confs[board].settings.access.common;
+        let client = |like: Option<&String>, rules: &[Rule]| Client {
+            board,
+            name: name.to_owned(),
+            like: like.cloned(),
+            rules: rules.to_vec(),
+        };
+        let Some(acl) = &access.acl else { return Some(client(None, &[])) };
+        let anonymous = (None, if access.allow_anonymous { &acl.anonymous[..] } else { &[] });
+        let mut users = [anonymous]
+            .into_iter()
+            .chain(acl.users.iter().take(MAX_RULES).map(|(user, rules)| (Some(user), &rules[..])));
+        let found = users.find(|(_, rules)| {
+            let own = Acl {
+                anonymous: Vec::new(),
+                users: [(name.to_owned(), rules.to_vec())].into(),
+                patterns: acl.patterns.clone(),
+            };
+            own.allows(action, topic, &ClientId::new(name), Some(name))
+        });
+        found.map(|(like, rules)| client(like, rules))
+    }
+
+    fn write(&mut self, client: Client, kind: &str, topic: Topic, qos: QoS) {
+        let (settings, name) = (&self.confs[client.board].settings, &client.name);
+        let (access, qos) = (&settings.access.common, qos.min(settings.limits.max_qos).level());
+        let text = self.programs.entry(client.board).or_default();
+        *text += &format!(
+            "\n[[board.program]]\nname = \"{name}\"\n{kind}\ntopic = {}\nqos = {qos}\n",
+            quoted(topic.as_str())
+        );
+        self.topics.insert((client.board, topic));
+        if !access.allow_anonymous || access.acl.is_some() || settings.limits.username_as_client_id
+        {
+            *text += &format!("username = \"{name}\"\npassword = \"{PASSWORD}\"\n");
+            self.logins.push(client);
+        }
+    }
+}
+
+impl Client {
+    /// Adds its password and its rules to the files of its board.
+    pub fn add_login(&self, copy: &mut ConfCopy) {
+        for (file, text) in &mut copy.files {
+            *text += &if file.ends_with("passwords") {
+                format!("{}:{}\n", self.name, PasswordHash::salted(PASSWORD.as_bytes(), &[0; 12]))
+            } else {
+                acl_text(&Acl {
+                    users: [(self.name.clone(), self.rules.clone())].into(),
+                    ..Acl::default()
+                })
+            };
+        }
+    }
 }

@@ -1,10 +1,10 @@
 //! What can be changed of a board: its title, its sensors, and where its bridges lead.
 
-use egui::{Key, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
+use egui::{CollapsingHeader, Key, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
 
 use super::Files;
 use crate::conf::Folder;
-use crate::conf::edit::SensorText;
+use crate::conf::edit::{SensorId, SensorText};
 use crate::gui::outbox::Outbox;
 use crate::gui::{controls, theme};
 use crate::system::{BridgeName, HostName};
@@ -17,8 +17,16 @@ pub struct BoardForm {
     board: Option<HostName>,
     title: String,
     /// The sensors of each program.
-    sensors: Vec<(String, Vec<SensorText>)>,
+    sensors: Vec<(String, Vec<Row>)>,
+    /// Those of the other boards, and whether this one shows them.
+    shown: Vec<(SensorId, bool)>,
 }
+
+/// A sensor, and its texts for [`KEYS`].
+type Row = (SensorText, [String; 2]);
+/// Keys of a sensor, each with its name and its hint.
+const KEYS: [(&str, &str, &str); 2] =
+    [("unit", "Unit", "unit"), ("every", "Interval", "every … s")];
 
 impl BoardForm {
     /// Lets the next frame read the files again.
@@ -70,19 +78,82 @@ impl BoardForm {
                 result = changed.map(|()| None);
             }
         }
+        if host.broker().is_some() && self.choose_shown(ui, snapshot) {
+            let wanted = self
+                .shown
+                .iter()
+                .filter(|(_, is_shown)| *is_shown)
+                .map(|(id, _)| id.clone())
+                .collect();
+            result = files
+                .change(&format!("Change what {} shows", host.title), outbox, |folder| {
+                    folder.show_sensors(board, &wanted)
+                })
+                .map(|()| None);
+        }
+        if result.is_err() {
+            self.forget();
+        }
         result
+    }
+
+    /// A box for each sensor of the other boards. Returns whether one was clicked.
+    fn choose_shown(&mut self, ui: &mut Ui, snapshot: &Snapshot) -> bool {
+        if self.shown.is_empty() {
+            return false;
+        }
+        let mut is_changed = false;
+        CollapsingHeader::new("Shows values of")
+            .id_salt(&self.board)
+            .default_open(self.sensors.is_empty())
+            .show(ui, |ui| {
+                for sensors in self.shown.chunk_by_mut(|one, other| one.0.0 == other.0.0) {
+                    let title = snapshot
+                        .hosts
+                        .iter()
+                        .find(|host| host.name.as_str() == sensors[0].0.0)
+                        .map_or("", |host| &host.title);
+                    ui.horizontal_wrapped(|ui| {
+                        ui.label(format!("{title}:"));
+                        for ((_, name), is_shown) in sensors {
+                            let choice = ui.checkbox(is_shown, &*name);
+                            choice.widget_info(|| {
+                                WidgetInfo::selected(
+                                    Role::CheckBox,
+                                    true,
+                                    *is_shown,
+                                    format!("Show {name} of {title}"),
+                                )
+                            });
+                            is_changed |= choice.changed();
+                        }
+                    });
+                }
+            });
+        is_changed
     }
 
     fn read(&mut self, host: &HostView, files: &Files) {
         self.board = Some(host.name.clone());
         self.title.clone_from(&host.title);
         let programs = host.programs().filter(|program| program.setup.kind.name == "sensors");
+        let programs = programs.filter(|program| {
+            program.setup.facts.sensors.is_empty() || program.setup.facts.buttons().next().is_some()
+        });
         let sensors = programs.map(|program| {
             let name = program.name.to_string();
-            let sensors = files.source.folder.sensors(&name);
-            (name, sensors)
+            let [units, intervals] =
+                KEYS.map(|(key, ..)| files.source.folder.sensor_keys(&name, key));
+            let sensors = files
+                .source
+                .folder
+                .sensors(&name)
+                .into_iter()
+                .zip(units.into_iter().zip(intervals).map(Into::into));
+            (name, sensors.collect())
         });
         self.sensors = sensors.collect();
+        self.shown = files.source.folder.shown_sensors(host.name.as_str());
     }
 }
 
@@ -107,7 +178,7 @@ fn bridge_menu(
     menu.response.on_hover_text(hint);
 }
 
-/// Adds a bridge that brings what the other board publishes. Returns its name.
+/// Adds a bridge that takes what the first board publishes to the other one. Returns its name.
 pub fn add_bridge(
     snapshot: &Snapshot,
     from: &HostName,
@@ -129,22 +200,31 @@ pub fn add_bridge(
 fn show_sensors(
     ui: &mut Ui,
     program: &str,
-    sensors: &mut [SensorText],
+    sensors: &mut [Row],
     files: &mut Files,
     outbox: &Outbox,
 ) -> Option<Result<(), String>> {
-    let mut change = None;
+    let (mut change, mut result) = (None, None);
     ui.label(RichText::new(format!("Sensors of {program}")).strong());
-    for (at, sensor) in sensors.iter_mut().enumerate() {
+    for (at, (sensor, texts)) in sensors.iter_mut().enumerate() {
         let name = sensor.name.clone();
-        ui.horizontal(|ui| {
+        ui.horizontal_wrapped(|ui| {
             let renamed =
                 field(ui, &mut sensor.name, 110.0, "name", &format!("Name of sensor {name}"));
             let hint = "shut, open - or 10 to 40";
             let label = format!("Values of sensor {name}");
-            if field(ui, &mut sensor.values, 190.0, hint, &label) || renamed {
+            if field(ui, &mut sensor.values, 160.0, hint, &label) || renamed {
                 change =
                     Some((format!("Change the sensor {}", sensor.name), at, Some(sensor.clone())));
+            }
+            for ((key, label, hint), text) in KEYS.into_iter().zip(texts) {
+                if field(ui, text, 64.0, hint, &format!("{label} of sensor {name}")) {
+                    result = Some(files.change(
+                        &format!("Change the sensor {name}"),
+                        outbox,
+                        |folder| folder.set_sensor_key(program, at, key, text),
+                    ));
+                }
             }
             if controls::labeled_button(ui, "Remove", &format!("sensor {name}")).clicked() {
                 change = Some((format!("Remove the sensor {name}"), at, None));
@@ -158,24 +238,32 @@ fn show_sensors(
         let hint = "Without values, a sensor is OK or KO.";
         ui.add(Label::new(RichText::new(hint).color(theme::palette(ui).weak)).truncate());
     });
-    let (what, at, new) = change?;
-    Some(files.change(&what, outbox, |folder| folder.change_sensor(program, at, new.as_ref())))
+    let Some((what, at, new)) = change else { return result };
+    Some(files.change(&what, outbox, |folder| match &new {
+        Some(new) => folder.edit_sensor(program, at, new),
+        None => folder.change_sensor(program, at, None),
+    }))
 }
 
 /// A field of one line. Returns whether the user has changed it and left it, with Enter or otherwise.
 pub fn field(ui: &mut Ui, text: &mut String, width: f32, hint: &str, label: &str) -> bool {
-    let before = ui.scope_id().with(("text before", label));
+    let shown = text.clone();
     let edit = ui.add(TextEdit::singleline(text).desired_width(width).hint_text(hint));
     edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, label));
-    if edit.gained_focus() {
-        ui.data_mut(|data| data.insert_temp(before, text.clone()));
+    let before = edit.id.with("text before");
+    if edit.changed() {
+        ui.data_mut(|data| {
+            data.get_temp_mut_or(before, shown);
+        });
     }
     if !edit.lost_focus() {
         return false;
     }
     let old = ui.data_mut(|data| data.remove_temp::<String>(before));
     if ui.input(|input| input.key_pressed(Key::Escape)) {
-        *text = old.unwrap_or_default();
+        if let Some(old) = old {
+            *text = old;
+        }
         return false;
     }
     old.is_some_and(|old| old != *text)

@@ -6,7 +6,7 @@ use super::Files;
 use super::board::field;
 use crate::gui::controls;
 use crate::gui::outbox::Outbox;
-use crate::mqtt::{BridgeRule, Direction, Filter, QoS};
+use crate::mqtt::{BridgeRule, Direction, Filter, QoS, TopicSet};
 use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
@@ -17,13 +17,15 @@ const QOS: [(QoS, &str); 3] = [
     (QoS::AtMostOnce, "may get lost"),
 ];
 
-/// The old rule and the new one; without one of them, a rule is added or removed.
-type Change = (Option<BridgeRule>, Option<BridgeRule>);
+/// For one direction, the old rule and the new one; without one of them, a rule is added or removed.
+type Change = (Direction, Option<BridgeRule>, Option<BridgeRule>);
 
 /// A topic that the user is typing, for each direction.
 #[derive(Debug, Default)]
 pub struct BridgeForm {
     other: [String; 2],
+    /// The prefix that topics get on their way, and the one that the rules had in the last frame.
+    prefixes: [(String, String); 2],
 }
 
 impl BridgeForm {
@@ -47,7 +49,7 @@ impl BridgeForm {
         let rules = rules.unwrap_or_default();
         let to = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
         let title = to.map_or("the other broker", |host| &host.title);
-        let (mut change, mut wrong) = (None, None);
+        let mut changes: Vec<Result<Change, String>> = Vec::new();
         ui.columns(2, |columns| {
             for (at, direction) in [Direction::Out, Direction::In].into_iter().enumerate() {
                 let (source, target) = match direction {
@@ -57,11 +59,17 @@ impl BridgeForm {
                 let ui = &mut columns[at];
                 ui.add(Label::new(RichText::new(format!("To {target}")).strong()).truncate());
                 for rule in rules.iter().filter(|rule| rule.goes(direction)) {
-                    change = show_rule(ui, rule, direction, target).or(change.take());
+                    changes.extend(show_rule(ui, rule, direction, target).map(Ok));
                 }
                 let is_listed = |topic: &String| {
                     rules.iter().any(|rule| {
-                        rule.goes(direction) && rule.filter(direction).to_string() == *topic
+                        rule.goes(direction)
+                            && Filter::parse(topic).is_ok_and(|own| {
+                                *rule.filter(direction) == own
+                                    || (rule.pattern() != "#"
+                                        && TopicSet::of(rule.filter(direction))
+                                            .is_superset(&TopicSet::of(&own)))
+                            })
                     })
                 };
                 let mut new = None;
@@ -77,16 +85,19 @@ impl BridgeForm {
                 if field(ui, other, 150.0, "another topic", &label) && !other.trim().is_empty() {
                     new = Some(std::mem::take(other));
                 }
-                match new.map(|topic| new_rule(&topic, direction)) {
-                    Some(Ok(rule)) => change = Some((None, Some(rule))),
-                    Some(Err(why)) => wrong = Some(why),
-                    None => {}
-                }
+                let own: Vec<_> = rules
+                    .iter()
+                    .copied()
+                    .filter(|rule| rule.goes(direction) && !rule.pattern().is_empty())
+                    .collect();
+                changes.extend(show_prefix(ui, &mut self.prefixes[at], &own, direction, target));
+                let new = new.map(|topic| {
+                    rule(topic.trim(), direction, QoS::ExactlyOnce, ["", &self.prefixes[at].0])
+                });
+                changes.extend(new.map(|new| Ok((direction, None, Some(new?)))));
             }
         });
-        if let Some(why) = wrong {
-            return Err(why);
-        }
+        let changes = changes.into_iter().collect::<Result<Vec<_>, _>>()?;
         let mut removes = false;
         ui.horizontal(|ui| {
             removes = controls::labeled_button(ui, "Delete", name.as_str()).clicked();
@@ -96,10 +107,15 @@ impl BridgeForm {
                 folder.remove_bridge(name.as_str())
             });
         }
-        let Some((old, new)) = change else { return Ok(()) };
+        if changes.is_empty() {
+            return Ok(());
+        }
         let what = format!("Change what {name} passes");
         files.change(&what, outbox, |folder| {
-            folder.change_rule(name.as_str(), old.as_ref(), new.as_ref())
+            changes.iter().try_for_each(|(direction, old, new)| match old {
+                Some(old) => folder.change_direction(name.as_str(), old, *direction, new.as_ref()),
+                None => folder.change_rule(name.as_str(), None, new.as_ref()),
+            })
         })
     }
 }
@@ -108,17 +124,53 @@ fn topic_text(filter: &str) -> String {
     if filter == "#" { "everything (#)".to_owned() } else { filter.to_owned() }
 }
 
-fn new_rule(topic: &str, direction: Direction) -> Result<BridgeRule, String> {
-    let rule = BridgeRule::new(topic.trim(), direction, QoS::ExactlyOnce, "", "");
-    rule.map_err(|why| why.to_string())
+/// The prefix that a rule removes in this direction, and the one that it adds.
+fn prefixes(rule: &BridgeRule, direction: Direction) -> [&str; 2] {
+    if direction == Direction::Out {
+        [rule.local_prefix(), rule.remote_prefix()]
+    } else {
+        [rule.remote_prefix(), rule.local_prefix()]
+    }
+}
+
+fn rule(
+    pattern: &str,
+    direction: Direction,
+    qos: QoS,
+    [removed, added]: [&str; 2],
+) -> Result<BridgeRule, String> {
+    let (local, remote) =
+        if direction == Direction::Out { (removed, added) } else { (added, removed) };
+    BridgeRule::new(pattern, direction, qos, local, remote).map_err(|why| why.to_string())
+}
+
+/// The field for the prefix that these rules add. Returns what a new one changes.
+fn show_prefix(
+    ui: &mut Ui,
+    (typed, known): &mut (String, String),
+    rules: &[&BridgeRule],
+    direction: Direction,
+    target: &str,
+) -> Vec<Result<Change, String>> {
+    let now = rules.first().map_or("", |rule| prefixes(rule, direction)[1]);
+    if known != now {
+        (*typed, *known) = (now.to_owned(), now.to_owned());
+    }
+    if !field(ui, typed, 150.0, "prefix there", &format!("Prefix at {target}")) {
+        return Vec::new();
+    }
+    *typed = Some(typed.trim().trim_end_matches('/'))
+        .filter(|text| !text.is_empty())
+        .map(|text| format!("{text}/"))
+        .unwrap_or_default();
+    let new = |old: &BridgeRule| {
+        rule(old.pattern(), direction, old.qos(), [prefixes(old, direction)[0], typed])
+    };
+    rules.iter().map(|&old| Ok((direction, Some(old.clone()), Some(new(old)?)))).collect()
 }
 
 /// A rule with its box and its QoS. Returns what a click changes.
 fn show_rule(ui: &mut Ui, rule: &BridgeRule, direction: Direction, target: &str) -> Option<Change> {
-    let with = |direction, qos| {
-        let (local, remote) = (rule.local_prefix(), rule.remote_prefix());
-        BridgeRule::new(rule.pattern(), direction, qos, local, remote).ok()
-    };
     let mut change = None;
     ui.horizontal(|ui| {
         let (mut passes, mut qos) = (true, rule.qos());
@@ -134,12 +186,9 @@ fn show_rule(ui: &mut Ui, rule: &BridgeRule, direction: Direction, target: &str)
         });
         let label = format!("QoS of {text} to {target}");
         choice.response.widget_info(|| WidgetInfo::labeled(Role::ComboBox, true, &label));
-        if !passes {
-            let other = if direction == Direction::Out { Direction::In } else { Direction::Out };
-            let is_both = rule.direction() == Direction::Both;
-            change = Some((Some(rule.clone()), is_both.then(|| with(other, qos)).flatten()));
-        } else if qos != rule.qos() {
-            change = Some((Some(rule.clone()), with(rule.direction(), qos)));
+        if !passes || qos != rule.qos() {
+            let new = self::rule(rule.pattern(), direction, qos, prefixes(rule, direction));
+            change = Some((direction, Some(rule.clone()), new.ok().filter(|_| passes)));
         }
     });
     change

@@ -12,6 +12,9 @@ use crate::system::{Command, Role, System};
 /// How many changes can be undone.
 const MAX_UNDO: usize = 100;
 
+/// The change by which typed text runs, and that text while it does not run yet.
+pub const TEXT: &str = "Change the text";
+const TYPED: &str = "The typed text";
 /// The error of everything that needs a disk.
 const NO_DISK: &str = "there is no disk here";
 
@@ -85,6 +88,8 @@ pub struct Files {
     redo: Vec<Change>,
     /// What the last change did, until that is shown.
     pub message: String,
+    /// Why the files are not on the disk, until that is shown.
+    pub error: Option<String>,
     /// How often other files were run.
     pub changes: u64,
 }
@@ -104,6 +109,18 @@ impl Files {
         }
     }
 
+    /// Keeps the texts, so that they are there after a crash, or after another system was opened.
+    pub fn keep_draft(&mut self) {
+        let kept = self
+            .source
+            .draft
+            .as_ref()
+            .map(|draft| (self.source.disk.keep)(&self.source.folder, draft));
+        self.error = kept
+            .and_then(Result::err)
+            .map(|why| format!("This change is only in this window: {why}"));
+    }
+
     pub fn new(source: Source) -> Self {
         let running = source.folder.files.clone();
         Self {
@@ -113,6 +130,7 @@ impl Files {
             undo: Vec::new(),
             redo: Vec::new(),
             message: String::new(),
+            error: None,
             changes: 0,
         }
     }
@@ -124,7 +142,8 @@ impl Files {
 
     /// Goes back to the texts that run.
     pub fn revert(&mut self) {
-        self.source.folder.files.clone_from(&self.running);
+        let texts = std::mem::replace(&mut self.source.folder.files, self.running.clone());
+        self.redo.push(Change { what: TYPED.to_owned(), texts });
     }
 
     /// The system of the edited texts.
@@ -159,11 +178,16 @@ impl Files {
         let before = self.source.folder.clone();
         let changed = edit(&mut self.source.folder).and_then(|result| {
             self.source.folder.forget_removed_bridges();
+            self.source.folder.refresh_displays()?;
             Ok((result, self.system()?))
         });
         match changed {
             Ok((result, system)) => {
-                self.run(what, &system, outbox);
+                let was_typed = before.files != self.running;
+                self.run(if was_typed { TEXT } else { what }, &system, outbox);
+                if was_typed {
+                    self.undo.push(Change { what: what.to_owned(), texts: before.files });
+                }
                 Ok(result)
             }
             Err(why) => {
@@ -185,6 +209,9 @@ impl Files {
 
     /// The last change that can be undone, or done again.
     pub fn next(&self, is_undo: bool) -> Option<&str> {
+        if self.is_edited() {
+            return is_undo.then_some(TYPED);
+        }
         let changes = if is_undo { &self.undo } else { &self.redo };
         changes.last().map(|change| change.what.as_str())
     }
@@ -194,6 +221,15 @@ impl Files {
     /// # Errors
     /// When the texts from then cannot run any more.
     pub fn step(&mut self, is_undo: bool, outbox: &Outbox) -> Result<(), String> {
+        if self.is_edited() {
+            if is_undo {
+                self.revert();
+            }
+            return Ok(());
+        } else if let Some(typed) = self.redo.pop_if(|change| !is_undo && change.what == TYPED) {
+            self.source.folder.files = typed.texts;
+            return Ok(());
+        }
         let changes = if is_undo { &mut self.undo } else { &mut self.redo };
         let Some(Change { what, texts }) = changes.pop() else { return Ok(()) };
         let mut source = self.source.clone();
@@ -225,11 +261,7 @@ impl Files {
         let restarted = old.map(|old| restarted(&old, system)).unwrap_or_default();
         self.message = format!("{what}. {restarted}");
         self.changes += 1;
-        if let Some(draft) = &self.source.draft
-            && let Err(why) = (self.source.disk.keep)(&self.source.folder, draft)
-        {
-            tracing::warn!(why, "after a crash, this change is not there");
-        }
+        self.keep_draft();
         let files = Arc::new(self.source.folder.clone());
         outbox.send(Command::ChangeSystem(Arc::clone(system), files));
     }

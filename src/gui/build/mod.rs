@@ -8,10 +8,13 @@ mod board;
 mod bridge;
 mod files;
 mod new_board;
+mod save_dialog;
 mod saving;
+#[cfg(test)]
+mod tests;
 
 pub use board::{BoardForm, add_bridge};
 pub use bridge::BridgeForm;
-pub use files::{Disk, Files, Source};
+pub use files::{Disk, Files, Source, TEXT};
 pub use new_board::NewBoard;
-pub use saving::Saving;
+pub use saving::{SaveAction, Saving};

@@ -22,6 +22,7 @@ mod same_client_id;
 mod service;
 mod shadowed;
 mod undone;
+mod unreachable;
 
 use super::{Check, Finding};
 
@@ -32,6 +33,7 @@ pub static CHECKS: &[&Check] = &[
     &mistake::MISLEADING,
     &loops::CHECK,
     &service::CHECK,
+    &unreachable::CHECK,
     &one_way_peer::CHECK,
     &same_client_id::CHECK,
     &cluster::CHECK,

@@ -26,6 +26,17 @@ fn find(system: &System, found: &mut Findings) {
         }
     }
     for link in system.links() {
+        for (rule, line) in link.rules().filter(|(rule, _)| rule.pattern().contains(' ')) {
+            let what = format!(
+                "mosquitto 2.0 takes no topic with a blank, such as `{}`, and does not start",
+                rule.pattern()
+            );
+            add(
+                link.at(line.line),
+                what,
+                "write `+` for that level, choose a name without a blank, or install mosquitto 2.1",
+            );
+        }
         if let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce) {
             let what = format!(
                 "after a cut, bridge {} of mosquitto 2.0.11 delivers 20 waiting messages of QoS 2 and stalls",

@@ -1,6 +1,8 @@
 //! Finds listeners that accept clients from the network without a password.
 
-use crate::broker::is_loopback;
+use std::collections::BTreeSet;
+
+use crate::conf::reach::Login;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -14,23 +16,52 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    let nodes = system.nodes.iter();
-    for (node, listener) in
-        nodes.flat_map(|node| node.conf.listeners.iter().map(move |own| (node, own)))
-    {
-        let port = listener.port;
-        let tls = listener.transport.tls.as_ref();
-        let accepts_all = node.conf.settings.access.at(Some(port)).allow_anonymous
-            && tls.is_none_or(|tls| tls.clients.is_none());
-        let clients = match &listener.bind_address {
-            _ if !accepts_all => continue,
-            None => "every client of the network".to_owned(),
-            Some(host) if is_loopback(host) => continue,
-            Some(host) => format!("every client that reaches {host}"),
-        };
-        let what = format!("port {port} accepts {clients} without a password");
-        let fix = format!("bind it to this machine: `listener {port} 127.0.0.1`");
-        found.add(Severity::Warning, node.conf.at(listener.line), what, fix);
+    let from_afar = system
+        .links()
+        .filter(|link| link.settings.addresses.iter().any(|address| !address.is_loopback()));
+    let dialled: BTreeSet<_> = from_afar.filter_map(|link| link.remote_node).collect();
+    for (index, node) in system.nodes.iter().enumerate() {
+        for reach in node
+            .conf
+            .reach()
+            .into_iter()
+            .filter(|reach| reach.from_network && reach.login == Login::None)
+        {
+            let (port, passwords) =
+                (reach.listener.port, "write `allow_anonymous false` and add a `password_file`");
+            let clients = reach
+                .listener
+                .bind_address
+                .map_or("every client of the network".to_owned(), |host| {
+                    format!("every client that reaches {host}")
+                });
+            let fix = match reach.published {
+                _ if dialled.contains(&index) => format!(
+                    "{passwords}; give each bridge to it `remote_username` and `remote_password`"
+                ),
+                Some(ports) => format!(
+                    "{passwords}; or, if only this machine needs it, begin the port in {}:{} with `127.0.0.1:`",
+                    ports.place.0, ports.place.1
+                ),
+                None if node
+                    .conf
+                    .persistence_location
+                    .as_ref()
+                    .is_some_and(|folder| folder.starts_with("/mosquitto")) =>
+                {
+                    passwords.to_owned()
+                }
+                None => format!(
+                    "{passwords}; or, if it runs in no container and only its machine needs it: `listener {port} 127.0.0.1`"
+                ),
+            };
+            found.add(
+                Severity::Warning,
+                node.conf.at(reach.listener.line),
+                format!("port {port} accepts {clients} without a password"),
+                fix,
+            );
+        }
     }
 }
 

@@ -18,9 +18,11 @@ pub(super) static CHECK: Check = Check {
 
 fn check(found: &mut Findings, link: &Link<'_>) {
     let mut addresses = link.settings.addresses.iter();
-    let known = |host: &str| service::find(host);
-    let Some((service, port)) =
-        addresses.find_map(|address| Some((known(&address.host)?, address.port)))
+    let known = |address| {
+        service::of_bridge(address, &link.settings.rules)
+            .filter(|_| link.remote_node.is_none() || service::find(&address.host).is_some())
+    };
+    let Some((service, port)) = addresses.find_map(|address| Some((known(address)?, address.port)))
     else {
         return;
     };

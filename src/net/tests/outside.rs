@@ -478,10 +478,11 @@ fn a_folder_of_authorities() {
     let authority = Authority::new();
     let authorities = Authorities { folder: Some(authority.path("")), ..Authorities::default() };
     let settings = BridgeTls { authorities, ..authority.bridge() };
-    let error = client_config(&settings).expect_err("no hashed name");
-    assert!(error.contains("run `openssl rehash "), "{error}");
+    let count = || crate::net::tls::trusted(&settings.authorities).map(|all| all.len());
+    assert_eq!(count(), Ok(0));
+    client_config(&settings).expect("mosquitto starts with an empty folder, too");
     std::fs::copy(authority.path("ca"), authority.path("0123abcd.0")).expect("copied");
-    client_config(&settings).expect("an authority");
+    assert_eq!(count(), Ok(1));
 }
 
 /// A new certificate is used without a restart.

@@ -14,6 +14,7 @@ mod read;
 pub use machine::Sensors;
 pub use payload::MAX_BYTES;
 pub use read::describe_shown;
+pub(crate) use read::describe_shown_on;
 
 use std::sync::Arc;
 use std::time::Duration;

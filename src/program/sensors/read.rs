@@ -52,15 +52,35 @@ struct RawTopic {
 
 /// Gives the sensors that boards show of others the unit, range and values that their own board has for them.
 pub fn describe_shown(programs: &mut [&mut Entries]) {
+    describe_shown_on(&[], programs);
+}
+
+/// The same with the name of the board of each program. If several boards have such a sensor, `of` chooses.
+pub(crate) fn describe_shown_on(boards: &[String], programs: &mut [&mut Entries]) {
     const SAME: &[&str] = &["key", "unit", "range", "step", "values", "ok"];
-    let mut own: BTreeMap<String, Table> = BTreeMap::new();
-    for sensor in programs.iter_mut().flat_map(|program| tables(program)) {
+    let mut own: BTreeMap<String, Vec<(usize, Table)>> = BTreeMap::new();
+    for (at, sensor) in programs
+        .iter_mut()
+        .enumerate()
+        .flat_map(|(at, program)| tables(program).map(move |sensor| (at, sensor)))
+    {
         if let (Some(name), None) = (sensor.get("name"), sensor.get("of")) {
-            own.insert(name.to_string(), sensor.clone());
+            own.entry(name.to_string()).or_default().push((at, sensor.clone()));
         }
     }
     for sensor in programs.iter_mut().flat_map(|program| tables(program)) {
         let known = sensor.get("name").and_then(|name| own.get(&name.to_string()));
+        let of = sensor.get("of").and_then(toml::Value::as_str).unwrap_or_default();
+        let known = known.and_then(|all| {
+            Some(
+                &all.iter()
+                    .find(|(at, _)| {
+                        all.len() == 1
+                            || boards.get(*at).is_some_and(|board| board.eq_ignore_ascii_case(of))
+                    })?
+                    .1,
+            )
+        });
         let is_described = sensor.contains_key("range") || sensor.contains_key("values");
         let Some(known) = known.filter(|_| sensor.contains_key("of") && !is_described) else {
             continue;

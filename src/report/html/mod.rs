@@ -142,7 +142,8 @@ impl Page {
         let verdict = &report.verdict;
         let (count, expected) = (verdict.breaches.len(), as_expected(verdict.as_expected));
         let why = match verdict.ruling {
-            Ruling::Kept => None,
+            Ruling::Kept => (verdict.counts.published + verdict.counts.delivered == 0)
+                .then(|| "nothing was tried".to_owned()),
             Ruling::Broken => Some(format!("{count} described above{expected}")),
             Ruling::Incomplete => Some("not every packet was seen".to_owned()),
         };

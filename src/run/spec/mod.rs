@@ -129,7 +129,7 @@ impl RunSpec {
     /// When the scenario does not exist or has errors.
     pub fn to_system(&self) -> Result<System, RunSpecError> {
         let folder = self.scenario.folder()?;
-        System::new(&folder.name, open(&folder)?).map_err(RunSpecError::System)
+        System::of_folder(&folder, open(&folder)?).map_err(RunSpecError::System)
     }
 }
 

@@ -108,6 +108,33 @@ impl Data {
         self.state().join(folder_name(board.as_str())).join(engine)
     }
 
+    /// Gives the states of boards their new names, once for each pair of an old and a new name. Boards may swap names.
+    pub(crate) fn rename_boards(&self, names: &[(&str, &str)]) -> Result<(), DataError> {
+        let (list, state) = (self.folder.join("renamed"), self.state());
+        let mut done = fs::read_to_string(&list).unwrap_or_default();
+        let (place, between) =
+            (|name| state.join(folder_name(name)), |new| state.join(format!("{new}.renamed")));
+        let moved = |from: PathBuf, to: PathBuf| {
+            if from.exists() && !to.exists() {
+                fs::rename(from, &to).map_err(error("cannot move the state to", &to))
+            } else {
+                Ok(())
+            }
+        };
+        let before = done.len();
+        for (old, new) in names {
+            let line = format!("[{old} {new}]\n");
+            if !done.contains(&line) {
+                moved(place(old), between(new))?;
+                done += &line;
+            }
+        }
+        if done.len() > before {
+            fs::write(&list, done).map_err(error("cannot write", &list))?;
+        }
+        names.iter().try_for_each(|(_, new)| moved(between(new), place(new)))
+    }
+
     /// Archives the state and returns its new folder; `None` if there was no state.
     ///
     /// # Errors

@@ -1,0 +1,478 @@
+//! Somebody's folder with the files of brokers, and without a `scenario.toml`. Every command, the windows and the page
+//! find its brokers, hosts and files here. It changes nothing, and starts nothing.
+//!
+//! ```text
+//! tree --> search --+-- candidates                 which files are those of brokers
+//!                   +-- compose, yaml, variables   which container runs which of them
+//!                   +-- paths                      where the files are that they name
+//!      --> variants --> hosts --> Project          one file for each broker; where bridges lead
+//! ```
+
+mod candidates;
+pub(crate) mod compose;
+mod hosts;
+mod paths;
+mod search;
+#[cfg(test)]
+mod tests;
+pub(crate) mod tree;
+mod variables;
+mod variants;
+mod yaml;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use self::compose::{Container, Image};
+pub(crate) use self::hosts::Lead;
+pub use self::hosts::{KnownAddress, UnclearAddress};
+use self::paths::Paths;
+use self::search::Search;
+use self::tree::{Tree, parent};
+use super::error::{Mistake, MistakeKind};
+use super::folder::SCENARIO_FILE;
+use super::mosquitto::include::{self, Joined};
+use super::mosquitto::value::Kind;
+use super::mosquitto::{
+    Config, DEFAULT_PORT, Document, Listener, OtherFiles, is_new_in_2_1, read_for,
+};
+use super::scenario::read::suggestion;
+use super::without_scenario::{plain, unique};
+use super::{Engine, vernemq};
+use crate::broker::Address;
+
+/// A list in a message has at most so many parts.
+const MAX_LISTED: usize = 6;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Project {
+    pub brokers: Vec<Found>,
+    /// The files of each broker that has several, the one that is taken first.
+    pub variants: Vec<Vec<String>>,
+    /// Each file with the reason.
+    left_out: Vec<String>,
+    /// Those that belong to no broker.
+    pub mistakes: Vec<Mistake>,
+    /// What the user has said about addresses that no bridge has.
+    unused: Vec<KnownAddress>,
+}
+
+/// What the user says where the files leave a choice.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Choices {
+    pub addresses: Vec<KnownAddress>,
+    /// The ends of paths.
+    pub variants: Vec<String>,
+}
+
+/// A broker of a project.
+#[derive(Debug, Clone)]
+pub(crate) struct Found {
+    pub name: String,
+    /// Its name in earlier releases, under which it may have a stored state.
+    pub old_name: Option<String>,
+    pub path: PathBuf,
+    pub source: Source,
+    pub text: String,
+    pub(in crate::conf) joined: Joined,
+    pub paths: Paths,
+    pub conf: Config,
+    pub mistakes: Vec<Mistake>,
+}
+
+/// Where the main conf file of a broker comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    File,
+    VerneMq,
+    Toml,
+    /// It stands in a compose file.
+    Compose,
+    Image,
+    /// That of Debian's package, which includes a `conf.d`.
+    Package,
+}
+
+/// Where a broker of a project runs, and where its addresses lead from there.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Site {
+    pub source: Source,
+    pub container: Option<Container>,
+    pub leads: BTreeMap<Address, Lead>,
+}
+
+impl Project {
+    /// The brokers of these folders and files, as one system. `host` is the name of their machine.
+    pub fn read(targets: &[&Path], choices: &Choices, host: &str) -> Result<Self, Mistake> {
+        let trees = targets.iter().map(|target| {
+            let tree = Tree::on_disk(if target.is_dir() { target } else { parent(target) });
+            let only =
+                (!target.is_dir()).then(|| tree.root.join(target.file_name().unwrap_or_default()));
+            (tree, only)
+        });
+        Self::search(&trees.collect::<Vec<_>>(), choices, host)
+    }
+
+    /// The same for trees. Of each, only one file may be meant.
+    pub fn search(
+        trees: &[(Tree, Option<PathBuf>)],
+        choices: &Choices,
+        host: &str,
+    ) -> Result<Self, Mistake> {
+        let (mut project, mut other_hosts) = (Self::default(), Vec::new());
+        for (tree, only) in trees {
+            let folder = if tree.is_on_disk() {
+                tree.given.display().to_string()
+            } else {
+                "the files".to_owned()
+            };
+            let search = Search::run(tree, only.as_deref(), host);
+            let mut search = search.map_err(|what| {
+                Mistake::of_file(&folder, what, "name the folder of the brokers, or a conf file")
+            })?;
+            project.left_out.extend(
+                search
+                    .left_out
+                    .iter()
+                    .map(|(file, why)| format!("{} ({why})", tree.relative(file))),
+            );
+            if search.found.is_empty() && search.mistakes.is_empty() {
+                let what = format!(
+                    "there is no {SCENARIO_FILE} and no .conf file of a broker in this folder"
+                );
+                let help = match listed(project.left_out.drain(..)) {
+                    none if none.is_empty() => "name a scenario's folder, or conf files".to_owned(),
+                    files => format!("to open a file all the same, name it. Left out: {files}"),
+                };
+                search.mistakes.push(Mistake::of_file(&folder, what, help));
+            }
+            project.mistakes.extend(search.mistakes);
+            other_hosts.extend(search.other_hosts);
+            project.add(search.found, choices, &other_hosts);
+        }
+        let mut seen = BTreeSet::new();
+        project.brokers.retain(|broker| {
+            seen.insert((
+                broker.path.clone(),
+                broker.paths.container.as_ref().map(|own| own.service.clone()),
+            ))
+        });
+        give_names(&mut project.brokers, trees.len() > 1);
+        project.check(choices)?;
+        let leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
+        for (broker, leads) in project.brokers.iter_mut().zip(leads) {
+            let (source, container) = (broker.source, broker.paths.container.clone());
+            broker.conf.origins.site = Some(Arc::new(Site { source, container, leads }));
+        }
+        Ok(project)
+    }
+
+    /// Adds one of the files of each broker.
+    fn add(&mut self, mut files: Vec<Found>, choices: &Choices, other_hosts: &[String]) {
+        give_names(&mut files, false);
+        let mut groups =
+            variants::group(&files, &hosts::map(&files, &choices.addresses, other_hosts));
+        groups.sort_by_cached_key(|group| files[group[0]].relative());
+        let mut files: Vec<_> = files.into_iter().map(Some).collect();
+        for group in groups {
+            let mut group: Vec<_> = group.into_iter().filter_map(|at| files[at].take()).collect();
+            group.sort_by_key(|file| {
+                (
+                    !choices.variants.contains(&file.relative()),
+                    !choices.variants.iter().any(|chosen| file.path.ends_with(chosen)),
+                )
+            });
+            if group.len() > 1 {
+                self.variants.push(group.iter().map(Found::relative).collect());
+            }
+            self.brokers.push(group.swap_remove(0));
+        }
+    }
+
+    fn check(&mut self, choices: &Choices) -> Result<(), Mistake> {
+        for known in &choices.addresses {
+            if let Some(name) =
+                known.broker.as_ref().filter(|name| position(&self.brokers, name).is_none())
+            {
+                let help = suggestion(name, self.brokers.iter().map(|broker| broker.name.as_str()))
+                    .unwrap_or_default();
+                return Err(Mistake::of_file(
+                    &format!("--address {known}"),
+                    format!("there is no broker `{name}` in the folder"),
+                    help,
+                ));
+            }
+            if self
+                .brokers
+                .iter()
+                .flat_map(Found::addresses)
+                .all(|address| *address != known.address)
+            {
+                self.unused.push(known.clone());
+            }
+        }
+        let unknown = choices
+            .variants
+            .iter()
+            .find(|chosen| !self.brokers.iter().any(|broker| broker.path.ends_with(chosen)));
+        unknown.map_or(Ok(()), |chosen| {
+            let help = suggestion(chosen, self.variants.iter().flatten().map(String::as_str))
+                .unwrap_or("leave out this option".to_owned());
+            Err(Mistake::of_file(
+                &format!("--variant {chosen}"),
+                "no broker of the folder has this file",
+                help,
+            ))
+        })
+    }
+
+    /// The addresses that several brokers may have.
+    pub fn unclear(&self) -> Vec<UnclearAddress> {
+        let mut all = BTreeMap::new();
+        for (broker, bridge) in self.brokers.iter().flat_map(|broker| {
+            broker.conf.settings.bridges.iter().map(move |bridge| (broker, bridge))
+        }) {
+            for address in &bridge.addresses {
+                let Lead::Unclear(ends) = broker.lead(address) else { continue };
+                all.entry(address).or_insert_with(|| UnclearAddress {
+                    address: address.clone(),
+                    bridge: format!("`{}` of {}", bridge.name, broker.relative()),
+                    brokers: ends.iter().map(|at| self.brokers[*at].name.clone()).collect(),
+                });
+            }
+        }
+        all.into_values().collect()
+    }
+
+    /// What was found, guessed and left out, in sentences.
+    pub fn summary(&self) -> Vec<String> {
+        let brokers = self.brokers.iter().map(|broker| {
+            let how = match broker.source {
+                Source::Image => ", with the conf file of its image",
+                Source::Package => ", with the mosquitto.conf of Debian's package",
+                _ if broker.paths.container.is_some() => ", in a container",
+                _ => "",
+            };
+            format!("{} ({}{how})", broker.name, broker.relative())
+        });
+        let lists =
+            [("Found", listed(brokers)), ("Left out", listed(self.left_out.iter().cloned()))];
+        let mut lines: Vec<_> = lists
+            .iter()
+            .filter(|(_, list)| !list.is_empty())
+            .map(|(what, list)| format!("{what}: {list}."))
+            .collect();
+        for files in &self.variants {
+            lines.push(format!(
+                "{} is taken, and not {}: choose with `--variant {}`.",
+                files[0],
+                listed(files[1..].iter().cloned()),
+                files[1]
+            ));
+        }
+        let mut guesses = BTreeSet::new();
+        for (broker, address) in self
+            .brokers
+            .iter()
+            .flat_map(|broker| broker.addresses().map(move |address| (broker, address)))
+        {
+            if let Lead::Guessed(at, _) = broker.lead(address) {
+                let name = &self.brokers[*at].name;
+                guesses.insert(format!("{address} is taken for {name}, the only broker with that port. If it is another one: `--address {address}=simulated`."));
+            }
+        }
+        lines.extend(guesses);
+        lines.extend(self.unclear().iter().map(|UnclearAddress { address, bridge, brokers }| {
+            format!("{address}, where the bridge {bridge} leads, may be one of {}: choose with `--address {address}={}`.", listed(brokers.iter().cloned()), brokers[0])
+        }));
+        lines.extend(self.unused.iter().map(|known| {
+            let all: BTreeSet<_> =
+                self.brokers.iter().flat_map(Found::addresses).map(Address::to_string).collect();
+            format!(
+                "`--address {known}` is without effect: no bridge has this address. They have: {}.",
+                listed(all)
+            )
+        }));
+        lines
+    }
+}
+
+/// `a, b, c`; of a long list, the beginning and the number of the others.
+pub(crate) fn listed(parts: impl IntoIterator<Item = String>) -> String {
+    let mut parts = parts.into_iter();
+    let first = parts.by_ref().take(MAX_LISTED).collect::<Vec<_>>().join(", ");
+    match parts.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+/// The index of the broker with this name, or old name, in any letter case.
+pub(crate) fn position(brokers: &[Found], name: &str) -> Option<usize> {
+    let by = |fits: &dyn Fn(&Found) -> bool| brokers.iter().position(fits);
+    by(&|broker| broker.name == name).or_else(|| {
+        by(&|broker| {
+            broker.old_name.iter().chain([&broker.name]).any(|own| own.eq_ignore_ascii_case(name))
+        })
+    })
+}
+
+/// With `several_trees`, the names of their folders count, too.
+fn give_names(brokers: &mut [Found], several_trees: bool) {
+    let mut services: BTreeMap<String, usize> = BTreeMap::new();
+    for container in brokers.iter().filter_map(|broker| broker.paths.container.as_ref()) {
+        *services.entry(container.service.clone()).or_default() += 1;
+    }
+    let (several, mut taken) = (brokers.len() > 1, BTreeSet::new());
+    for broker in brokers {
+        let path =
+            if several_trees { broker.paths.tree.shown(&broker.path) } else { broker.relative() };
+        let in_compose = matches!(broker.source, Source::Image | Source::Compose);
+        let path =
+            if in_compose { Path::new(&path).with_file_name("mosquitto") } else { path.into() };
+        let service = broker
+            .paths
+            .container
+            .as_ref()
+            .map(|container| container.service.clone())
+            .filter(|service| services[service] == 1);
+        let is_elsewhere = !broker.path.starts_with(&broker.paths.tree.root);
+        let name = service.unwrap_or_else(|| {
+            candidates::broker_name(
+                if is_elsewhere { tree::name(&path).as_ref() } else { &path },
+                several,
+            )
+        });
+        broker.name = unique(plain(name.strip_prefix("mosquitto.").unwrap_or(&name)), |name| {
+            taken.contains(name)
+        });
+        broker.old_name =
+            candidates::old_name(&broker.relative()).map(plain).filter(|old| *old != broker.name);
+        taken.insert(broker.name.clone());
+    }
+}
+
+impl Found {
+    fn read(path: &Path, text: String, source: Source, paths: Paths, host: &str) -> Self {
+        let source = if vernemq::as_conf(&text).is_some() { Source::VerneMq } else { source };
+        let file = paths.tree.shown(path);
+        let mut joined = include::join(&file, &text, &paths);
+        if matches!(source, Source::Toml | Source::Compose | Source::Image) {
+            joined
+                .origins
+                .place_all(paths.container.as_ref().map_or(1, |container| container.place.1));
+        }
+        let (mut conf, mistakes) = read_for(&Engine::Native, &file, &joined, host, &paths);
+        conf.find_certificates(|path| paths.shown(&path.to_string_lossy()).into());
+        if matches!(source, Source::VerneMq | Source::Toml) {
+            conf.notes.retain(|note| note.kind != MistakeKind::Refused);
+        }
+        let mut found = Self {
+            name: String::new(),
+            old_name: None,
+            path: path.to_owned(),
+            source,
+            text,
+            joined,
+            paths,
+            conf,
+            mistakes,
+        };
+        found.follow_image();
+        found
+    }
+
+    pub fn image(&self) -> Option<Image> {
+        self.paths.container.as_ref()?.image
+    }
+
+    /// Adds what an older mosquitto makes of the file.
+    fn follow_image(&mut self) {
+        let Some(image) = self.image().filter(|image| *image != Image::V2_1) else { return };
+        let conf = &mut self.conf;
+        for entry in
+            Document::new(&self.joined.text).entries().filter(|entry| is_new_in_2_1(entry.name()))
+        {
+            let what = format!(
+                "the mosquitto of this image does not know `{}`, and does not start",
+                entry.name()
+            );
+            let note = Mistake::new(what)
+                .with_help("use `eclipse-mosquitto:2.1`")
+                .with_kind(MistakeKind::Refused);
+            let mut note = entry.line.mistake(&conf.file, note);
+            conf.origins.place(&mut note);
+            conf.notes.push(note);
+        }
+        // Version 1 is open to everybody, unless the file says otherwise.
+        if image == Image::V1 && conf.listeners.is_empty() {
+            conf.listeners.push(Listener::new(DEFAULT_PORT, None, 1));
+        }
+        if image == Image::V1 && !conf.lines.options.contains_key("allow_anonymous") {
+            Arc::make_mut(&mut conf.settings.access).common.allow_anonymous = true;
+            conf.notes.retain(|note| note.kind != MistakeKind::RefusesAll);
+        }
+    }
+
+    /// The path of its file in the folder.
+    pub fn relative(&self) -> String {
+        Some(self.paths.tree.relative(&self.path))
+            .filter(|path| !path.is_empty())
+            .unwrap_or_else(|| tree::name(&self.path).to_owned())
+    }
+
+    /// The other files that it includes or names, as far as they are here.
+    pub fn named_files(&self) -> BTreeSet<PathBuf> {
+        let document = Document::new(&self.joined.text);
+        let named = document
+            .entries()
+            .filter(|entry| entry.option.is_some_and(|option| matches!(option.kind, Kind::Path(_))))
+            .map(|entry| entry.text());
+        let all = named.chain(self.joined.included.iter().map(|(path, _)| path.as_str()));
+        all.filter_map(|path| self.paths.find(path).ok())
+            .filter(|path| *path != self.path)
+            .collect()
+    }
+
+    /// The addresses that it dials.
+    pub fn addresses(&self) -> impl Iterator<Item = &Address> {
+        let settings = &self.conf.settings;
+        settings
+            .bridges
+            .iter()
+            .flat_map(|bridge| &bridge.addresses)
+            .chain(settings.standby.iter().map(|standby| &standby.other))
+    }
+
+    pub fn lead(&self, address: &Address) -> &Lead {
+        self.conf.site().and_then(|site| site.leads.get(address)).unwrap_or(&Lead::Outside)
+    }
+
+    /// Whether both run in containers of one compose project. They would dial each other by name.
+    fn is_beside(&self, other: &Self) -> bool {
+        let folder = |found: &Self| {
+            Some(parent(found.paths.container.as_ref()?.place.0.as_ref()).to_owned())
+        };
+        folder(self).is_some() && folder(self) == folder(other)
+    }
+
+    fn is_same_service(&self, other: &Self) -> bool {
+        let service = |found: &Self| {
+            found.paths.container.as_ref().map(|container| container.service.clone())
+        };
+        self.is_beside(other) && service(self) == service(other)
+    }
+}
+
+/// The rest follows from the texts.
+impl PartialEq for Project {
+    fn eq(&self, other: &Self) -> bool {
+        self.brokers
+            .iter()
+            .map(|broker| &broker.joined.text)
+            .eq(other.brokers.iter().map(|broker| &broker.joined.text))
+    }
+}
+
+impl Eq for Project {}

@@ -1,0 +1,114 @@
+//! Where the files that a broker's conf file names are in its folder. The paths are those of another machine, or of a
+//! container.
+
+use std::path::{Path, PathBuf};
+
+use super::compose::{Container, Mount};
+use super::tree::{Tree, clean, name, parent};
+use crate::conf::mosquitto::{Disk, OtherFiles};
+
+/// Folders whose files come with an image.
+const OF_IMAGES: [&str; 2] = ["/usr/", "/etc/ssl/"];
+
+#[derive(Debug, Clone)]
+pub(crate) struct Paths {
+    pub tree: Tree,
+    /// The folder of the conf file.
+    pub folder: PathBuf,
+    pub container: Option<Container>,
+}
+
+impl Paths {
+    /// The file or folder that a path means, if it is here.
+    pub fn find(&self, named: &str) -> Result<PathBuf, String> {
+        let container = self.container.as_ref();
+        match self.mount(named) {
+            Some(Mount::Path(path)) if self.tree.exists(&path) => return Ok(path),
+            None if container.is_some_and(|container| !container.is_custom) => {
+                return Err("no volume brings it into the container".to_owned());
+            }
+            Some(Mount::Path(_)) if container.is_some_and(|container| !container.is_custom) => {
+                return Err("it is not in the folder of its volume".to_owned());
+            }
+            _ => {}
+        }
+        // `/etc/mosquitto/certs/a.crt` may be `certs/a.crt` or `a.crt`, beside the conf file or above it.
+        let parts: Vec<_> = named.split(['/', '\\']).filter(|part| !part.is_empty()).collect();
+        let folders = self
+            .folder
+            .ancestors()
+            .take_while(|folder| *folder == self.folder || folder.starts_with(&self.tree.root));
+        let parts = &parts[parts.len().saturating_sub(32)..];
+        let ends = folders.flat_map(|folder| {
+            (0..parts.len()).map(move |from| clean(&folder.join(parts[from..].join("/"))))
+        });
+        let itself = std::path::absolute(named)
+            .ok()
+            .filter(|_| container.is_none() && self.tree.is_on_disk());
+        let in_folder = itself
+            .clone()
+            .filter(|path| Path::new(named).is_absolute() && path.starts_with(&self.tree.root));
+        in_folder
+            .into_iter()
+            .chain(ends)
+            .chain(itself)
+            .find(|path| self.tree.exists(path))
+            .ok_or_else(|| "it is not here".to_owned())
+    }
+
+    fn mount(&self, named: &str) -> Option<Mount> {
+        self.container.as_ref()?.source(named)
+    }
+}
+
+impl OtherFiles for Paths {
+    fn text(&self, path: &str) -> Result<String, String> {
+        match self.mount(path) {
+            Some(Mount::Text(text)) => Ok(text),
+            _ => self.tree.text(&self.find(path)?),
+        }
+    }
+
+    fn names_in(&self, folder: &str) -> Result<Vec<String>, String> {
+        let targets = self.container.iter().flat_map(|container| container.mounts.keys());
+        let mut names: Vec<_> = targets
+            .filter(|target| parent(target) == Path::new(folder))
+            .map(|target| name(target).to_owned())
+            .collect();
+        match self.find(folder).and_then(|folder| self.tree.names_in(&folder)) {
+            Err(why) if names.is_empty() => return Err(why),
+            more => names.extend(more.unwrap_or_default()),
+        }
+        names.sort();
+        names.dedup();
+        Ok(names)
+    }
+
+    fn check(&self, path: &str) -> Result<(), String> {
+        let is_of_image =
+            self.container.is_some() && OF_IMAGES.iter().any(|start| path.starts_with(start));
+        match self.mount(path) {
+            Some(Mount::Text(_) | Mount::Volume) => Ok(()),
+            None if is_of_image => Ok(()),
+            _ if self.tree.is_on_disk() => {
+                Disk::default().check(&self.find(path)?.to_string_lossy())
+            }
+            _ => self.find(path).map(drop),
+        }
+    }
+
+    /// Docker makes the folder of a volume.
+    fn exists(&self, path: &str) -> bool {
+        self.mount(path).is_some()
+            || path.trim_end_matches('/') == "/tmp"
+            || self.find(path).is_ok()
+    }
+
+    fn lossy_text(&self, path: &str) -> Option<String> {
+        self.text(path).ok().or_else(|| Disk::default().lossy_text(self.find(path).ok()?.to_str()?))
+    }
+
+    fn shown(&self, path: &str) -> String {
+        self.find(path).map_or_else(|_| path.to_owned(), |found| self.tree.shown(&found))
+    }
+}

@@ -1,0 +1,299 @@
+//! Searches a folder for what brokers would be started with. It does not know which of them are variants of one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use super::candidates::{self, EXAMPLE, FOREIGN};
+use super::compose::{self, CONF, Container, Image, Mount};
+use super::paths::Paths;
+use super::tree::{LeftOut, Tree, name, parent};
+use super::{Found, Source};
+use crate::conf::cluster_toml;
+use crate::conf::error::Mistake;
+use crate::conf::folder::SCENARIO_FILE;
+
+/// In so many folders above the opened one, compose files are looked for.
+const LEVELS_UP: usize = 3;
+const INCLUDED: &str = "conf.d";
+/// The files of the images. [mosquitto 2.1.2, `docker/`]
+const NO_AUTH: &str = "listener 1883\nallow_anonymous true\n";
+const DASHBOARD: &str = "listener 9883\nprotocol http_api\n";
+
+pub(super) struct Search<'a> {
+    tree: &'a Tree,
+    /// The name of the machine, for the client ids of bridges.
+    host: &'a str,
+    pub found: Vec<Found>,
+    pub left_out: LeftOut,
+    pub mistakes: Vec<Mistake>,
+    /// The names of containers that run no broker of this folder.
+    pub other_hosts: Vec<String>,
+}
+
+impl<'a> Search<'a> {
+    /// Searches all of the tree, or takes `only` this file of it.
+    pub fn run(tree: &'a Tree, only: Option<&Path>, host: &'a str) -> Result<Self, String> {
+        let mut search = Self {
+            tree,
+            host,
+            found: Vec::new(),
+            left_out: Vec::new(),
+            mistakes: Vec::new(),
+            other_hosts: Vec::new(),
+        };
+        let mut files = match only {
+            Some(file) => vec![file.to_owned()],
+            None => tree.walk(
+                |file| candidates::may_be_conf(file) || compose::is_compose(file),
+                &mut search.left_out,
+            )?,
+        };
+        let scenarios: BTreeSet<_> = files
+            .iter()
+            .filter(|file| file.ends_with(SCENARIO_FILE))
+            .map(|file| parent(file).to_owned())
+            .collect();
+        files.retain(|file| !file.ancestors().any(|folder| scenarios.contains(folder)));
+        search
+            .left_out
+            .extend(scenarios.into_iter().map(|folder| (folder, "a scenario: open it by itself")));
+        let (compose, files): (Vec<_>, Vec<_>) =
+            files.into_iter().partition(|file| compose::is_compose(name(file)));
+        search.add_containers(compose, &files);
+        let used = search.used();
+        let (parts, mains): (Vec<_>, Vec<_>) = files
+            .iter()
+            .filter(|file| !used.contains(*file))
+            .partition(|file| parent(file).ends_with(INCLUDED));
+        for file in mains {
+            search.add_file(file, only.is_some());
+        }
+        search.add_included(&parts, only.is_some());
+        // A project may have only examples, and a file with many mistakes looks like that of another program.
+        for reason in [EXAMPLE, FOREIGN] {
+            let is_last_hope = |(file, why): &mut (PathBuf, &str)| {
+                search.found.is_empty()
+                    && *why == reason
+                    && (reason == EXAMPLE || (files.len() == 1 && parent(file) == tree.root))
+            };
+            for (file, _) in search.left_out.extract_if(.., is_last_hope).collect::<Vec<_>>() {
+                search.add_file(&file, true);
+            }
+        }
+        let named: BTreeSet<_> = search.found.iter().flat_map(Found::named_files).collect();
+        // Two files may include each other.
+        let is_part = |found: &Found| {
+            found.paths.container.is_none()
+                && named.contains(&found.path)
+                && !found.text.contains("include_dir")
+        };
+        search.found.retain(|found| !is_part(found));
+        search.left_out.retain(|(file, _)| !named.contains(file));
+        Ok(search)
+    }
+
+    /// The files of the brokers so far.
+    fn used(&self) -> BTreeSet<PathBuf> {
+        self.found
+            .iter()
+            .flat_map(|found| found.named_files().into_iter().chain([found.path.clone()]))
+            .collect()
+    }
+
+    fn read(
+        &self,
+        path: &Path,
+        text: String,
+        source: Source,
+        container: Option<Container>,
+    ) -> Found {
+        let paths = Paths { tree: self.tree.clone(), folder: parent(path).to_owned(), container };
+        Found::read(path, text, source, paths, self.host)
+    }
+
+    /// Adds the brokers of the compose files. Those of files above the folder count if they run one of `confs`.
+    fn add_containers(&mut self, own: Vec<PathBuf>, confs: &[PathBuf]) {
+        let mut folders: BTreeMap<PathBuf, (Vec<PathBuf>, bool)> = BTreeMap::new();
+        for file in own {
+            folders.entry(parent(&file).to_owned()).or_insert((Vec::new(), true)).0.push(file);
+        }
+        for folder in self.tree.root.ancestors().take(LEVELS_UP + 1) {
+            let usual = ["compose", "docker-compose"].map(|stem| {
+                ["yaml", "yml", "override.yaml", "override.yml"]
+                    .map(|end| folder.join(format!("{stem}.{end}")))
+            });
+            folders.entry(folder.to_owned()).or_insert_with(|| {
+                (usual.into_iter().flatten().filter(|file| self.tree.exists(file)).collect(), false)
+            });
+        }
+        for (folder, (files, is_own)) in folders {
+            let mut mistakes = Vec::new();
+            for container in compose::read(self.tree, &files, &mut mistakes).into_iter().flatten() {
+                let found = self
+                    .of_container(&container, &folder, confs, &mut mistakes)
+                    .filter(|found| is_own || confs.contains(&found.path));
+                match found {
+                    Some(found)
+                        if self.found.iter().any(|other| {
+                            other.path == found.path && other.is_same_service(&found)
+                        }) => {}
+                    Some(found) => self.found.push(found),
+                    None => self.other_hosts.extend(container.hosts),
+                }
+            }
+            self.mistakes.extend(mistakes.into_iter().filter(|_| is_own));
+        }
+    }
+
+    fn of_container(
+        &self,
+        container: &Container,
+        folder: &Path,
+        confs: &[PathBuf],
+        mistakes: &mut Vec<Mistake>,
+    ) -> Option<Found> {
+        let others = [
+            "/etc/mosquitto/mosquitto.conf",
+            "/vernemq/etc/vernemq.conf",
+            "/etc/vernemq/vernemq.conf.local",
+        ];
+        let is_mounted = |conf: &&str| matches!(container.source(conf), Some(Mount::Path(path)) if self.tree.exists(&path));
+        let is_named_so = ["mosquitto", "mqtt", "broker", "verne"]
+            .iter()
+            .any(|word| container.service.contains(word));
+        let conf = match (&container.conf, container.image) {
+            _ if container.is_client => return None,
+            (Some(conf), _) => conf,
+            (None, Some(_)) => CONF,
+            (None, None) => {
+                [CONF].into_iter().chain(others).find(is_mounted).filter(|_| is_named_so)?
+            }
+        };
+        let (file, line) = container.place.clone();
+        let mut mistake = |why: &str| {
+            let what = format!(
+                "the conf file of the service `{}` cannot be read: {why}",
+                container.service
+            );
+            let help =
+                "put it there, or correct `volumes`: without it, the container stops at once";
+            mistakes.push(Mistake { line: Some(line), ..Mistake::of_file(&file, what, help) });
+        };
+        let in_compose = |text: &str, source| {
+            Some(self.read(
+                &folder.join(name(Path::new(&file))),
+                text.to_owned(),
+                source,
+                Some(container.clone()),
+            ))
+        };
+        // A script or the user may have put it there.
+        let guess = || match confs
+            .iter()
+            .filter(|file| name(file) == name(Path::new(conf)) && file.starts_with(folder))
+            .collect::<Vec<_>>()[..]
+        {
+            [only] => Some(only.clone()),
+            _ => None,
+        };
+        let path = match container.source(conf) {
+            Some(Mount::Text(text)) => return in_compose(&text, Source::Compose),
+            Some(Mount::Path(path)) if self.tree.exists(&path) => Some(path),
+            Some(Mount::Path(_)) => {
+                mistake("it is not in the folder of its volume");
+                return None;
+            }
+            Some(Mount::Volume) => guess(),
+            None => guess().filter(|_| container.is_custom),
+        };
+        match (path, conf, container.image) {
+            (Some(path), ..) => {
+                let text = self.tree.text(&path).map_err(|why| mistake(&why)).ok()?;
+                Some(self.read(&path, text, Source::File, Some(container.clone())))
+            }
+            (None, "/mosquitto-no-auth.conf", _) => in_compose(NO_AUTH, Source::Image),
+            (None, CONF, Some(Image::V2_1)) => {
+                in_compose(&format!("{NO_AUTH}{DASHBOARD}"), Source::Image)
+            }
+            (None, CONF, _) => in_compose("", Source::Image),
+            (None, ..) => {
+                mistake("no volume brings it into the container");
+                None
+            }
+        }
+    }
+
+    /// Adds a file. Unless it `is_meant`, it must look like that of a broker.
+    fn add_file(&mut self, file: &Path, is_meant: bool) {
+        let (shown, is_toml) =
+            (self.tree.shown(file), file.extension().is_some_and(|end| end == "toml"));
+        match self.tree.text(file) {
+            Err(why)
+                if is_meant
+                    || (!is_toml
+                        && (parent(file) == self.tree.root
+                            || name(file).contains("mosquitto"))) =>
+            {
+                let help = "check the path, and that the file can be read as text in UTF-8";
+                self.mistakes.push(Mistake::of_file(
+                    &shown,
+                    format!("the file cannot be read: {why}"),
+                    help,
+                ));
+            }
+            Err(_) => self.left_out.push((file.to_owned(), "it cannot be read")),
+            Ok(text) if is_toml && !is_meant && !text.contains("[[cluster]]") => {}
+            Ok(text) if is_toml => match cluster_toml::as_conf(&shown, &text) {
+                Ok(text) => self.found.push(self.read(file, text, Source::Toml, None)),
+                Err(mistake) => self.mistakes.push(mistake),
+            },
+            Ok(text) => match candidates::objection(&self.tree.relative(file), &text)
+                .filter(|_| !is_meant)
+            {
+                Some(why) => self.left_out.push((file.to_owned(), why)),
+                None => self.found.push(self.read(file, text, Source::File, None)),
+            },
+        }
+    }
+
+    /// Adds the brokers of files in a `conf.d` that no broker so far includes.
+    fn add_included(&mut self, parts: &[&PathBuf], is_meant: bool) {
+        let mut used = self.used();
+        for &part in parts {
+            let (folder, main) = (parent(part), parent(parent(part)).join("mosquitto.conf"));
+            let objection = self.tree.text(part).map_or(Some("it cannot be read"), |text| {
+                candidates::objection(&self.tree.relative(part), &text)
+            });
+            if used.contains(part) {
+                continue;
+            } else if let Some(why) = objection
+                .filter(|_| !is_meant)
+                .or(used.contains(&main).then_some("no `include_dir` names its folder"))
+            {
+                self.left_out.push((part.clone(), why));
+                continue;
+            }
+            let own =
+                self.tree.text(&main).ok().map(|text| self.read(&main, text, Source::File, None));
+            let of_package = || {
+                self.read(
+                    folder,
+                    format!("persistence true\ninclude_dir {INCLUDED}\n"),
+                    Source::Package,
+                    None,
+                )
+            };
+            match own
+                .into_iter()
+                .chain([of_package()])
+                .find(|found| found.named_files().contains(part))
+            {
+                Some(found) => {
+                    used.extend(found.named_files());
+                    self.found.push(found);
+                }
+                None => self.add_file(part, true),
+            }
+        }
+    }
+}

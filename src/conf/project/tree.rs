@@ -1,0 +1,176 @@
+//! The files of a folder, on the disk or in memory. It only reads, and knows no format.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use crate::conf::mosquitto::{Disk, OtherFiles};
+
+/// The most files and folders that a search looks at.
+const MAX_ENTRIES: usize = 100_000;
+/// The folders of tools. Hidden ones are skipped, too, except those of `FOR_CONTAINERS`.
+const OF_TOOLS: [&str; 8] = [
+    "node_modules",
+    "target",
+    "vendor",
+    "venv",
+    "site-packages",
+    "__pycache__",
+    "__MACOSX",
+    "bower_components",
+];
+const FOR_CONTAINERS: [&str; 2] = [".docker", ".devcontainer"];
+
+/// Paths begin with `root`, and have no `..`.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Tree {
+    /// Absolute on the disk, empty in memory.
+    pub root: PathBuf,
+    /// The root as the user has named it.
+    pub given: PathBuf,
+    memory: Option<Arc<BTreeMap<PathBuf, String>>>,
+}
+
+/// Files that are left out, each with the reason.
+pub(super) type LeftOut = Vec<(PathBuf, &'static str)>;
+
+impl Tree {
+    pub fn on_disk(folder: &Path) -> Self {
+        let root =
+            std::path::absolute(Path::new(".").join(folder)).unwrap_or_else(|_| folder.to_owned());
+        Self { root: clean(&root), given: folder.to_owned(), memory: None }
+    }
+
+    pub fn in_memory(files: &BTreeMap<String, String>) -> Self {
+        let files = files.iter().map(|(path, text)| (path.into(), text.clone()));
+        Self { memory: Some(Arc::new(files.collect())), ..Self::default() }
+    }
+
+    pub fn is_on_disk(&self) -> bool {
+        self.memory.is_none()
+    }
+
+    /// The files in all levels whose names are wanted.
+    pub(super) fn walk(
+        &self,
+        is_wanted: fn(&str) -> bool,
+        left_out: &mut LeftOut,
+    ) -> Result<Vec<PathBuf>, String> {
+        let is_skipped = |name: &str| {
+            OF_TOOLS.contains(&name) || (name.starts_with('.') && !FOR_CONTAINERS.contains(&name))
+        };
+        if let Some(memory) = &self.memory {
+            let paths = memory
+                .keys()
+                .filter(|path| !path.iter().any(|part| is_skipped(&part.to_string_lossy())));
+            return Ok(paths.filter(|path| is_wanted(name(path))).cloned().collect());
+        }
+        let (mut folders, mut found, mut count) = (vec![self.root.clone()], Vec::new(), 0);
+        while let Some(folder) = folders.pop() {
+            let entries = match std::fs::read_dir(&folder) {
+                Ok(entries) => entries,
+                Err(why) if folder == self.root => {
+                    return Err(format!("the folder cannot be read: {why}"));
+                }
+                Err(_) => {
+                    left_out.push((folder, "it cannot be read"));
+                    continue;
+                }
+            };
+            for entry in entries.flatten() {
+                count += 1;
+                if count > MAX_ENTRIES {
+                    return Err(format!("the folder has more than {MAX_ENTRIES} files"));
+                }
+                let (Ok(kind), Ok(name)) = (entry.file_type(), entry.file_name().into_string())
+                else {
+                    continue;
+                };
+                if is_skipped(&name) {
+                    // A broker may have the name of a tool's folder.
+                    found.extend(
+                        Some(entry.path().join("mosquitto.conf"))
+                            .filter(|main| !name.starts_with('.') && main.is_file()),
+                    );
+                } else if kind.is_dir() {
+                    folders.push(entry.path());
+                } else if kind.is_symlink() && entry.path().is_dir() {
+                    found.extend(self.behind_link(entry.path(), left_out));
+                } else if is_wanted(&name) {
+                    found.push(entry.path());
+                }
+            }
+        }
+        found.sort();
+        Ok(found)
+    }
+
+    /// Behind a link to a folder elsewhere, only a `mosquitto.conf` counts. So no search goes round.
+    fn behind_link(&self, link: PathBuf, left_out: &mut LeftOut) -> Option<PathBuf> {
+        let (target, main) = (link.canonicalize().ok()?, link.join("mosquitto.conf"));
+        if parent(&link).canonicalize().ok()?.starts_with(&target) {
+            left_out.push((link, "a link that goes round"));
+            return None;
+        }
+        (!target.starts_with(self.root.canonicalize().ok()?) && main.is_file()).then_some(main)
+    }
+
+    pub fn text(&self, path: &Path) -> Result<String, String> {
+        match &self.memory {
+            Some(memory) => {
+                memory.get(path).cloned().ok_or_else(|| "it is not in the folder".to_owned())
+            }
+            // A pipe or a device might never end.
+            None if path.exists() && !path.is_file() => Err("it is no ordinary file".to_owned()),
+            None => Disk::default().text(&path.to_string_lossy()),
+        }
+    }
+
+    pub fn names_in(&self, folder: &Path) -> Result<Vec<String>, String> {
+        let Some(memory) = &self.memory else {
+            return Disk::default().names_in(&folder.to_string_lossy());
+        };
+        let names =
+            memory.keys().filter(|path| parent(path) == folder).map(|path| name(path).to_owned());
+        self.exists(folder)
+            .then(|| names.collect())
+            .ok_or_else(|| "it is not in the folder".to_owned())
+    }
+
+    pub fn exists(&self, path: &Path) -> bool {
+        let Some(memory) = &self.memory else { return path.exists() };
+        memory.range(path.to_owned()..).next().is_some_and(|(first, _)| first.starts_with(path))
+    }
+
+    /// The path in the folder, with `/` on every system.
+    pub fn relative(&self, path: &Path) -> String {
+        path.strip_prefix(&self.root)
+            .unwrap_or(path)
+            .to_string_lossy()
+            .replace(std::path::MAIN_SEPARATOR, "/")
+    }
+
+    /// The name in messages, by which the user can open the file.
+    pub fn shown(&self, path: &Path) -> String {
+        self.given.join(self.relative(path)).display().to_string()
+    }
+}
+
+pub(crate) fn name(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+pub(crate) fn parent(path: &Path) -> &Path {
+    path.parent().unwrap_or(Path::new(""))
+}
+
+/// The path without `.` and `..`.
+pub(super) fn clean(path: &Path) -> PathBuf {
+    let mut clean = PathBuf::new();
+    for part in path.components().filter(|part| *part != Component::CurDir) {
+        if part != Component::ParentDir || !clean.pop() {
+            clean.push(part);
+        }
+    }
+    clean
+}

@@ -1,0 +1,141 @@
+//! Who can reach each port of a broker, with which login, and which lines decide that.
+
+use super::mosquitto::{Config, DEFAULT_PORT, Listener};
+use super::project::compose::{Container, Published};
+use crate::broker::is_loopback;
+use crate::broker::transport::Protocol;
+
+/// The titles of the columns of [`Reach::cells`].
+pub(crate) const COLUMNS: [&str; 6] =
+    ["port", "this machine", "other containers", "the network", "login", "decided by"];
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Reach {
+    /// Without a `listener` line, its line is 0.
+    pub listener: Listener,
+    pub from_machine: bool,
+    pub from_containers: bool,
+    pub from_network: bool,
+    /// The entry of `ports` in a compose file.
+    pub published: Option<Published>,
+    pub login: Login,
+    /// Files and lines, in words.
+    places: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Login {
+    None,
+    Password,
+    Certificate,
+    Plugin,
+    Impossible,
+}
+
+impl Config {
+    /// The container of the broker, if it has a network of its own.
+    pub(crate) fn container(&self) -> Option<&Container> {
+        self.site()?.container.as_ref().filter(|container| !container.has_host_network)
+    }
+
+    /// A row for each port.
+    pub(crate) fn reach(&self) -> Vec<Reach> {
+        let default = self
+            .listeners
+            .is_empty()
+            .then(|| Listener::new(DEFAULT_PORT, Some("localhost".to_owned()), 0));
+        self.listeners
+            .iter()
+            .cloned()
+            .chain(default)
+            .map(|listener| self.reach_of(listener))
+            .collect()
+    }
+
+    fn reach_of(&self, listener: Listener) -> Reach {
+        let is_open = listener.bind_address.as_deref().is_none_or(|host| !is_loopback(host));
+        let ports = self.container().into_iter().flat_map(|container| &container.ports);
+        let published = ports
+            .filter(|ports| ports.inside.contains(&listener.port))
+            .min_by_key(|ports| ports.is_local)
+            .cloned();
+        let access = self.settings.access.at(Some(listener.port));
+        let has_plugin = ["plugin", "global_plugin", "plugin_use", "psk_file"]
+            .iter()
+            .any(|option| self.lines.options.contains_key(option));
+        let login = match &access.users {
+            _ if listener.transport.tls.as_ref().is_some_and(|tls| tls.clients.is_some()) => {
+                Login::Certificate
+            }
+            _ if access.allow_anonymous => Login::None,
+            Some(_) => Login::Password,
+            None if has_plugin => Login::Plugin,
+            None => Login::Impossible,
+        };
+        let lines = [Some(&listener.line), self.origins.logins.get(&listener.line)]
+            .into_iter()
+            .flatten()
+            .filter(|line| **line > 0);
+        let mut places: Vec<_> = lines
+            .map(|line| self.at(*line))
+            .chain(published.iter().map(|ports| (&*ports.place.0, ports.place.1)))
+            .collect();
+        places.dedup();
+        let files = places.chunk_by(|one, other| one.0 == other.0).map(|lines| {
+            format!(
+                "{}:{}",
+                super::project::tree::name(lines[0].0.as_ref()),
+                lines.iter().map(|(_, line)| line.to_string()).collect::<Vec<_>>().join(",")
+            )
+        });
+        let places = (listener.line == 0)
+            .then(|| "no `listener` line".to_owned())
+            .into_iter()
+            .chain(files)
+            .collect::<Vec<_>>()
+            .join("; ");
+        let is_inside = self.container().is_some();
+        Reach {
+            from_machine: !is_inside || (is_open && published.is_some()),
+            from_containers: is_open,
+            from_network: is_open
+                && (!is_inside || published.as_ref().is_some_and(|ports| !ports.is_local)),
+            listener,
+            published,
+            login,
+            places,
+        }
+    }
+}
+
+impl Reach {
+    pub fn cells(&self) -> [String; 6] {
+        let Listener { port, transport, .. } = &self.listener;
+        let protocol = match transport.protocol {
+            Protocol::Mqtt => "",
+            Protocol::WebSockets => " WebSocket",
+            Protocol::Http => " HTTP",
+        };
+        let moved = self.published.as_ref().filter(|ports| ports.text != format!("{port}:{port}"));
+        let moved = moved.map(|ports| format!(" ({})", ports.text)).unwrap_or_default();
+        let port =
+            format!("{port}{protocol}{}{moved}", if transport.tls.is_some() { " TLS" } else { "" });
+        let login = match self.login {
+            Login::None => "no password",
+            Login::Password => "password",
+            Login::Certificate => "certificate",
+            Login::Plugin => "a plugin or a key",
+            Login::Impossible => "refuses all",
+        };
+        let word = |can: bool| if can { "yes" } else { "no" };
+        [
+            &port,
+            word(self.from_machine),
+            word(self.from_containers),
+            word(self.from_network),
+            login,
+            &self.places,
+        ]
+        .map(str::to_owned)
+    }
+}

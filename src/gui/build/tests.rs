@@ -1,0 +1,266 @@
+//! Building and saving: what gets to the disk, and what never does.
+
+use std::path::Path;
+
+use super::*;
+use crate::conf::edit::{SensorText, Template};
+use crate::conf::security::Tls;
+use crate::conf::{Folder, builtin, save};
+use crate::gui::outbox::Outbox;
+use crate::mqtt::{BridgeRule, Direction, QoS};
+
+const MAIN: &str = "# Mine\r\nlistener 8883 10.0.0.7\r\ncertfile /etc/a.crt\r\nkeyfile /etc/a.key\r\nallow_anonymous false\r\npassword_file /etc/users\r\ninclude_dir /etc/mosquitto/conf.d";
+const UP: &str = "connection up\naddress mqtt.example.com:8883 # the cloud\nremote_username ann\nremote_password hidden\ntopic a/# out 1\nbridge_cafile /etc/up.crt\n";
+
+struct Builder {
+    files: Files,
+    saving: Saving,
+    outbox: Outbox,
+}
+
+impl Builder {
+    fn new(folder: Folder) -> Self {
+        let (outbox, _) = Outbox::new(&egui::Context::default(), crossbeam_channel::unbounded().0);
+        let disk =
+            Disk { save_as: Folder::save_as, replace_text: save::replace_text, ..Disk::default() };
+        Self {
+            saving: Saving::new(&folder),
+            files: Files::new(Source { disk, ..Source::new(folder, "lab") }),
+            outbox,
+        }
+    }
+
+    fn open(path: &Path) -> Self {
+        Self::new(Folder::read(path).expect("a folder"))
+    }
+
+    /// A garden with a bridge to a display in the house.
+    fn garden() -> Self {
+        let mut builder = Self::new(Folder::builtin(builtin::EMPTY).expect("a scenario"));
+        builder.change(|folder| folder.add_board(Template::Sensors, "Garden"));
+        builder.change(|folder| folder.add_board(Template::Display, "House"));
+        builder.change(|folder| folder.add_bridge("garden", "house", None));
+        builder
+    }
+
+    fn change<T>(&mut self, edit: impl FnOnce(&mut Folder) -> Result<T, String>) {
+        self.files.change("A change", &self.outbox, edit).unwrap_or_else(|why| panic!("{why}"));
+    }
+
+    fn type_in(&mut self, file: &str, old: &str, new: &str) {
+        let text = self.files.source.folder.files.get_mut(file).expect("a file");
+        assert!(text.contains(old), "{text}");
+        *text = text.replacen(old, new, 1);
+    }
+
+    fn text(&self, file: &str) -> &str {
+        &self.files.source.folder.files[file]
+    }
+
+    fn save(&mut self) {
+        self.saving.begin(SaveAction::Save, &mut self.files);
+    }
+
+    fn save_with(&mut self, path: Option<&Path>, answer: impl FnOnce(&mut save_dialog::Dialog)) {
+        self.saving.begin(
+            if path.is_some() { SaveAction::SaveAs } else { SaveAction::Machines },
+            &mut self.files,
+        );
+        let mut dialog = self.saving.dialog.take().expect("a dialog");
+        dialog.path = path.map(|path| path.display().to_string());
+        answer(&mut dialog);
+        self.saving.finish(&mut dialog, &mut self.files, &self.outbox).expect("it is saved");
+    }
+}
+
+fn site(bridges: &str) -> tempfile::TempDir {
+    let root = tempfile::tempdir().expect("a folder");
+    let files = [("mosquitto.conf", MAIN), ("conf.d/up.conf", bridges)]
+        .map(|(name, text)| (name.to_owned(), text.to_owned()));
+    Folder::of("", files.into()).save_as(&root.path().join("site")).expect("the files");
+    root
+}
+
+fn read(root: &tempfile::TempDir, file: &str) -> String {
+    std::fs::read_to_string(root.path().join(file)).expect(file)
+}
+
+#[test]
+fn only_the_change_gets_into_the_files_of_an_existing_system() {
+    let root = site(UP);
+    let mut builder = Builder::open(&root.path().join("site"));
+    builder.type_in("mosquitto.conf", "out 1", "out 2");
+    builder.files.source.folder.keep(&root.path().join(save::DRAFT)).expect("a draft");
+    builder.save();
+    builder.save_with(Some(&root.path().join("new")), |_| {});
+    Builder::open(&root.path().join(save::DRAFT))
+        .save_with(Some(&root.path().join("later")), |_| {});
+    for folder in ["site", "new/machines/mosquitto", "later/machines/mosquitto"] {
+        assert_eq!(read(&root, &format!("{folder}/mosquitto.conf")), MAIN);
+        assert_eq!(read(&root, &format!("{folder}/conf.d/up.conf")), UP.replace("out 1", "out 2"));
+    }
+    let mut again = Builder::open(&root.path().join("new"));
+    again.type_in("mosquitto.conf", "listener 8883", "listener 9000");
+    again.save();
+    assert_eq!(read(&root, "new/machines/mosquitto/mosquitto.conf"), MAIN.replace("8883", "9000"));
+    assert!(
+        again
+            .files
+            .source
+            .folder
+            .without_secrets()
+            .own_files()
+            .values()
+            .all(|text| !text.contains("hidden"))
+    );
+}
+
+#[test]
+fn bridges_come_and_go_with_their_tls() {
+    let other = UP.replace("up", "other").replace("a/#", "b/#");
+    let root = site(&format!("{UP}{other}"));
+    let mut builder = Builder::open(&root.path().join("site"));
+    builder.change(|folder| folder.remove_bridge("up"));
+    builder.save();
+    assert_eq!(read(&root, "site/conf.d/up.conf"), other);
+    builder.change(|folder| folder.add_bridge("mosquitto", "mqtt", None));
+    builder.save();
+    let text = read(&root, "site/conf.d/up.conf");
+    assert!(
+        text.starts_with(&other)
+            && text
+                .contains("_to_mqtt\naddress mqtt.example.com:8883\nbridge_cafile /etc/up.crt\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_pasted_conf_file_keeps_its_address_and_its_tls() {
+    let (root, mut builder) = (site(""), Builder::garden());
+    builder.change(|folder| folder.paste(UP));
+    builder.save_with(Some(&root.path().join("new")), |_| {});
+    assert_eq!(read(&root, "new/machines/pasted/mosquitto.conf"), UP);
+}
+
+#[test]
+fn the_change_of_another_program_is_overwritten_only_after_a_question() {
+    let root = site(UP);
+    let mut builder = Builder::open(&root.path().join("site"));
+    builder.type_in("mosquitto.conf", "out 1", "out 2");
+    builder.type_in("mosquitto.conf", "Mine", "Ours");
+    std::fs::write(root.path().join("site/mosquitto.conf"), "theirs").expect("a file");
+    builder.save();
+    assert_eq!(
+        (&*read(&root, "site/mosquitto.conf"), &*read(&root, "site/conf.d/up.conf")),
+        ("theirs", UP)
+    );
+    let (changes, _) = builder.saving.conflict.take().expect("a question");
+    builder.saving.write(&changes, &mut builder.files);
+    assert_eq!(read(&root, "site/mosquitto.conf"), MAIN.replace("Mine", "Ours"));
+}
+
+#[test]
+fn secrets_are_the_owners_and_stay_when_a_machine_moves() {
+    let (root, mut builder) = (site(""), Builder::garden());
+    builder.change(|folder| folder.rename_board("house", "Ä \"🏠\"\nlistener 1"));
+    builder.save_with(Some(&root.path().join("new")), |dialog| dialog.security.tls = Tls::New);
+    assert!(!read(&root, "new/machines/house/mosquitto.conf").contains("\nlistener 1"));
+    #[cfg(unix)]
+    for file in
+        [".json", "/logins.txt", "/garden/mosquitto.conf", "/house/passwords", "/house/server.key"]
+    {
+        let file = root.path().join(format!("new/machines{file}"));
+        assert_eq!(
+            std::os::unix::fs::MetadataExt::mode(&file.metadata().expect("a file")) & 0o777,
+            0o600,
+            "{}",
+            file.display()
+        );
+    }
+    let texts = || {
+        ["garden/mosquitto.conf", "garden/ca.crt", "house/server.crt"]
+            .map(|file| read(&root, &format!("new/machines/{file}")))
+    };
+    let [conf, authority, certificate] = texts();
+    Builder::open(&root.path().join("new"))
+        .save_with(None, |dialog| dialog.machines[1].2 = "mqtt://10.0.0.9/".to_owned());
+    assert!(conf.contains("address house.local:8883\n") && texts()[2] != certificate);
+    assert_eq!(texts()[..2], [conf.replace("house.local", "10.0.0.9"), authority]);
+}
+
+#[test]
+fn undo_takes_back_one_thing() {
+    let mut builder = Builder::garden();
+    builder.type_in("garden.conf", "out 2", "out oops");
+    for (is_undo, expected) in [
+        (true, (true, false)),
+        (true, (false, false)),
+        (false, (true, false)),
+        (false, (true, true)),
+    ] {
+        builder.files.step(is_undo, &builder.outbox).expect("a step");
+        assert_eq!(
+            (
+                builder.text("garden.conf").contains("connection"),
+                builder.text("garden.conf").contains("oops")
+            ),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_display_follows_copies_prefixes_and_new_names() {
+    let mut builder = Builder::garden();
+    builder.change(|folder| folder.paste(&folder.copy_board("garden")?));
+    builder.change(|folder| {
+        folder.show_sensors(
+            "house",
+            &folder.shown_sensors("house").into_iter().map(|(id, _)| id).collect(),
+        )
+    });
+    let air = |values: &str| SensorText { name: "warm air".to_owned(), values: values.to_owned() };
+    builder.change(|folder| folder.edit_sensor("garden_sensors", 0, &air("10 to 40")));
+    builder.change(|folder| folder.edit_sensor("garden_sensors_2", 0, &air("")));
+    builder.change(|folder| folder.set_sensor_key("garden_sensors", 0, "unit", "°C"));
+    builder.change(|folder| folder.set_sensor_key("garden_sensors", 0, "every", "60,5 s"));
+    builder.type_in("garden.conf", "out 2", "both 2");
+    let rule = |direction, prefix| {
+        BridgeRule::new("garden/warm air", direction, QoS::ExactlyOnce, "", prefix).expect("a rule")
+    };
+    builder.change(|folder| {
+        folder.change_direction(
+            "garden_to_house",
+            &rule(Direction::Both, ""),
+            Direction::Out,
+            Some(&rule(Direction::Out, "far/")),
+        )
+    });
+    let system = builder.files.system().expect("a system");
+    assert_eq!(system.hosts[2].title, "Garden 2");
+    let mut world = crate::world::sim::World::new(system, 1).expect("a world");
+    world.run_until(std::time::Duration::from_secs(20));
+    let (_, display) = world
+        .program_states()
+        .find(|(name, _)| name.as_str() == "house_values")
+        .expect("a display");
+    assert_eq!(
+        display
+            .sensors()
+            .map(|sensor| format!("{}: {}", sensor.name, sensor.words()))
+            .collect::<Vec<_>>(),
+        ["garden warm air: 25 °C", "garden_2 warm air: OK"],
+        "{:?}",
+        builder.files.source.folder.files
+    );
+    assert!(crate::world::condition::holds(
+        &crate::conf::scenario::Condition::Agree,
+        &world.snapshot()
+    ));
+    let dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
+    assert!(
+        dialog.findings[0].message.contains("2.0 takes no topic with a blank"),
+        "{:?}",
+        dialog.findings
+    );
+}

@@ -1,0 +1,85 @@
+//! The unsaved systems of a page, in the browser's storage. The desktop keeps them in folders.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::conf::Folder;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Drafts {
+    /// The newest one first.
+    all: Vec<Draft>,
+    /// The files of the system that is shown. Those in its run have no secrets, and so cannot be saved.
+    shown: Option<Draft>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Draft {
+    /// The titles of its boards and the time; empty before the first change.
+    label: String,
+    name: String,
+    files: BTreeMap<String, String>,
+}
+
+impl Drafts {
+    pub fn labels(&self) -> Vec<String> {
+        self.all.iter().map(|draft| draft.label.clone()).collect()
+    }
+
+    /// Remembers the system that is shown.
+    pub fn update(&mut self, folder: &Folder, is_changed: bool) {
+        let files = folder.own_files();
+        let Some(old) = self
+            .shown
+            .take_if(|old| old.files != files)
+            .map(|old| old.label)
+            .or(self.shown.is_none().then(String::new))
+        else {
+            return;
+        };
+        self.discard(&old);
+        let label = if is_changed || !old.is_empty() { label(folder, &now()) } else { old };
+        let is_taken = self.all.iter().any(|draft| draft.label == label);
+        let label = if is_taken { format!("{label} ({})", self.all.len() + 1) } else { label };
+        let draft = self.shown.insert(Draft { label, name: folder.name.clone(), files });
+        self.all.splice(..0, (!draft.label.is_empty()).then(|| draft.clone()));
+    }
+
+    pub fn discard(&mut self, label: &str) {
+        self.all.retain(|draft| draft.label != label);
+    }
+
+    /// Another system is shown from now on: the draft with this label, if there is one.
+    pub fn open(&mut self, label: &str) {
+        self.shown = self.all.iter().find(|draft| draft.label == label).cloned();
+    }
+
+    pub fn shown(&self) -> Option<Folder> {
+        self.shown
+            .as_ref()
+            .and_then(|draft| Folder::from_files(&draft.name, &draft.files, &[]).ok())
+    }
+}
+
+/// What the user knows an unsaved system by.
+pub fn label(folder: &Folder, time: &str) -> String {
+    let scenario = folder.scenario().parse::<toml::Table>().unwrap_or_default();
+    let boards = scenario.get("board").and_then(toml::Value::as_array).into_iter().flatten();
+    let boards = crate::conf::project::listed(
+        boards.filter_map(|board| Some(board.get("title")?.as_str()?.to_owned())),
+    );
+    format!(
+        "Unsaved, {time}: {} ({boards})",
+        scenario.get("title").and_then(toml::Value::as_str).unwrap_or_default()
+    )
+}
+
+fn now() -> String {
+    #[cfg(target_arch = "wasm32")]
+    return eframe::web_sys::js_sys::Date::new_0()
+        .to_locale_string("sv", &eframe::wasm_bindgen::JsValue::UNDEFINED)
+        .into();
+    #[cfg(not(target_arch = "wasm32"))]
+    "today".to_owned()
+}

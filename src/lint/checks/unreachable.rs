@@ -1,0 +1,138 @@
+//! Finds brokers that their clients or bridges cannot reach.
+
+use crate::broker::Address;
+use crate::broker::transport::Protocol;
+use crate::conf::mosquitto::{Config, TLS_PORT};
+use crate::conf::project::compose::CONF;
+use crate::conf::project::{Lead, Source};
+use crate::lint::system::Link;
+use crate::lint::{Check, Findings, Severity, System};
+
+pub(super) static CHECK: Check = Check {
+    id: "unreachable",
+    about: "a port that its clients or a bridge cannot reach, or not with their protocol",
+    why: "Without a `listener` line, or on 127.0.0.1, mosquitto accepts only programs of its own machine. In a container, \
+          these are the programs of that container: also a port that Docker publishes answers \"connection refused\". \
+          Containers dial each other at their own ports, not at the published ones. A bridge uses TLS only with \
+          `bridge_cafile`, `bridge_capath` or `bridge_tls_use_os_certs`, whatever its port is.",
+    find,
+};
+
+fn find(system: &System, found: &mut Findings) {
+    system.nodes.iter().for_each(|node| of_broker(&node.conf, found));
+    for link in system.links() {
+        if let Some((what, fix)) =
+            link.settings.addresses.iter().find_map(|address| of_bridge(system, &link, address))
+        {
+            let what = format!("bridge {} never connects: {what}", link.settings.name);
+            found.add(Severity::Warning, link.at(link.lines.line_or_start("address")), what, fix);
+        }
+    }
+}
+
+fn of_broker(conf: &Config, found: &mut Findings) {
+    let Some(site) = conf.site() else { return };
+    let open = "`listener 1883`, and a `password_file` or `allow_anonymous true`";
+    let Some(container) = conf.container() else {
+        if conf.listeners.is_empty() {
+            let what =
+                "without a `listener` line, only programs of the broker's own machine can connect";
+            found.add(
+                Severity::Note,
+                (&conf.file, None),
+                what,
+                format!("for other machines, add {open}"),
+            );
+        }
+        return;
+    };
+    for port in conf.reach().iter().filter(|port| !port.from_containers) {
+        let (line, number) = (port.listener.line, port.listener.port);
+        let (why, fix) = match line {
+            0 if site.source == Source::Image => (
+                "the conf file of its image has no `listener`",
+                format!("mount a conf file at {CONF}, with {open}"),
+            ),
+            0 => ("there is no `listener` line", format!("add {open}")),
+            _ if port.published.is_none() && conf.listeners.len() > 1 => continue,
+            _ => {
+                ("it listens on the container's own loopback", format!("write `listener {number}`"))
+            }
+        };
+        let what = format!(
+            "port {number} refuses everybody outside the container `{}`: {why}",
+            container.service
+        );
+        found.add(Severity::Warning, conf.at(line.max(1)), what, fix);
+    }
+    let is_used = |ports: &std::ops::RangeInclusive<u16>| {
+        conf.ports().iter().any(|port| ports.contains(port))
+    };
+    let severity = if container.ports.iter().any(|ports| is_used(&ports.inside)) {
+        Severity::Note
+    } else {
+        Severity::Warning
+    };
+    for ports in container.ports.iter().filter(|ports| !is_used(&ports.inside)) {
+        let what = format!(
+            "`{}` leads to a port on which `{}` does not listen",
+            ports.text, container.service
+        );
+        found.add(
+            severity,
+            (&ports.place.0, ports.place.1),
+            what,
+            "add a `listener` for it, or remove this port",
+        );
+    }
+}
+
+/// What is wrong with an address, and what to do.
+fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(String, String)> {
+    let has_tls = link.settings.tls.is_some() || link.lines.options.contains_key("bridge_psk");
+    let add_tls =
+        "add `bridge_cafile FILE`, or `bridge_capath /etc/ssl/certs` for a well-known authority"
+            .to_owned();
+    let lead = link.conf.site().and_then(|site| site.leads.get(address));
+    if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
+        let fix = "write the name of the other service, or `host.docker.internal` for the machine";
+        return Some((format!("`{}` is its own container", address.host), fix.to_owned()));
+    }
+    let Some((remote, port)) =
+        lead.and_then(Lead::broker).and_then(|(at, port)| Some((system.nodes.get(at)?, port)))
+    else {
+        let lacks_tls = address.port == TLS_PORT && !has_tls && link.remote_node.is_none();
+        return lacks_tls
+            .then(|| (format!("port {TLS_PORT} is for TLS, and no option turns TLS on"), add_tls));
+    };
+    let (name, ports) = (&remote.name, remote.conf.reach());
+    let Some(reach) =
+        ports.iter().filter(|own| own.listener.port == port).max_by_key(|own| own.from_containers)
+    else {
+        let fix = format!("write `address {}:{}`", address.host, ports[0].listener.port);
+        return matches!(lead, Some(Lead::Named(..)))
+            .then(|| (format!("{name} does not listen on port {port}"), fix));
+    };
+    let (transport, has_key) =
+        (&reach.listener.transport, remote.conf.lines.options.contains_key("psk_hint"));
+    if !(reach.from_containers || (address.is_loopback() && reach.from_machine)) {
+        Some((
+            format!("{name} accepts only programs of its own machine"),
+            format!("in {}, write `listener {port}` without an address", remote.conf.file),
+        ))
+    } else if transport.protocol != Protocol::Mqtt {
+        Some((
+            format!("port {port} of {name} is not for plain MQTT"),
+            "dial a listener with `protocol mqtt`".to_owned(),
+        ))
+    } else if transport.tls.is_some() && !has_tls {
+        Some((format!("{name} expects TLS on port {port}"), add_tls))
+    } else {
+        (has_tls && transport.tls.is_none() && !has_key).then(|| {
+            (
+                format!("{name} has no TLS on port {port}"),
+                "give that listener a `certfile` and a `keyfile`".to_owned(),
+            )
+        })
+    }
+}
