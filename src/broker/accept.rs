@@ -7,6 +7,7 @@ use super::Broker;
 use super::acl::Action;
 use super::aliases::Aliases;
 use super::connection::{Connection, PeerKind};
+use super::differences::Difference;
 use super::durable::{Expiry, Record, SessionKind, StoredWill};
 use super::event::Event;
 use super::http::{HEALTH, is_for_http};
@@ -19,6 +20,7 @@ use super::sessions::SessionKey;
 use super::settings::Limits;
 use super::timers::Timer;
 use crate::defect::{self, Defect};
+use crate::mqtt::codec::MAX_PACKET_SIZE;
 use crate::mqtt::packet::{self, ConnAck, Connect, ProtocolLevel};
 use crate::mqtt::{ClientId, Packet, Properties, Property, Reason};
 
@@ -83,6 +85,8 @@ impl Broker {
         };
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.level = connect.level;
+            connection.omits_reasons =
+                self.settings.limits.has(Difference::Packets) && !is_for_http(&connect);
         }
         if let Some((reaction, reason, text)) = self.service_refusal(&connect) {
             let answer = Some(reason).filter(|_| reaction == Reaction::Refuses);
@@ -90,7 +94,7 @@ impl Broker {
         }
         match self.check_connect(conn, &connect) {
             Ok(client) => {
-                self.close_previous_connection(&client);
+                self.close_previous_connection(&client, connect.clean_start);
                 match self.closing_session(&client) {
                     None => self.connect(conn, &client, &connect),
                     session => self.block(conn, Packet::Connect(connect), session),
@@ -219,13 +223,29 @@ impl Broker {
             let reason = if v5 { Reason::RetainNotSupported } else { Reason::NotAuthorized };
             return Err((reason, "the will is retained, which is not available"));
         }
+        if let Some(reason) =
+            self.size_refusal(&will.payload).filter(|_| limits.has(Difference::Packets))
+        {
+            return Err((
+                if v5 { reason } else { Reason::NotAuthorized },
+                "the will is above message_size_limit",
+            ));
+        }
         Ok(())
     }
 
     /// [MQTT-3.1.3-6]
     fn new_client_id(&mut self, prefix: &str) -> ClientId {
         loop {
-            let id = ClientId::new(&format!("{prefix}{:016x}", self.random.next_u64()));
+            let mut digits = format!("{:016x}", self.random.next_u64());
+            if self.settings.limits.has(Difference::Packets) {
+                // It has the form of a UUID.
+                digits = format!("{digits}{:016x}", self.random.next_u64()).to_uppercase();
+                for at in [20, 16, 12, 8] {
+                    digits.insert(at, '-');
+                }
+            }
+            let id = ClientId::new(&format!("{prefix}{digits}"));
             if self.sessions.find(&id).is_none() {
                 return id;
             }
@@ -233,10 +253,16 @@ impl Broker {
     }
 
     /// [MQTT-3.1.4-3]
-    fn close_previous_connection(&mut self, client: &ClientId) {
-        if let Some(key) = self.sessions.find(client)
-            && let Some(old) = self.sessions[key].conn
+    fn close_previous_connection(&mut self, client: &ClientId, clean: bool) {
+        let Some(key) = self.sessions.find(client) else { return };
+        let session = &mut self.sessions[key];
+        let is_delayed = session.will.as_ref().is_some_and(|will| will.stored.delay_s > 0);
+        if (is_delayed || !clean && session.expiry != Expiry::Seconds(0))
+            && self.settings.limits.has(Difference::NoWillAtTakeover)
         {
+            session.set_will(None, &mut self.journal);
+        }
+        if let Some(old) = session.conn {
             let text = "another connection has taken over the client id";
             self.close_with_reason(old, Reason::SessionTakenOver, text);
         }
@@ -264,6 +290,9 @@ impl Broker {
         self.sessions[key].set_will(will, &mut self.journal);
         self.set_up_connection(conn, key, connect);
         let clean_session = expiry == Expiry::Seconds(0);
+        if !connect.clean_start {
+            self.journal.count_change();
+        }
         self.emit_event(Event::Connected {
             client: client.clone(),
             conn,
@@ -306,14 +335,16 @@ impl Broker {
         };
         let properties = &connect.properties;
         let incoming = if connect.level == ProtocolLevel::V5 { limits.max_topic_alias } else { 0 };
-        let outgoing =
-            properties.topic_alias_maximum().unwrap_or(0).min(limits.max_topic_alias_broker);
+        let outgoing = properties.topic_alias_maximum().unwrap_or(0).min(limits.outgoing_aliases());
         let connection = self.connections.get_mut(&conn).expect("the connection is open");
         connection.peer = PeerKind::Client(key);
         connection.inactivity_timeout = timeout;
         connection.bridge_bit = connect.bridge;
         connection.set_max_packet_size(properties);
-        connection.receive_maximum = limits.max_inflight_messages;
+        // Its state message makes mosquitto's bridge send one message too many, on each connection.
+        let is_bridge = connect.will.as_ref().is_some_and(|will| will.message.payload == "0");
+        let is_checked = !is_bridge && !limits.has(Difference::ReceiveMaximum);
+        connection.receive_maximum = if is_checked { limits.max_inflight_messages } else { 0 };
         connection.wants_reasons = properties.request_problem_information() != Some(0);
         connection.aliases = Aliases::new(incoming, outgoing);
         connection.is_for_http = is_for_http(connect);
@@ -367,6 +398,10 @@ impl Broker {
         if seconds != connect.keep_alive_s {
             all.push(Property::ServerKeepAlive(seconds)); // [MQTT-3.1.2-21]
         }
+        if limits.has(Difference::Packets) {
+            all.retain(|property| place_in_connack(property).is_some());
+            all.sort_by_key(place_in_connack);
+        }
         Properties::of(&all)
     }
 
@@ -380,9 +415,10 @@ impl Broker {
     ) -> (SessionKey, bool) {
         if let Some(key) = self.sessions.find(client) {
             let session = &mut self.sessions[key];
-            // After a restart, a session that ended with its connection waits with its will.
+            // A session that ended with its connection may still wait with its will.
             let expired = session.ends_at.is_some_and(|at| at <= self.now)
-                || session.expiry == Expiry::Seconds(0) && session.is_restored();
+                || session.expiry == Expiry::Seconds(0)
+                    && (session.is_restored() || session.ends_at.is_some());
             if session.will_awaits_client {
                 session.set_will(None, &mut self.journal);
             }
@@ -434,6 +470,20 @@ impl Broker {
             self.close_with_reason(conn, Reason::KeepAliveTimeout, text);
         }
     }
+}
+
+/// Where mosquitto has a property in CONNACK, if it sends it.
+fn place_in_connack(property: &Property<'_>) -> Option<u8> {
+    Some(match property {
+        Property::SessionExpiryInterval(_) => return None,
+        Property::MaximumPacketSize(size) if *size as usize >= MAX_PACKET_SIZE => return None,
+        Property::ServerKeepAlive(_) => 0,
+        Property::TopicAliasMaximum(_) => 1,
+        Property::AssignedClientIdentifier(_) => 2,
+        Property::RetainAvailable(_) => 3,
+        Property::MaximumPacketSize(_) => 4,
+        _ => 5,
+    })
 }
 
 fn expiry_of(connect: &Connect) -> Expiry {

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Broker;
+use super::differences::Difference;
 use super::durable::{Digest, Subscription};
-use super::event::Cause;
+use super::event::{Cause, DropReason, Event, IncomingPacket};
 use super::io::{BridgeNumber, ConnId};
 use super::journal::NumberedMessage;
 use super::route::Publisher;
@@ -19,7 +20,10 @@ use super::status::{BridgeState, BridgeStatus};
 use crate::broker::pending_delivery::DeliveryOptions;
 use crate::defect::{self, Defect};
 use crate::mqtt::packet::{ProtocolLevel, Publish};
-use crate::mqtt::{Direction, Filter, Message, PacketId, QoS, Reason};
+use crate::mqtt::{Direction, Filter, Message, PacketId, QoS, Reason, Topic};
+
+/// The topic and the QoS that a message of the remote broker has here, and its packet for the trace.
+type LocalForm = (Topic, QoS, Option<Box<IncomingPacket>>);
 
 #[derive(Debug, Clone)]
 pub struct Bridge {
@@ -29,6 +33,11 @@ pub struct Bridge {
     pub deadline: Option<Duration>,
     /// Index of the address in use, or of the last one tried.
     pub address_index: usize,
+    /// When [`Timer::Probe`](super::timers::Timer::Probe) is due.
+    pub probe_at: Option<Duration>,
+    /// The connection that only tests the first address.
+    pub probe: Option<ConnId>,
+    pub has_dialled: bool,
     /// The last wait between two dials. The next wait grows from it.
     pub last_wait: Duration,
     /// Whether the bridge dials again at once if the present try fails.
@@ -80,6 +89,9 @@ impl Bridge {
             link: Link::Waiting { reason: "not dialled yet".to_owned() },
             deadline: None,
             address_index: 0,
+            probe_at: None,
+            probe: None,
+            has_dialled: false,
             last_wait: Duration::ZERO,
             retries_at_once: false,
             accepts_bridge_bit: true,
@@ -168,41 +180,78 @@ impl Broker {
             return;
         }
         let key = self.bridges[bridge.0].session;
+        if let Some(answer) = self
+            .size_refusal(&publish.payload)
+            .filter(|_| self.settings.limits.has(Difference::Packets))
+        {
+            let (client, topic) = (self.sessions[key].client.clone(), publish.topic.clone());
+            self.emit_event(Event::Dropped {
+                message: None,
+                client,
+                topic,
+                qos: publish.qos,
+                reason: DropReason::TooLarge,
+            });
+            return self.accept_publish(conn, key, &publish, &publish.topic, |_| answer);
+        }
         if self.hold(conn, key, &publish) {
             return;
         }
-        let is_node = self.is_bridge_to_node(key);
+        let local = self.local_form(bridge, conn, &publish);
+        let topic = local.as_ref().map_or(&publish.topic, |(topic, ..)| topic).clone();
+        self.accept_publish(conn, key, &publish, &topic, |broker| {
+            broker.publish_from_link(bridge, &publish, local);
+            // Also without a rule for it: otherwise the remote broker would send it for ever.
+            Reason::Success
+        });
+    }
+
+    /// None if no rule matches: then the subscription is one of earlier rules.
+    pub(super) fn local_form(
+        &self,
+        bridge: BridgeNumber,
+        conn: ConnId,
+        publish: &Publish,
+    ) -> Option<LocalForm> {
         let rules = &self.bridge_settings(bridge).rules;
         let matching = rules.matching(Direction::In, &publish.topic).into_iter();
         let rule = matching.map(|at| &rules[at]).max_by_key(|rule| rule.qos());
-        let local = rule.and_then(|rule| {
-            let topic = rules.rename(Direction::In, &publish.topic)?;
-            let packet = self.incoming_packet(conn, &publish, Some(rule));
-            Some((topic, publish.qos.min(rule.qos()), packet))
-        });
-        let client = self.sessions[key].client.clone();
-        let topic = local.as_ref().map_or(&publish.topic, |(topic, ..)| topic).clone();
-        self.accept_publish(conn, key, &publish, &topic, |broker| {
-            if is_node && broker.client_announced(&publish) {
-                return Reason::Success;
-            }
-            // No rule matches if the subscription is one of earlier rules. The message is dropped,
-            // but acknowledged: otherwise the remote broker would send it for ever.
-            if let Some((topic, qos, packet)) = local {
-                broker.bridges[bridge.0].received += 1;
-                let origin = Publisher { packet, ..Publisher::of(key, client) };
-                let message = broker.new_message(&publish, topic, qos);
-                if is_node && broker.publish_from_node(bridge, &publish, &message, &origin) {
-                    return Reason::Success;
-                }
-                if broker.bridge_settings(bridge).peer {
-                    broker.publish_from_peer(message, publish.retain, &origin);
-                } else {
-                    broker.publish_message(message, Some(&origin));
-                }
-            }
-            Reason::Success
-        });
+        let qos = if self.settings.limits.has(Difference::OldSubscriptions) {
+            publish.qos
+        } else {
+            publish.qos.min(rule?.qos())
+        };
+        Some((
+            rules.rename(Direction::In, &publish.topic)?,
+            qos,
+            self.incoming_packet(conn, publish, rule),
+        ))
+    }
+
+    /// Passes on an accepted message of the remote broker.
+    pub(super) fn publish_from_link(
+        &mut self,
+        bridge: BridgeNumber,
+        publish: &Publish,
+        local: Option<LocalForm>,
+    ) {
+        let key = self.bridges[bridge.0].session;
+        let is_node = self.is_bridge_to_node(key);
+        if is_node && self.client_announced(publish) {
+            return;
+        }
+        let Some((topic, qos, packet)) = local else { return };
+        self.bridges[bridge.0].received += 1;
+        let origin = Publisher { packet, ..Publisher::of(key, self.sessions[key].client.clone()) };
+        let message = self.new_message(publish, topic, qos);
+        if is_node && self.publish_from_node(bridge, publish, &message, &origin) {
+            return;
+        }
+        if self.bridge_settings(bridge).peer {
+            self.publish_from_peer(message, publish.retain, &origin);
+        } else {
+            self.publish_message(message, Some(&origin));
+        }
     }
 
     /// Sends the retained messages that match the outgoing rules, except those that came in over
@@ -215,7 +264,7 @@ impl Broker {
         let settings = Arc::clone(&self.settings);
         let outgoing_retain = settings.bridges[bridge.0].outgoing_retain;
         let rules = &settings.bridges[bridge.0].rules;
-        let subscribing: Vec<_> = if settings.limits.like_mosquitto {
+        let subscribing: Vec<_> = if settings.limits.has(Difference::RetainedAgain) {
             rules.kept(Direction::Out).collect()
         } else {
             rules.subscribing(Direction::Out).collect()
@@ -227,7 +276,7 @@ impl Broker {
                 let content = (message.payload.clone(), outgoing_retain);
                 let is_pending = pending.get(&topic) == Some(&content);
                 let is_own = retained.origin.as_ref() == Some(&self.sessions[key].client);
-                if settings.limits.like_mosquitto || !is_pending && !is_own {
+                if settings.limits.has(Difference::RetainedAgain) || !is_pending && !is_own {
                     let qos = self.delivery_qos(message.qos, rule.qos());
                     let delivery = DeliveryOptions::retained(qos, Cause::BridgeConnected, None);
                     self.deliver_out(bridge, index, &retained.numbered, delivery);

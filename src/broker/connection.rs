@@ -19,6 +19,9 @@ use crate::mqtt::{Packet, PacketId, Properties, Property, Reason};
 /// Only peers that accept packets of this many bytes get reason strings.
 const MIN_SIZE_FOR_REASON: usize = 512;
 
+/// About how much the kernels of two machines hold for a connection.
+const SOCKET_BYTES: usize = 2 << 20;
+
 /// Who is at the other end of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum PeerKind {
@@ -63,6 +66,8 @@ pub struct Connection {
     pub max_packet_size: usize,
     /// Request Problem Information: whether any packet may have a reason string.
     pub wants_reasons: bool,
+    /// Whether no packet has a reason string, as with mosquitto.
+    pub omits_reasons: bool,
     pub aliases: Aliases,
     /// `mount_point` of the listener.
     pub mount_point: Option<Arc<str>>,
@@ -74,6 +79,8 @@ pub struct Connection {
     pub paused: bool,
     /// How many packets were sent since the connection stalled. With too many, it is not read.
     pub sent_while_stalled: usize,
+    /// See [`Self::add_to_backlog`]: bytes in the socket, and messages behind it.
+    pub backlog: (usize, usize),
     /// Whether the connection is closed, and only its blocked packets are left.
     pub closed: bool,
     /// The Receive Maximum in CONNACK. Later changes of the limit do not apply here.
@@ -101,6 +108,18 @@ impl Connection {
             wants_reasons: true,
             ..Self::default()
         }
+    }
+
+    /// Whether mosquitto has room for a message of QoS 0 on a stalled connection: in the socket, or among the `most`
+    /// packets behind it. 0 means no limit.
+    pub fn add_to_backlog(&mut self, size_bytes: usize, most: usize) -> bool {
+        let (bytes, messages) = &mut self.backlog;
+        if *bytes < SOCKET_BYTES {
+            *bytes += size_bytes;
+        } else {
+            *messages += 1;
+        }
+        self.pending_retained.is_empty() && (most == 0 || *messages <= most)
     }
 
     /// Holds a packet back until `commit` is durable and all earlier packets are sent.
@@ -161,7 +180,11 @@ impl Connection {
     /// A reason string for CONNACK or DISCONNECT, which may always have one.
     pub fn final_reason_string(&self, text: &str) -> Properties {
         let fits = self.level == ProtocolLevel::V5 && self.max_packet_size >= MIN_SIZE_FOR_REASON;
-        if fits { Properties::of(&[Property::ReasonString(text)]) } else { Properties::NONE }
+        if fits && !self.omits_reasons {
+            Properties::of(&[Property::ReasonString(text)])
+        } else {
+            Properties::NONE
+        }
     }
 
     /// Gives send quota back to the peer with a final acknowledgement. [MQTT 5.0, section 4.9]

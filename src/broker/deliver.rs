@@ -3,6 +3,7 @@
 use super::Broker;
 use super::acl::Action;
 use super::connection::Connection;
+use super::differences::Difference;
 use super::event::{DropReason, WaitReason};
 use super::io::ConnId;
 use super::journal::{NumberedMessage, SessionJournal};
@@ -143,9 +144,22 @@ impl Broker {
         let (qos, trace_info) =
             (QoS::AtMostOnce, TraceInfo { message: Some(numbered.id), cause: options.cause });
         let session = &self.sessions[key];
-        let may_wait = self.settings.limits.queue_qos0_messages && session.persistent;
+        let (limits, outgoing, size) =
+            (&self.settings.limits, &session.outgoing, numbered.message.size_bytes());
+        let is_kept = limits.queue_qos0_messages && session.persistent;
+        let pauses = conn.is_some() && (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
+        if pauses && outgoing.has_paused_too_long(size) {
+            return self.drop_and_mark_missed(key, numbered, qos, DropReason::SlowReader);
+        }
+        let (may_wait, overtakes) = (is_kept || pauses, limits.has(Difference::Qos0Overtakes));
         // Queued messages are sent first. [MQTT-4.6.0-6]
-        let must_queue = may_wait && session.outgoing.has_waiting();
+        let must_queue = pauses || is_kept && outgoing.has_waiting() && !overtakes;
+        let mut has_room = |conn| {
+            self.connections
+                .get_mut(&conn)
+                .is_some_and(|own| own.add_to_backlog(size, limits.max_queued_messages))
+        };
+        let ready = ready || overtakes && conn.is_some_and(&mut has_room);
         match conn {
             Some(conn) if ready && !must_queue => {
                 let DeliveryOptions { retain, subscription_ids, .. } = options;

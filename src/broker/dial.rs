@@ -12,6 +12,7 @@ use super::Broker;
 use super::aliases::Aliases;
 use super::bridge::Link;
 use super::connection::{Connection, PeerKind};
+use super::differences::Difference;
 use super::event::Event;
 use super::io::{BridgeCommand, BridgeNumber, ConnId, Output};
 use super::peer;
@@ -23,12 +24,15 @@ use crate::mqtt::{Message, Packet, Properties, Property, QoS};
 
 /// How long the remote broker may take to send CONNACK.
 const CONNACK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How many topic aliases the remote broker may use.
-const MAX_ALIASES: u16 = 10;
+const MOSQUITTO_CONNACK_TIMEOUT: Duration = Duration::from_secs(32);
 /// How often the first address is dialled while another one is in use.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// How the reason of a failed dial begins if the process at the other end has ended.
 const REFUSED: &str = "connection refused";
+/// The same if nothing answers.
+const SILENT: &str = "no answer";
+/// When mosquitto dials the first address again, and how long it waits for a refusal.
+const MOSQUITTO_PROBE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(1));
 /// How often a bridge with `start_type lazy` counts the messages that wait for it.
 const LAZY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -90,9 +94,17 @@ impl Broker {
         self.bridges[bridge.0].link = Link::Dialling;
         self.set_link_timer(bridge, None);
         let key = self.bridges[bridge.0].session;
-        if self.settings.limits.like_mosquitto && self.sessions[key].persistent {
-            // Once for each try, and again when it is connected. [mosquitto 2.1.2, `src/bridge.c`]
-            self.deliver_retained_out(bridge);
+        if self.settings.limits.has(Difference::MiscountedWindow) {
+            self.sessions[key].outgoing.stage(&self.settings.limits);
+        }
+        if self.settings.limits.has(Difference::RetainedAgain) {
+            if self.sessions[key].persistent {
+                // Once for each try, and again when it is connected. [mosquitto 2.1.2, `src/bridge.c`]
+                self.deliver_retained_out(bridge);
+            }
+            if !std::mem::replace(&mut self.bridges[bridge.0].has_dialled, true) {
+                self.notify_locally(bridge, false);
+            }
         }
         let settings = self.bridge_settings(bridge);
         let address = settings.addresses[self.bridges[bridge.0].address_index].clone();
@@ -105,6 +117,11 @@ impl Broker {
     pub(super) fn dialled(&mut self, bridge: BridgeNumber, conn: ConnId) {
         match self.bridges[bridge.0].link {
             Link::Dialling => {}
+            Link::Up { probing: true, .. } if self.settings.limits.has(Difference::HastyReturn) => {
+                self.end_probe(bridge);
+                self.bridges[bridge.0].probe = Some(conn);
+                return;
+            }
             Link::Up { conn: old, probing: true, .. } => {
                 // The first address works again: the bridge changes back to it.
                 self.bridges[bridge.0].address_index = 0;
@@ -117,12 +134,18 @@ impl Broker {
         }
         let mut connection = Connection::new(PeerKind::RemoteBroker(bridge), self.now, None);
         connection.level = self.bridge_settings(bridge).level;
-        connection.aliases = Aliases::new(MAX_ALIASES, 0);
+        connection.aliases = Aliases::new(self.bridge_settings(bridge).max_topic_alias, 0);
+        connection.omits_reasons = self.settings.limits.has(Difference::Packets);
         self.connections.insert(conn, connection);
         self.bridges[bridge.0].link = Link::AwaitingConnack { conn };
         self.bridges[bridge.0].pending_subscribes.clear();
         self.bridges[bridge.0].pending_unsubscribes.clear();
-        self.set_link_timer(bridge, Some(self.now + CONNACK_TIMEOUT));
+        let timeout = if self.settings.limits.has(Difference::NextAddress) {
+            MOSQUITTO_CONNACK_TIMEOUT
+        } else {
+            CONNACK_TIMEOUT
+        };
+        self.set_link_timer(bridge, Some(self.now + timeout));
         let connect = self.connect_packet(bridge);
         self.send(conn, Packet::Connect(Box::new(connect)), false);
     }
@@ -160,11 +183,14 @@ impl Broker {
     fn connect_properties(&self, bridge: BridgeNumber) -> Properties {
         let limits = &self.settings.limits;
         let settings = self.bridge_settings(bridge);
-        let mut all = vec![Property::TopicAliasMaximum(MAX_ALIASES)];
+        let mut all = Vec::from_iter(
+            (settings.max_topic_alias > 0 && !limits.has(Difference::NoAliases))
+                .then_some(Property::TopicAliasMaximum(settings.max_topic_alias)),
+        );
         let keeps_session = settings.peer || self.is_bridge_to_node(self.bridges[bridge.0].session);
         let expiry_s =
             if keeps_session { self.bridge_expiry_s() } else { settings.session_expiry_s };
-        if !settings.cleansession && expiry_s > 0 {
+        if (!settings.cleansession || limits.has(Difference::Packets)) && expiry_s > 0 {
             all.push(Property::SessionExpiryInterval(expiry_s));
         }
         if settings.peer {
@@ -177,8 +203,9 @@ impl Broker {
         } else if limits.max_inflight_messages > 0 {
             all.push(Property::ReceiveMaximum(limits.max_inflight_messages));
         }
-        let more = if limits.like_mosquitto { 0 } else { LARGER_FROM_BROKER };
-        if let Ok(size) = u32::try_from(limits.max_packet_size.saturating_add(more)) {
+        if let Ok(size) = u32::try_from(limits.max_packet_size.saturating_add(LARGER_FROM_BROKER))
+            && !limits.has(Difference::Packets)
+        {
             all.push(Property::MaximumPacketSize(size));
         }
         Properties::of(&all)
@@ -198,7 +225,13 @@ impl Broker {
                     self.forget_dead_node(bridge);
                 }
             }
-            Link::Up { probing, .. } => *probing = false,
+            Link::Up { .. }
+                if reason.starts_with(SILENT)
+                    && self.settings.limits.has(Difference::HastyReturn) => {}
+            Link::Up { probing, .. } => {
+                *probing = false;
+                self.plan_probe(bridge);
+            }
             _ => {}
         }
     }
@@ -216,6 +249,7 @@ impl Broker {
         let name = settings.name.clone();
         self.emit_event(Event::BridgeDown { bridge: name, reason: reason.to_owned() });
         let random = self.random.next_u64();
+        let takes_turns = self.settings.limits.has(Difference::NextAddress);
         let state = &mut self.bridges[bridge.0];
         if once && lasted.is_some() {
             state.link = Link::Stopped;
@@ -225,17 +259,18 @@ impl Broker {
             state.last_wait = Duration::ZERO;
         }
         state.address_index = match lasted {
-            Some(_) if !round_robin => 0,
+            Some(_) if !round_robin && !takes_turns => 0,
             _ => (state.address_index + 1) % addresses,
         };
         // The bridge waits only after it has tried every address.
         let retries_at_once = std::mem::take(&mut state.retries_at_once);
-        let wait = if lasted.is_none() && (state.address_index != 0 || retries_at_once) {
-            Duration::ZERO
-        } else {
-            state.last_wait = restart.wait(state.last_wait, random);
-            state.last_wait
-        };
+        let wait =
+            if lasted.is_none() && (state.address_index != 0 && !takes_turns || retries_at_once) {
+                Duration::ZERO
+            } else {
+                state.last_wait = restart.wait(state.last_wait, random);
+                state.last_wait
+            };
         state.link = Link::Waiting { reason: reason.to_owned() };
         self.set_link_timer(bridge, Some(self.now + wait));
     }
@@ -298,12 +333,63 @@ impl Broker {
         self.probe_first_address(bridge);
     }
 
+    /// See [`Difference::HastyReturn`]. [mosquitto 2.1.2, `src/bridge.c`]
+    pub(super) fn plan_probe(&mut self, bridge: BridgeNumber) {
+        let returns = self.settings.limits.has(Difference::HastyReturn)
+            && !self.bridge_settings(bridge).round_robin;
+        self.end_probe(bridge);
+        let state = &mut self.bridges[bridge.0];
+        let at = (returns && state.address_index != 0).then(|| self.now + MOSQUITTO_PROBE.0);
+        self.timers.reset(&mut state.probe_at, at, Timer::Probe(bridge));
+    }
+
+    pub(super) fn probe_timer_due(&mut self, bridge: BridgeNumber) {
+        self.end_probe(bridge);
+        let (settings, state) = (&self.settings.bridges[bridge.0], &mut self.bridges[bridge.0]);
+        let Link::Up { conn, ref mut probing, .. } = state.link else { return };
+        if std::mem::replace(probing, true) {
+            // The first address is the next one.
+            state.address_index = settings.addresses.len() - 1;
+            return self
+                .close(conn, "the first address has not refused, so mosquitto returns to it");
+        }
+        self.timers.reset(
+            &mut state.probe_at,
+            Some(self.now + MOSQUITTO_PROBE.1),
+            Timer::Probe(bridge),
+        );
+        self.outputs.push(Output::Dial {
+            bridge,
+            address: settings.addresses[0].clone(),
+            level: settings.level,
+        });
+    }
+
+    /// A cable of the lab refuses a connection by closing it.
+    pub(super) fn probe_closed(&mut self, conn: ConnId) {
+        if let Some(at) = self
+            .bridges
+            .iter_mut()
+            .position(|bridge| bridge.probe.take_if(|own| *own == conn).is_some())
+            && matches!(self.bridges[at].link, Link::Up { .. })
+        {
+            self.dial_failed(BridgeNumber(at), REFUSED);
+        }
+    }
+
+    fn end_probe(&mut self, bridge: BridgeNumber) {
+        let close = |conn| Output::Close { conn, reason: "it only tested the address".to_owned() };
+        self.outputs.extend(self.bridges[bridge.0].probe.take().map(close));
+    }
+
     fn probe_first_address(&mut self, bridge: BridgeNumber) {
         let round_robin = self.bridge_settings(bridge).round_robin;
         let address = self.bridge_settings(bridge).addresses[0].clone();
         let level = self.bridge_settings(bridge).level;
         let state = &mut self.bridges[bridge.0];
-        let uses_other_address = state.address_index != 0 && !round_robin;
+        let uses_other_address = state.address_index != 0
+            && !round_robin
+            && !self.settings.limits.has(Difference::HastyReturn);
         if let Link::Up { probing, since, .. } = &mut state.link
             && uses_other_address
         {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Broker;
 use super::acl::Action;
 use super::connection::PeerKind;
+use super::differences::Difference;
 use super::durable::{Expiry, Record};
 use super::event::Event;
 use super::io::{ConnId, Output};
@@ -91,8 +92,17 @@ impl Broker {
         let now = self.now;
         let session = &mut self.sessions[key];
         let expiry = session.expiry;
-        session.set_expiry(expiry, expiry.end_from(now), &mut self.journal);
-        if expiry == Expiry::Seconds(0) {
+        let lasts = match &session.will {
+            Some(will)
+                if expiry == Expiry::Seconds(0)
+                    && self.settings.limits.has(Difference::WillOutlivesSession) =>
+            {
+                Expiry::Seconds(will.stored.delay_s)
+            }
+            _ => expiry,
+        };
+        session.set_expiry(expiry, lasts.end_from(now), &mut self.journal);
+        if lasts == Expiry::Seconds(0) {
             return self.end_old_session(key);
         }
         if let Some(will) = session.will.clone() {
@@ -147,8 +157,7 @@ impl Broker {
         if !publish::is_reserved_topic(&message.topic)
             && self.is_allowed(key, Action::Write, &message.topic)
         {
-            let expires_at =
-                will.stored.expiry_s.map(|seconds| self.now + Duration::from_secs(seconds.into()));
+            let expires_at = self.expiry_time(will.stored.expiry_s);
             let client = self.sessions[key].client.clone();
             let message = Message { expires_at, ..Message::clone(message) };
             self.publish_message(message, Some(&Publisher::of(key, client)));
@@ -179,6 +188,7 @@ impl Broker {
             self.timers.cancel(at, Timer::Session(key));
         }
         let mut session = self.sessions.remove(key);
+        session.drop_held(&mut self.journal);
         let client = session.client.clone();
         let (outgoing, mut journal) = session.outgoing_and_journal(&mut self.journal);
         outgoing.clear(&mut journal);
@@ -192,7 +202,7 @@ impl Broker {
     fn redeliver_shared(&mut self, key: SessionKey, filters: &[Filter]) {
         let (shared, single): (Vec<_>, Vec<_>) =
             filters.iter().partition(|filter| filter.group().is_some());
-        if shared.is_empty() {
+        if shared.is_empty() || self.settings.limits.has(Difference::StrictRotation) {
             return;
         }
         let is_node = self.sessions[key].outgoing.for_peer;
@@ -248,8 +258,7 @@ impl Broker {
     /// [MQTT 5.0, section 4.13.1]
     pub(super) fn shut_down(&mut self) {
         self.unblock_all();
-        if self.settings.limits.like_mosquitto {
-            self.publish_all_held();
+        if self.settings.limits.has(Difference::WillsAtStop) {
             self.is_stopping = true;
             let keys = self.connections.values().filter_map(|connection| match connection.peer {
                 PeerKind::Client(key) => Some(key),

@@ -192,6 +192,8 @@ pub enum DropReason {
     Memory,
     /// A bridge or a peer is to get it, and their queue is full.
     BridgeFull,
+    /// Its sender has more messages in flight than mosquitto takes.
+    InFlight,
 }
 
 /// A sentence, such as "card1_monitor connected and resumes its session".
@@ -265,7 +267,7 @@ impl fmt::Display for Event {
                 client,
                 topic,
                 qos,
-                reason: reason @ DropReason::NotAllowed,
+                reason: reason @ (DropReason::NotAllowed | DropReason::InFlight),
             } => {
                 write!(f, "{topic} ({qos}) of {client} was not accepted: {reason}")
             }
@@ -326,6 +328,7 @@ impl fmt::Display for DropReason {
             Self::Service => "the service does not accept it",
             Self::Expired => "it has expired",
             Self::Refused => "the other side refused it",
+            Self::InFlight => "more are in flight than max_inflight_messages",
             Self::Store => "the store does not take anything",
             Self::Memory => "memory_limit is reached",
             Self::BridgeFull => "the queue of a bridge is full",

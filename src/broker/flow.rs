@@ -8,12 +8,12 @@
 //!                 |
 //!                 | the queue is short again, or the subscriber made no progress for a second
 //!                 v
-//!             handled, one packet of each publisher in turn
+//!             handled, each publisher in turn
 //! ```
 //!
 //! Publishers do not wait for a session without a connection, nor while the store fails. If a
 //! subscriber makes no progress, publishers do not wait for it until it has read its queue: only
-//! this subscriber loses messages.
+//! this subscriber loses messages, when its queue is full.
 //!
 //! Publishers cannot block each other for ever. A subscriber makes progress by its acknowledgements
 //! and the bytes it reads, and the connection of a congested subscriber is always read.
@@ -46,6 +46,8 @@ const MAX_SENT_WHILE_STALLED: usize = 10_000;
 /// After this many bytes the caller gets control: only it knows which connections stall.
 const TURN_BYTES: usize = 64 * 1024;
 
+/// The most packets of one publisher that are handled before it is the turn of the next.
+const MAX_TURN_PACKETS: usize = 32;
 /// Approximate size of a packet without its payload.
 const PACKET_BYTES: usize = size_of::<Packet>();
 
@@ -173,7 +175,7 @@ impl Broker {
         self.flow.bytes -= connection.blocked.as_ref().map_or(0, |blocked| blocked.bytes);
     }
 
-    /// Handles blocked packets, one of each publisher in turn, at most about `TURN_BYTES`.
+    /// Handles blocked packets, each publisher in turn, at most about `TURN_BYTES`.
     pub(super) fn unblock(&mut self) {
         self.flow.ready = false;
         let (mut bytes, mut waiting) = (0, 0);
@@ -183,7 +185,15 @@ impl Broker {
                 return;
             }
             let Some(conn) = self.flow.blocked.pop_front() else { return };
-            let size = self.unblock_one(conn);
+            // With many publishers, a single packet for each would cost a write to a socket for each acknowledgement.
+            let most = (self.flow.blocked.len() / 4).clamp(1, MAX_TURN_PACKETS);
+            let mut size = None;
+            for _ in 0..most {
+                let Some(more) = self.unblock_one(conn) else { break };
+                if *size.insert(size.unwrap_or(0) + more) + bytes >= TURN_BYTES {
+                    break;
+                }
+            }
             // A connection that has ended does not wait.
             if self.connections.get(&conn).is_some_and(|connection| connection.blocked.is_some()) {
                 self.flow.blocked.push_back(conn);
@@ -255,7 +265,7 @@ impl Broker {
             self.sessions[key].slow = writable != Some(true) || session.outgoing.has_waiting();
         } else if was_congested && !is_congested {
             self.clear_congested(key);
-        } else if !was_congested && limits.wait_for_subscribers && !self.flow.shutting_down {
+        } else if !was_congested && limits.waits_for_subscribers() && !self.flow.shutting_down {
             self.set_congested(key, self.now);
             self.update_session_paused(key);
         }

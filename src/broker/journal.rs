@@ -26,6 +26,8 @@ pub struct Journal {
     saves_rarely: bool,
     /// Whether the changes so far are to be saved.
     save_due: bool,
+    /// See [`Self::count_change`].
+    changes: usize,
     records: Vec<Record>,
     last_taken: u64,
     /// Number of records that were taken and are not durable yet.
@@ -48,7 +50,13 @@ impl Journal {
 
     /// Saves the changes so far.
     pub fn save(&mut self) {
-        self.save_due = true;
+        (self.save_due, self.changes) = (true, 0);
+    }
+
+    /// Counts a change as mosquitto does for `autosave_on_changes`: a message is retained, queued or delivered, a client
+    /// subscribes or unsubscribes, or it connects with a session.
+    pub fn count_change(&mut self) {
+        self.changes = self.changes.wrapping_add(1);
     }
 
     pub fn record(&mut self, record: Record) {
@@ -114,7 +122,7 @@ impl Journal {
 
     /// Number of changes since the last save.
     pub fn unsaved(&self) -> usize {
-        self.records.len()
+        self.changes
     }
 
     /// Notes that everything up to commit `number` is durable. Returns the number of newly durable

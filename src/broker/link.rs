@@ -1,12 +1,14 @@
 //! A bridge's link to the remote broker: CONNACK, the session on each side, the subscriptions at
 //! the remote broker, and the end of the connection.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Broker;
 use super::bridge::Link;
 use super::connection::PeerKind;
+use super::differences::Difference;
 use super::durable::{Record, Subscription};
 use super::event::{Cause, Event, WaitReason};
 use super::io::{BridgeNumber, ConnId};
@@ -33,7 +35,10 @@ impl Broker {
             Packet::ConnAck(answer) if !up => self.remote_connack(bridge, conn, &answer),
             _ if !up => self.close(conn, "the remote broker's first packet is not CONNACK"),
             Packet::Publish(publish) => self.link_publish(bridge, conn, publish),
-            Packet::PubAck(ack) | Packet::PubRec(ack) if ack.reason == Reason::QuotaExceeded => {
+            Packet::PubAck(ack) | Packet::PubRec(ack)
+                if ack.reason == Reason::QuotaExceeded
+                    && !self.settings.limits.has(Difference::RefusalIsFinal) =>
+            {
                 self.remote_quota_exceeded(conn, key, &ack);
             }
             Packet::PubAck(_) | Packet::PubRec(_) | Packet::PubComp(_) | Packet::PubRel(_) => {
@@ -42,6 +47,9 @@ impl Broker {
             Packet::SubAck(answers) => self.remote_suback(bridge, &answers),
             Packet::UnsubAck(answers) => self.remote_unsuback(bridge, answers.id),
             Packet::PingResp => {}
+            Packet::PingReq if self.settings.limits.has(Difference::Packets) => {
+                self.send(conn, Packet::PingResp, false)
+            }
             Packet::Disconnect(notice) if self.is_v5(conn) => self.remote_disconnect(conn, &notice),
             _ => {
                 let text = "the remote broker sent a packet that only a client sends";
@@ -128,6 +136,7 @@ impl Broker {
         let since = self.now;
         self.bridges[bridge.0].link = Link::Up { conn, since, pinged: None, probing: false };
         self.set_up_link(bridge, conn, &answer.properties);
+        self.plan_probe(bridge);
         self.set_link_timer(bridge, Some(self.now + self.keep_alive_interval(bridge)));
         let name = settings.name.clone();
         self.emit_event(Event::BridgeUp { bridge: name, session_present });
@@ -141,14 +150,20 @@ impl Broker {
         }
         self.notify_remote(bridge, conn, true);
         self.sessions[key].begin_connection(conn);
-        if !self.settings.limits.like_mosquitto {
-            // mosquitto subscribes first, so the remote broker does not send these messages back.
+        if self.settings.limits.has(Difference::RetainedAgain) && !settings.peer {
+            // In this order, the new state is among the retained messages, and the remote broker sends none of them back.
+            self.notify_locally(bridge, true);
+            self.subscribe_each_rule(bridge, conn);
             self.send_waiting(key);
+            self.deliver_retained_out(bridge);
+            let rules = self.out_rules_digest(bridge);
+            self.sessions[key].set_retained_sent_for(Some(rules), &mut self.journal);
+            return self.send_waiting(key);
         }
+        self.send_waiting(key);
         self.subscribe_remote(bridge, conn, session_present);
         let rules = Some(self.out_rules_digest(bridge));
         if self.sessions[key].retained_sent_for != rules
-            || self.settings.limits.like_mosquitto
             || defect::is_planted(Defect::BridgeResendsRetained)
         {
             self.deliver_retained_out(bridge);
@@ -164,7 +179,8 @@ impl Broker {
         self.bridges[bridge.0].server_keep_alive =
             server_keep_alive.map(|seconds| Duration::from_secs(seconds.into()));
         let settings = Arc::clone(&self.settings);
-        let limit = settings.limits.max_topic_alias_broker;
+        let limit =
+            settings.limits.outgoing_aliases().min(settings.bridges[bridge.0].max_topic_alias);
         let aliases = properties.topic_alias_maximum().unwrap_or(0).min(limit);
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.set_max_packet_size(properties);
@@ -179,9 +195,17 @@ impl Broker {
         let key = self.bridges[bridge.0].session;
         let session = &self.sessions[key];
         let known = session.retained_sent_for.is_some() || !session.subscriptions.is_empty();
-        let received = self.sessions[key].forget_received(&mut self.journal);
+        // Mosquitto does not look at Session Present.
+        let goes_on = self.settings.limits.has(Difference::Packets);
+        let received =
+            if goes_on { 0 } else { self.sessions[key].forget_received(&mut self.journal) };
         let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
-        let (done, again) = outgoing.resume_as_new(accepts, &mut journal);
+        let (done, again) = if goes_on {
+            outgoing.resume(accepts, &mut journal);
+            (Vec::new(), outgoing.items().filter(|item| item.packet_id().is_some()).count())
+        } else {
+            outgoing.resume_as_new(accepts, &mut journal)
+        };
         for message in &done {
             self.message_delivered(key, *message);
         }
@@ -224,10 +248,7 @@ impl Broker {
         let granted = &self.sessions[key].subscriptions;
         let missing: Vec<_> = wanted
             .iter()
-            .filter(|(filter, qos)| {
-                self.settings.limits.like_mosquitto
-                    || granted.get(filter).is_none_or(|options| options.qos != *qos)
-            })
+            .filter(|(filter, qos)| granted.get(filter).is_none_or(|options| options.qos != *qos))
             .cloned()
             .collect();
         let mut known: Vec<&Filter> = granted.keys().collect();
@@ -241,6 +262,28 @@ impl Broker {
         if settings.attempt_unsubscribe {
             self.unsubscribe_remote(bridge, conn, stale);
         }
+        self.send_subscribe(bridge, conn, missing);
+    }
+
+    /// As mosquitto, which does not know what it has subscribed to: see [`Difference::OldSubscriptions`].
+    fn subscribe_each_rule(&mut self, bridge: BridgeNumber, conn: ConnId) {
+        let settings = Arc::clone(&self.settings);
+        let settings = &settings.bridges[bridge.0];
+        let max_qos = self.sessions[self.bridges[bridge.0].session].outgoing.accepts().max_qos;
+        let rules: BTreeMap<_, _> =
+            settings.rules.kept(Direction::In).chain(settings.rules.kept(Direction::Out)).collect();
+        for rule in rules.into_values() {
+            let filter = rule.remote_filter().clone();
+            if rule.goes(Direction::In) {
+                self.send_subscribe(bridge, conn, vec![(filter, rule.qos().min(max_qos))]);
+            } else if settings.attempt_unsubscribe {
+                self.unsubscribe_remote(bridge, conn, vec![filter]);
+            }
+        }
+    }
+
+    fn send_subscribe(&mut self, bridge: BridgeNumber, conn: ConnId, missing: Vec<(Filter, QoS)>) {
+        let (key, is_peer) = (self.bridges[bridge.0].session, self.bridge_settings(bridge).peer);
         if !missing.is_empty() {
             let id = self.sessions[key].outgoing.new_packet_id();
             let granted = |qos| Subscription { qos, ..Subscription::default() };
@@ -251,7 +294,7 @@ impl Broker {
                 qos,
                 no_local: true,
                 // A peer marks retained messages by their version.
-                retain_as_published: !settings.peer,
+                retain_as_published: !is_peer,
                 retain_handling: RetainHandling::Send,
             };
             let filters = missing.into_iter().map(|(filter, qos)| (filter, options(qos))).collect();
@@ -346,8 +389,11 @@ impl Broker {
         let accepts = outgoing.accepts();
         // With QoS 0, the state cannot come late and replace a newer one. If the message is lost, the connection is lost,
         // too, and then the will says 0.
-        let qos =
-            if self.settings.limits.like_mosquitto { QoS::AtLeastOnce } else { QoS::AtMostOnce };
+        let qos = if self.settings.limits.has(Difference::MiscountedWindow) {
+            QoS::AtLeastOnce
+        } else {
+            QoS::AtMostOnce
+        };
         let qos = qos.min(accepts.max_qos);
         let id = (qos > QoS::AtMostOnce).then(|| outgoing.new_packet_id());
         let message = self.notification(bridge, up, qos);

@@ -24,11 +24,13 @@ mod connection;
 mod counters;
 mod deliver;
 mod dial;
+pub(crate) mod differences;
 mod disconnect;
 pub mod durable;
 pub mod encode;
 pub mod event;
 mod flow;
+mod held;
 pub mod http;
 pub mod io;
 mod journal;
@@ -63,6 +65,7 @@ pub mod transport;
 mod tree;
 
 pub use access::{Access, AccessRules};
+pub use differences::MosquittoVersion;
 pub use durable::{Commit, MessageId, Record, StoredState};
 pub use event::Event;
 pub use io::{BridgeCommand, BridgeNumber, ConnId, Input, Output};
@@ -83,6 +86,7 @@ use bridge::Bridge;
 use cluster::{Interest, Joining};
 use connection::{Connection, PeerKind, TracedPacket};
 use counters::{Counters, Traffic};
+use differences::Difference;
 use flow::Flow;
 use journal::Journal;
 use retained::Retained;
@@ -149,8 +153,7 @@ pub struct Broker {
     refused_copies: u64,
     /// Whether the broker stops: its connections end before an exchange of QoS 2 could be complete.
     is_stopping: bool,
-    /// Whether the message that is handled has waited for PUBREL.
-    is_releasing: bool,
+
     /// Messages for bridges whose publishers wait until the remote broker has them.
     awaited_deliveries: HashMap<MessageId, ConnId>,
     /// When [`Timer::Retained`] is due.
@@ -189,7 +192,10 @@ impl Broker {
             Input::Malformed { conn, error } => {
                 self.close_with_reason(conn, error.reason(), &error.to_string());
             }
-            Input::Closed { conn, reason } => self.connection_closed(conn, &reason),
+            Input::Closed { conn, reason } => {
+                self.probe_closed(conn);
+                self.connection_closed(conn, &reason);
+            }
             Input::Stalled { conn } => self.set_stalled(conn, true),
             Input::Drained { conn } => self.set_stalled(conn, false),
             Input::Written { conn } => {
@@ -238,9 +244,10 @@ impl Broker {
             self.unblock();
         }
         let Autosave { interval, on_changes } = self.settings.autosave;
-        let counts_changes = self.settings.limits.like_mosquitto && on_changes && interval > 0;
+        let counts_changes =
+            self.settings.limits.has(Difference::RareSaves) && on_changes && interval > 0;
         if counts_changes && self.journal.unsaved() >= interval as usize {
-            self.save();
+            self.journal.save();
         }
         if self.journal.waiting() >= MAX_UNCOMMITTED {
             self.store_overloaded_since.get_or_insert(self.now);
@@ -456,6 +463,7 @@ impl Broker {
     fn set_stalled(&mut self, conn: ConnId, stalled: bool) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         (connection.stalled, connection.sent_while_stalled) = (stalled, 0);
+        connection.backlog = (0, 0);
         if !stalled && let Some(key) = self.session_of(conn) {
             self.flow.note_progress(key, self.now);
             self.send_waiting(key);
@@ -476,6 +484,7 @@ impl Broker {
             match timer {
                 Timer::Inactivity(conn) => self.check_inactivity(conn),
                 Timer::Link(bridge) => self.link_timer_due(bridge),
+                Timer::Probe(bridge) => self.probe_timer_due(bridge),
                 Timer::Session(key) => self.session_timer_due(key),
                 Timer::Congested(key) => self.check_congested(key),
                 Timer::Retained => {
@@ -495,7 +504,7 @@ impl Broker {
                 Timer::Joined => {}
                 Timer::Statistics => self.publish_statistics(),
                 Timer::Autosave => {
-                    self.save();
+                    self.journal.save();
                     self.plan_autosave();
                 }
             }

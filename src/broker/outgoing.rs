@@ -14,11 +14,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use hashbrown::HashSet;
 
+use super::differences::Difference;
 use super::durable::{MessageId, Record, SessionKind, Stage, StoredDelivery, StoredSession};
 use super::event::{Cause, DropReason};
 use super::journal::{NumberedMessage, SessionJournal};
 use super::peer;
-use super::settings::Limits;
+use super::settings::{DEFAULT_QUEUED_MESSAGES, Limits};
 use super::shrink::Shrink;
 use super::status::{MAX_WAITING, WaitingMessage};
 use crate::broker::pending_delivery::{DeliveryOptions, PendingDelivery, TraceInfo};
@@ -32,9 +33,10 @@ const MAX_IN_FLIGHT: usize = u16::MAX as usize - 15;
 
 /// How many times as much may wait for a bridge or a peer if other brokers have sent it.
 const LINK_RESERVE: usize = 2;
-/// Queue limit for flow control where `max_queued_messages` is 0. [mosquitto.conf manual,
-/// `max_queued_messages`: 1000 by default]
-const DEFAULT_QUEUED_MESSAGES: usize = 1000;
+/// The queue of a connected client, unless the conf file sets a limit.
+const PAUSE_BYTES: usize = 64 << 20;
+/// What a message in that queue needs besides its topic and its payload, about.
+const MESSAGE_BYTES: usize = 256;
 /// Largest queue limit for flow control, in bytes; also used where `max_queued_bytes` is 0.
 const DEFAULT_QUEUED_BYTES: usize = 2 << 20;
 
@@ -128,6 +130,16 @@ impl QueueSize {
     }
 }
 
+/// The first messages of a queue, which mosquitto's bridge counts as in flight from the moment it dials.
+#[derive(Debug, Clone, Copy, Default)]
+struct Staged {
+    all: usize,
+    /// Those of QoS 1 and 2.
+    with_ack: usize,
+    /// Those of earlier dials. If they have QoS 0, they take no place any more.
+    earlier: usize,
+}
+
 /// Messages on their way to one session, oldest first.
 #[derive(Debug, Clone, Default)]
 pub struct Outgoing {
@@ -153,8 +165,9 @@ pub struct Outgoing {
     pub awaits_backlog: bool,
     /// Packet ids in flight. A set, because searching a list is too slow with a large window.
     used_ids: HashSet<PacketId>,
-    /// Places in the window that stay taken until the next connection.
-    lost_places: usize,
+    /// By how many places mosquitto counts the window fuller than it is: see [`Difference::MiscountedWindow`].
+    miscounted: isize,
+    staged: Staged,
     next_number: u64,
     last_id: u16,
 }
@@ -186,7 +199,35 @@ impl Outgoing {
 
     /// Notes the end of the connection.
     pub fn disconnected(&mut self) {
-        self.is_connected = false;
+        (self.is_connected, self.staged) = (false, Staged::default());
+    }
+
+    /// Fills the window before there is a connection. [mosquitto 2.1.2, `src/database.c`]
+    pub fn stage(&mut self, limits: &Limits) {
+        let mut room =
+            self.window(limits).saturating_sub(self.in_flight.len() + self.staged.with_ack);
+        self.staged.earlier = self.staged.all;
+        for item in self.queued.iter().skip(self.staged.all) {
+            let has_ack = item.qos > QoS::AtMostOnce;
+            if has_ack && room == 0 {
+                break;
+            }
+            room = room.saturating_sub(1);
+            self.staged.all += 1;
+            self.staged.with_ack += usize::from(has_ack);
+        }
+    }
+
+    /// After an acknowledgement. One that no message waited for frees a place, too, but no more places are free than the
+    /// window has. [mosquitto 2.1.2, `lib/handle_pubackcomp.c`]
+    pub fn miscount(&mut self, is_unexpected: bool) {
+        self.miscounted =
+            (self.miscounted - isize::from(is_unexpected)).max(-self.sent().cast_signed());
+    }
+
+    /// Whether a message of QoS 0 is queued.
+    pub fn has_qos_0(&self) -> bool {
+        self.queue_size.of_qos_0 > 0
     }
 
     pub fn accepts(&self) -> Accepts {
@@ -214,19 +255,28 @@ impl Outgoing {
             (peer::MAX_QUEUED, 0)
         } else if let Some(limit) = self.limit_of_link(limits) {
             (limit * LINK_RESERVE, limits.max_queued_bytes)
+        } else if self.is_connected && limits.allows_pauses() {
+            return self.has_paused_too_long(more_bytes);
         } else {
             (limits.max_queued_messages, limits.max_queued_bytes)
         };
-        let (queued, more) = if limits.like_mosquitto {
+        let (queued, more) = if limits.has(Difference::ShortQueues) {
             // Messages of QoS 0 do not count, and a connected client has room for a window more.
-            let window = usize::from(limits.max_inflight_messages);
-            let more = if self.is_connected { window } else { 0 };
+            let more = if self.is_connected { self.window(limits) } else { self.staged.with_ack };
             (self.queued.len() - self.queue_size.of_qos_0, more)
         } else {
             (self.queued.len(), 0)
         };
         (messages > 0 && queued >= messages + more)
             || (bytes > 0 && self.queue_size.bytes + more_bytes > bytes)
+    }
+
+    /// Whether the queue of a connected client has no room for `more_bytes`: see [`Limits::allows_pauses`].
+    pub fn has_paused_too_long(&self, more_bytes: usize) -> bool {
+        let count = self.queued.len();
+        // It never has less room than a client that is away.
+        (count >= DEFAULT_QUEUED_MESSAGES || self.has_qos_0())
+            && self.queue_size.bytes + count * MESSAGE_BYTES + more_bytes > PAUSE_BYTES
     }
 
     /// Whether another broker is at the other side.
@@ -238,7 +288,7 @@ impl Outgoing {
     fn limit_of_link(&self, limits: &Limits) -> Option<usize> {
         match self {
             Self { for_peer: true, .. } => Some(peer::MAX_QUEUED),
-            Self { for_bridge: true, .. } if !limits.like_mosquitto => {
+            Self { for_bridge: true, .. } if !limits.has(Difference::ShortQueues) => {
                 Some(limits.max_queued_for_bridge)
             }
             _ => None,
@@ -301,7 +351,10 @@ impl Outgoing {
     ) -> OfferResult {
         let size = numbered.message.size_bytes();
         let at_once = ready && !self.has_waiting() && self.has_window(limits, size);
-        if !at_once && options.refusable && self.is_full(limits, size) {
+        if !at_once
+            && (options.refusable || limits.has(Difference::ShortQueues))
+            && self.is_full(limits, size)
+        {
             match defect::is_planted(Defect::DropsOldest).then(|| self.pop_queued()).flatten() {
                 Some(oldest) => Self::record_removal(&oldest, log),
                 None => return OfferResult::Full,
@@ -327,6 +380,7 @@ impl Outgoing {
             OfferResult::Send(packet)
         } else {
             self.push_queued(item);
+            log.journal.count_change();
             OfferResult::Queued
         }
     }
@@ -350,6 +404,8 @@ impl Outgoing {
         if !expired && qos > QoS::AtMostOnce && !self.has_window(limits, size) {
             return None;
         }
+        let takes_place = limits.has(Difference::MiscountedWindow) && self.staged.earlier == 0;
+        self.staged.earlier = self.staged.earlier.saturating_sub(1);
         let mut item = self.pop_queued()?;
         (item.qos, item.retain) = (qos, retain);
         if expired {
@@ -367,7 +423,7 @@ impl Outgoing {
         let info = item.trace_info();
         if item.qos == QoS::AtMostOnce {
             // Mosquitto counts it as in flight, and nothing acknowledges it. [mosquitto 2.1.2, `src/database.c`]
-            self.lost_places += usize::from(limits.like_mosquitto);
+            self.miscounted += isize::from(takes_place && self.has_window(limits, 0));
             Self::record_removal(&item, log);
         } else {
             let (number, stage) = (item.number, item.stage);
@@ -498,7 +554,7 @@ impl Outgoing {
     /// Starts a connection: messages in flight are sent again, before all others. [MQTT-4.4.0-1,
     /// MQTT 5.0, section 4.9]
     pub fn resume(&mut self, accepts: Accepts, log: &mut SessionJournal) {
-        (self.accepts, self.is_connected, self.lost_places) = (accepts, true, 0);
+        (self.accepts, self.is_connected, self.miscounted) = (accepts, true, 0);
         self.awaits_backlog = false;
         let is_too_high = |item: &&PendingDelivery| {
             item.qos > accepts.max_qos && matches!(item.stage, Stage::Published(_))
@@ -559,23 +615,36 @@ impl Outgoing {
         self.used_ids.clear();
     }
 
-    fn has_window(&self, limits: &Limits, more_bytes: usize) -> bool {
+    /// The messages in flight on this connection.
+    fn sent(&self) -> usize {
+        self.in_flight.len() - self.to_resend.len()
+    }
+
+    /// How many messages may be in flight.
+    fn window(&self, limits: &Limits) -> usize {
         let receive_maximum = self
             .accepts
             .receive_maximum
             .filter(|_| !defect::is_planted(Defect::IgnoresReceiveMaximum));
-        let receive_maximum = receive_maximum.map_or(MAX_IN_FLIGHT, usize::from);
+
         let limit = if self.for_peer { peer::MAX_IN_FLIGHT } else { limits.max_inflight_messages };
-        let messages = match limit {
-            0 => MAX_IN_FLIGHT,
-            limit => usize::from(limit).min(MAX_IN_FLIGHT),
+        let messages = match (limit, receive_maximum) {
+            (0, other) => other.unwrap_or(u16::MAX),
+            (own, None) => own,
+            (_, Some(other)) if limits.has(Difference::ReceiveMaximum) => other,
+            (own, Some(other)) => own.min(other),
         };
-        let sent = self.in_flight.len() - self.to_resend.len() + self.lost_places;
+        usize::from(messages).min(MAX_IN_FLIGHT)
+    }
+
+    fn has_window(&self, limits: &Limits, more_bytes: usize) -> bool {
+        let has_place = self.sent().saturating_add_signed(self.miscounted) < self.window(limits)
+            && self.sent() < MAX_IN_FLIGHT;
         let bytes = limits.max_inflight_bytes;
         // One message may always be sent, or a large one would wait for ever.
         let fits =
             bytes == 0 || self.in_flight_bytes + more_bytes <= bytes || !self.to_resend.is_empty();
-        sent < messages.min(receive_maximum) && (fits || self.in_flight.is_empty())
+        has_place && (fits || self.in_flight.is_empty())
     }
 
     /// A packet id that is not in flight. The window is smaller than the number of ids.

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::Broker;
 use super::acl::Action;
 use super::connection::PeerKind;
+use super::differences::Difference;
 use super::event::{DropReason, Event};
 use super::http::is_for_bridge;
 use super::io::ConnId;
@@ -73,15 +74,12 @@ impl Broker {
         if !self.check_incoming_publish(conn, &mut publish) {
             return;
         }
-        let client = self.sessions[key].client.clone();
         let beyond_service = self.limit_to_service(conn, key, &mut publish);
         if let Some((Reaction::Closes | Reaction::Refuses, text)) = beyond_service {
             return self.close_with_reason(conn, Reason::NotAuthorized, &text);
         }
-        let limit = self.settings.limits.message_size_limit;
-        let refused = if limit > 0 && publish.payload.len() > limit {
-            // Not `QuotaExceeded`: a bridge would send the message again.
-            Some((DropReason::TooLarge, Reason::ImplementationSpecificError))
+        let refused = if let Some(reason) = self.size_refusal(&publish.payload) {
+            Some((DropReason::TooLarge, reason))
         } else if is_reserved_topic(&publish.topic) {
             Some((DropReason::ReservedTopic, Reason::NotAuthorized))
         } else if !self.is_allowed(key, Action::Write, &publish.topic) {
@@ -90,6 +88,7 @@ impl Broker {
             beyond_service.as_ref().map(|_| (DropReason::Service, Reason::Success))
         };
         if let Some((reason, ack_reason)) = refused {
+            let client = self.sessions[key].client.clone();
             let (topic, qos) = (publish.topic.clone(), publish.qos);
             self.emit_event(Event::Dropped { message: None, client, topic, qos, reason });
             if let Some((Reaction::Ignores, _)) = beyond_service {
@@ -100,25 +99,47 @@ impl Broker {
         if self.hold(conn, key, &publish) {
             return;
         }
-        let qos = publish.qos.min(self.service_qos(key));
-        let message = self.new_message(&publish, publish.topic.clone(), qos);
-        let origin = Publisher {
-            packet: self.incoming_packet(conn, &publish, None),
-            ..Publisher::of(key, client)
-        };
-        let is_for_bridge = is_for_bridge(&publish.topic) && self.is_for_http(conn);
         self.accept_publish(conn, key, &publish, &publish.topic, |broker| {
-            if is_for_bridge {
-                broker.publish_to_bridge(conn, message, &origin)
-            } else if let refused = broker.refused_copies
-                && broker.publish_message(message, Some(&origin))
-            {
-                let is_refused = broker.is_for_http(conn) && broker.refused_copies > refused;
-                if is_refused { Reason::QuotaExceeded } else { Reason::Success }
-            } else {
-                Reason::NoMatchingSubscribers
-            }
+            broker.publish_from_client(conn, key, &publish)
         });
+    }
+
+    /// The reason code for a payload above `message_size_limit`.
+    pub(super) fn size_refusal(&self, payload: &[u8]) -> Option<Reason> {
+        let limits = &self.settings.limits;
+        // MQTT has no code for this. Not `QuotaExceeded`: a bridge would send the message again.
+        let reason = if limits.has(Difference::Packets) {
+            Reason::PacketTooLarge
+        } else {
+            Reason::ImplementationSpecificError
+        };
+        (1..payload.len()).contains(&limits.message_size_limit).then_some(reason)
+    }
+
+    /// Passes on an accepted message, and returns the reason code for its acknowledgement.
+    #[inline]
+    pub(super) fn publish_from_client(
+        &mut self,
+        conn: ConnId,
+        key: SessionKey,
+        publish: &Publish,
+    ) -> Reason {
+        let qos = publish.qos.min(self.service_qos(key));
+        let message = self.new_message(publish, publish.topic.clone(), qos);
+        let origin = Publisher {
+            packet: self.incoming_packet(conn, publish, None),
+            ..Publisher::of(key, self.sessions[key].client.clone())
+        };
+        let refused = self.refused_copies;
+        if is_for_bridge(&publish.topic) && self.is_for_http(conn) {
+            self.publish_to_bridge(conn, message, &origin)
+        } else if !self.publish_message(message, Some(&origin)) {
+            Reason::NoMatchingSubscribers
+        } else if self.refused_copies > refused && self.is_for_http(conn) {
+            Reason::QuotaExceeded
+        } else {
+            Reason::Success
+        }
     }
 
     /// Resolves the topic alias of a PUBLISH, and checks the Receive Maximum. Returns `false` if
@@ -162,10 +183,6 @@ impl Broker {
         topic: &Topic,
         accept: impl FnOnce(&mut Self) -> Reason,
     ) {
-        if self.is_releasing {
-            accept(self);
-            return;
-        }
         if let Some(reason) = self.refusal_reason(key, publish, topic) {
             return self.refuse(conn, key, publish, reason);
         }
@@ -196,72 +213,8 @@ impl Broker {
         }
     }
 
-    /// Keeps a message of QoS 2 until PUBREL comes, as mosquitto does, and answers it. Drops a message that comes while
-    /// `max_inflight_messages` others are kept. Returns `false` if the message is to be handled now.
-    pub(super) fn hold(&mut self, conn: ConnId, key: SessionKey, publish: &Publish) -> bool {
-        let waits = self.settings.limits.like_mosquitto && !self.is_releasing;
-        let Some(id) = publish.packet_id.filter(|_| waits) else { return false };
-        let most = self.settings.limits.max_inflight_messages;
-        let session = &mut self.sessions[key];
-        if most > 0 && session.received_count() >= most.into() && !session.has_received(id, publish)
-        {
-            // It is acknowledged and lost. [mosquitto 2.1.2, `src/handle_publish.c`]
-            let client = session.client.clone();
-            let (topic, qos, reason) = (publish.topic.clone(), publish.qos, DropReason::QueueFull);
-            self.emit_event(Event::Dropped { message: None, client, topic, qos, reason });
-            let ack = self.ack_with_reason(conn, id, Reason::QuotaExceeded);
-            let is_qos2 = publish.qos == QoS::ExactlyOnce;
-            self.send(conn, if is_qos2 { Packet::PubRec(ack) } else { Packet::PubAck(ack) }, true);
-            return true;
-        }
-        if publish.qos < QoS::ExactlyOnce
-            || self.refusal_reason(key, publish, &publish.topic).is_some()
-        {
-            return false;
-        }
-        if self.sessions[key].receive(id, publish, &mut self.journal) {
-            self.sessions[key].held.insert(id, publish.clone());
-        }
-        let ack = self.ack_with_reason(conn, id, Reason::Success);
-        self.send(conn, Packet::PubRec(ack), true);
-        true
-    }
-
-    /// Passes on a message that waited for PUBREL.
-    fn publish_held(&mut self, conn: ConnId, key: SessionKey, id: PacketId) {
-        let Some(mut publish) = self.sessions[key].held.remove(&id) else { return };
-        // It was counted when it came.
-        publish.dup = true;
-        self.is_releasing = true;
-        match self.connections.get(&conn).map(|connection| connection.peer) {
-            Some(PeerKind::Client(_)) => self.client_publish(conn, key, publish),
-            Some(PeerKind::RemoteBroker(bridge)) => self.link_publish(bridge, conn, publish),
-            Some(PeerKind::Unidentified) | None => {}
-        }
-        self.is_releasing = false;
-    }
-
-    /// Saves the state of a broker like mosquitto.
-    pub(super) fn save(&mut self) {
-        self.publish_all_held();
-        self.journal.save();
-    }
-
-    /// Passes on all messages that wait for PUBREL, because the store has no place for them.
-    pub(super) fn publish_all_held(&mut self) {
-        let mut held = Vec::new();
-        for conn in self.connections.keys() {
-            let Some(key) = self.session_of(*conn) else { continue };
-            held.extend(self.sessions[key].held.keys().map(|id| (*conn, key, *id)));
-        }
-        held.sort_unstable();
-        for (conn, key, id) in held {
-            self.publish_held(conn, key, id);
-        }
-    }
-
     /// Why a message cannot be kept now. Always `None` for a message that need not be kept.
-    fn refusal_reason(
+    pub(super) fn refusal_reason(
         &mut self,
         key: SessionKey,
         publish: &Publish,
@@ -340,8 +293,14 @@ impl Broker {
     }
 
     /// An acknowledgement, in MQTT 5 with its reason.
-    fn ack_with_reason(&self, conn: ConnId, id: PacketId, reason: Reason) -> Ack {
-        if self.is_v5(conn) { Ack::with_reason(id, reason) } else { id.into() }
+    pub(super) fn ack_with_reason(&self, conn: ConnId, id: PacketId, reason: Reason) -> Ack {
+        let is_left_out = reason == Reason::PacketIdentifierNotFound
+            && self.settings.limits.has(Difference::Packets);
+        if reason != Reason::Success && !is_left_out && self.is_v5(conn) {
+            Ack::with_reason(id, reason)
+        } else {
+            id.into()
+        }
     }
 
     pub(super) fn is_v5(&self, conn: ConnId) -> bool {
@@ -368,11 +327,13 @@ impl Broker {
             }
             _ => return,
         };
+        let is_final = matches!(packet, Packet::PubAck(_) | Packet::PubComp(_));
+        let is_unexpected = is_final && result == AckResult::Unknown;
         match (result, packet) {
             // [MQTT 5.0, sections 4.3.2 and 4.3.3]
             (AckResult::WrongQos, _) => {
                 let text = "an acknowledgement that does not fit the QoS of the message";
-                self.close_with_reason(conn, Reason::ProtocolError, text);
+                return self.close_with_reason(conn, Reason::ProtocolError, text);
             }
             (AckResult::Refused(numbered, qos), _) => {
                 self.drop_message(key, &numbered, qos, DropReason::Refused);
@@ -400,6 +361,14 @@ impl Broker {
             }
             (AckResult::MoreExpected | AckResult::Unknown, _) => {}
         }
+        if is_final {
+            self.journal.count_change();
+        }
+        if self.settings.limits.has(Difference::MiscountedWindow) {
+            self.sessions[key].outgoing.miscount(is_unexpected);
+            // Before the answers to the next packets.
+            self.send_waiting(key);
+        }
     }
 
     /// The message of a PUBLISH, with the topic and the QoS that it has in this broker.
@@ -413,11 +382,16 @@ impl Broker {
         let mut message = Message::new(topic, payload, qos, publish.retain);
         if !publish.properties.is_empty() {
             message.properties = publish.properties.forwarded();
-            let expiry = publish.properties.message_expiry_s();
-            message.expires_at =
-                expiry.map(|seconds| self.now + Duration::from_secs(seconds.into()));
+            message.expires_at = self.expiry_time(publish.properties.message_expiry_s());
         }
         message
+    }
+
+    /// When a message expires that is published now.
+    pub(super) fn expiry_time(&self, seconds: Option<u32>) -> Option<Duration> {
+        let seconds = seconds
+            .filter(|seconds| *seconds > 0 || !self.settings.limits.has(Difference::ExpiryZero))?;
+        Some(self.now + Duration::from_secs(seconds.into()))
     }
 }
 

@@ -4,6 +4,7 @@
 use smallvec::SmallVec;
 
 use super::Broker;
+use super::differences::Difference;
 use super::event::{self, Cause, Event};
 use super::journal::NumberedMessage;
 use super::retained::RetainedMessage;
@@ -94,7 +95,7 @@ impl Broker {
                 self.deliver_copy(subscriber, numbered, ids);
             }
         } else {
-            let keeps_order = self.settings.limits.like_mosquitto;
+            let keeps_order = self.settings.limits.has(Difference::FirstSubscription);
             let gets_all = |copy: &Subscriber| self.gets_all_copies(copy, &numbered.message);
             for (subscriber, ids) in merge_copies(found, keeps_order, gets_all) {
                 self.deliver_copy(subscriber, numbered, ids);
@@ -106,7 +107,8 @@ impl Broker {
     /// Whether `allow_duplicate_messages false` is without effect. [mosquitto 2.1.2, `src/database.c`]
     fn gets_all_copies(&self, copy: &Subscriber, message: &Message) -> bool {
         let is_retained = message.retain && copy.options.retain_as_published;
-        self.settings.limits.like_mosquitto && (is_retained || self.sessions[copy.session].is_v5)
+        self.settings.limits.has(Difference::FirstSubscription)
+            && (is_retained || self.sessions[copy.session].is_v5)
     }
 
     /// Gives a message to the next member in the group of a shared subscription.
@@ -168,6 +170,9 @@ impl Broker {
     /// Sets or clears the retained message of a topic. [MQTT-3.3.1-5 to -8]
     fn retain(&mut self, numbered: &NumberedMessage, origin: Option<&Publisher>) {
         let message = &numbered.message;
+        if !message.topic.as_str().starts_with("$SYS") {
+            self.journal.count_change();
+        }
         if message.payload.is_empty() {
             if defect::is_planted(Defect::IgnoresDelete) {
                 return;
@@ -222,6 +227,9 @@ impl Broker {
     /// queue it (connected ones first), else the first. [MQTT 5.0, section 4.8.2]
     fn pick_member(&self, members: &[Subscriber], qos: QoS) -> Option<Subscriber> {
         let limits = &self.settings.limits;
+        if limits.has(Difference::StrictRotation) {
+            return members.first().copied();
+        }
         let is_qos0 =
             |member: &Subscriber| self.delivery_qos(qos, member.options.qos) == QoS::AtMostOnce;
         let can_send = |member: &Subscriber| {

@@ -54,6 +54,14 @@ pub struct Service {
     other_topics: Option<Reaction>,
     /// What happens to a message on a topic that begins with `$`, such as the state of a bridge.
     dollar_topics: Option<Reaction>,
+    /// It closes the connection of a client that publishes on a topic with more slashes, and refuses such a subscription.
+    max_slashes: Option<usize>,
+    /// It closes the connection of a client that publishes anything but JSON on these topics.
+    #[serde(default)]
+    json: Vec<String>,
+    /// Whether a dot in a topic becomes a slash.
+    #[serde(default)]
+    pub(crate) dots_are_slashes: bool,
     /// The largest payload, in bytes. It closes the connection of a client that sends more.
     pub max_payload: Option<usize>,
     /// How many messages a client may send in a second. It never acknowledges more.
@@ -146,6 +154,15 @@ impl Service {
 
     /// What happens to a message on this topic, and the key that says so; none if the service accepts it.
     pub fn reaction_to(&self, topic: &Topic, client: &str) -> Option<(Reaction, &'static str)> {
+        if self.is_too_deep(topic.as_str()) {
+            return Some((Reaction::Closes, "max_slashes"));
+        }
+        if topic.is_dollar()
+            && self.topics.iter().any(|own| fits(own, topic.as_str()))
+            && self.publish.is_empty()
+        {
+            return None;
+        }
         let accepted = self.publish(client);
         if accepted.iter().any(|filter| filter.matches(topic)) {
             return None;
@@ -154,6 +171,16 @@ impl Service {
         let dollar = self.dollar_topics.filter(|_| topic.is_dollar());
         let of_dollar = dollar.map(|reaction| (reaction, "dollar_topics"));
         of_dollar.or(other.map(|reaction| (reaction, "other_topics")))
+    }
+
+    /// The levels of the service's own topics, which begin with `$`, do not count.
+    pub(crate) fn is_too_deep(&self, topic: &str) -> bool {
+        !topic.starts_with('$')
+            && self.max_slashes.is_some_and(|most| topic.matches('/').count() > most)
+    }
+
+    pub(crate) fn wants_json(&self, topic: &Topic) -> bool {
+        self.json.iter().any(|own| own == topic.as_str())
     }
 
     /// Why a bridge with these TLS options cannot connect at this port.

@@ -8,7 +8,7 @@ use super::io::ConnId;
 use super::service::{AsService, Login, Reaction, Service};
 use super::sessions::SessionKey;
 use crate::mqtt::packet::{Connect, Publish};
-use crate::mqtt::{Filter, QoS, Reason, TopicSet};
+use crate::mqtt::{Filter, QoS, Reason, Topic, TopicSet};
 
 impl Broker {
     /// Why the service does not accept this CONNECT, and what it does.
@@ -65,6 +65,14 @@ impl Broker {
         if service.max_payload.is_some_and(|most| publish.payload.len() > most) {
             return Some((Reaction::Closes, "the payload is too large for the service".to_owned()));
         }
+        if service.wants_json(&publish.topic)
+            && serde_json::from_slice::<serde::de::IgnoredAny>(&publish.payload).is_err()
+        {
+            return Some((
+                Reaction::Closes,
+                format!("the service takes only JSON on `{}`", publish.topic),
+            ));
+        }
         if publish.qos > service.max_qos()
             && let Some(reaction) = service.above_max_qos
             && reaction != Reaction::Lowers
@@ -77,6 +85,11 @@ impl Broker {
             return Some((Reaction::Ignores, "the service takes no more in a second".to_owned()));
         }
         publish.retain &= service.retains;
+        if service.dots_are_slashes
+            && let Ok(topic) = Topic::parse(&publish.topic.as_str().replace('.', "/"))
+        {
+            publish.topic = topic;
+        }
         None
     }
 
@@ -97,7 +110,7 @@ impl Broker {
             qos > service.max_qos() && service.above_max_qos == Some(Reaction::Ignores);
         let has_room = session.subscriptions.contains_key(filter)
             || service.max_subscriptions.is_none_or(|most| session.subscriptions.len() < most);
-        !is_accepted || is_ignored || !has_room
+        !is_accepted || is_ignored || !has_room || service.is_too_deep(filter.as_str())
     }
 
     /// Whether the service sends retained messages to a new subscription.

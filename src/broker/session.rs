@@ -78,7 +78,7 @@ pub struct Session {
     /// QoS 2 messages from the client that wait for PUBREL. [MQTT-4.3.3-2]
     received: BTreeMap<PacketId, ReceivedQos2>,
     /// Those of them that a broker like mosquitto has not passed on yet.
-    pub held: BTreeMap<PacketId, Publish>,
+    pub held: BTreeMap<PacketId, NumberedMessage>,
     /// Number of the current or last connection.
     connection_number: u32,
     /// Whether a new QoS 2 message came on this connection.
@@ -196,9 +196,10 @@ impl Session {
         self.connection_number == 0
     }
 
-    /// How many QoS 2 messages wait for PUBREL.
-    pub fn received_count(&self) -> usize {
-        self.received.len()
+    pub fn drop_held(&mut self, journal: &mut Journal) {
+        for held in std::mem::take(&mut self.held).values() {
+            journal.remove_ref(held, self.persistent);
+        }
     }
 
     /// Whether this PUBLISH repeats one that was received and is not released yet.
@@ -251,7 +252,7 @@ impl Session {
 
     /// Forgets all received packet ids, because the other side forgot them. Returns their number.
     pub fn forget_received(&mut self, journal: &mut Journal) -> usize {
-        self.held.clear();
+        self.drop_held(journal);
         let ids = std::mem::take(&mut self.received);
         for id in ids.keys() {
             self.journal(journal).record(|client| Record::Release { client, packet_id: *id });

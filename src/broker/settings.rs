@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::access::AccessRules;
 pub use super::dial::Restart;
+use super::differences::{Difference, MosquittoVersion};
 use super::peer;
 use super::service::AsService;
 use super::transport::BridgeTls;
@@ -95,6 +96,8 @@ pub struct Limits {
     /// `like_mosquitto` (not in mosquitto): whether the broker does what mosquitto does, also where its own way is
     /// better. It saves its state only now and then.
     pub like_mosquitto: bool,
+    /// `like_mosquitto 2.0` or `2.1`.
+    pub mosquitto_version: MosquittoVersion,
     /// `max_inflight_messages`: QoS 1 and 2 messages in flight to one client. 0 means 65,520.
     pub max_inflight_messages: u16,
     /// `max_inflight_bytes`: their size. 0 means no limit.
@@ -161,13 +164,34 @@ pub struct Limits {
     pub max_topic_alias_broker: u16,
 }
 
+/// [mosquitto.conf manual, `max_queued_messages`]
+pub(super) const DEFAULT_QUEUED_MESSAGES: usize = 1000;
+
+impl Limits {
+    /// Whether a connected client that pauses gets a long queue: the conf file sets no limit.
+    pub(super) fn allows_pauses(&self) -> bool {
+        let queues = (self.max_queued_messages, self.max_queued_for_bridge, self.max_queued_bytes);
+        queues == (DEFAULT_QUEUED_MESSAGES, peer::MAX_QUEUED, 0) && self.waits_for_subscribers()
+    }
+
+    /// How many topic aliases the broker uses at most.
+    pub(super) fn outgoing_aliases(&self) -> u16 {
+        if self.has(Difference::NoAliases) { 0 } else { self.max_topic_alias_broker }
+    }
+
+    pub(super) fn waits_for_subscribers(&self) -> bool {
+        self.wait_for_subscribers && !self.has(Difference::ShortQueues)
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {
             like_mosquitto: false,
+            mosquitto_version: MosquittoVersion::default(),
             max_inflight_messages: 20,
             max_inflight_bytes: 0,
-            max_queued_messages: 1000,
+            max_queued_messages: DEFAULT_QUEUED_MESSAGES,
             max_queued_for_bridge: peer::MAX_QUEUED,
             max_queued_bytes: 0,
             max_packet_size: 2_000_000,
@@ -255,6 +279,8 @@ pub struct BridgeSettings {
     pub receive_maximum: Option<NonZeroU16>,
     /// `bridge_max_packet_size`: larger packets are not sent, in bytes.
     pub max_packet_size: Option<usize>,
+    /// `bridge_max_topic_alias`: how many topic aliases each side may use.
+    pub max_topic_alias: u16,
     /// `try_private`: tell the remote broker that this is a bridge.
     pub try_private: bool,
     pub notifications: bool,
@@ -313,6 +339,7 @@ impl BridgeSettings {
             session_expiry_s: 0,
             receive_maximum: None,
             max_packet_size: None,
+            max_topic_alias: 10,
             try_private: true,
             notifications: true,
             notifications_local_only: false,

@@ -9,14 +9,16 @@ use bytes::Bytes;
 use super::Broker;
 use super::bridge::{Bridge, Link};
 use super::cluster::with_known_nodes;
+use super::differences::Difference;
 use super::durable::{MessageId, Record, SessionKind, StoredDelivery, StoredState};
+use super::event::Event;
 use super::io::{BridgeNumber, Output};
 use super::journal::{Journal, NumberedMessage};
 use super::outgoing::Outgoing;
 use super::retained::RetainedMessage;
 use super::session::{Session, WILL_WAIT, Will};
 use super::sessions::SessionKey;
-use super::settings::{Autosave, Settings};
+use super::settings::{Autosave, Settings, StartType};
 use super::status::{MAX_RETAINED, SessionStatus, Status};
 use super::sys::Sys;
 use super::timers::Timer;
@@ -36,7 +38,7 @@ impl Broker {
         let settings = Arc::new(with_known_nodes(settings, stored));
         let mut broker = Self {
             now,
-            journal: Journal::new(settings.persistence, settings.limits.like_mosquitto),
+            journal: Journal::new(settings.persistence, settings.limits.has(Difference::RareSaves)),
             next_message: MessageId::first(stored.role.start_count).0,
             sys: Sys::new(now),
             clients_return_until: now + CLIENTS_RETURN_WITHIN,
@@ -58,7 +60,7 @@ impl Broker {
     /// Sets the timer for the next save of a broker like mosquitto.
     pub(super) fn plan_autosave(&mut self) {
         let Autosave { interval, on_changes } = self.settings.autosave;
-        if self.settings.limits.like_mosquitto && !on_changes && interval > 0 {
+        if self.settings.limits.has(Difference::RareSaves) && !on_changes && interval > 0 {
             self.timers.set(self.now + Duration::from_secs(interval.into()), Timer::Autosave);
         }
     }
@@ -114,6 +116,7 @@ impl Broker {
             }
             self.retained.restore(RetainedMessage { numbered, origin });
         }
+        let mut held = super::held::by_digest(stored);
         for (client, session) in &stored.sessions {
             let bridge = self.bridge_of(client);
             for delivery in session.deliveries.values() {
@@ -125,7 +128,13 @@ impl Broker {
             if let Some(will) = &will {
                 self.journal.restore_ref(&will.numbered);
             }
-            let restored = Session::restore(client.clone(), bridge, session, outgoing, will);
+            let mut restored = Session::restore(client.clone(), bridge, session, outgoing, will);
+            for (id, digest) in &session.received {
+                if let Some(numbered) = held.get_mut(digest).and_then(Vec::pop) {
+                    self.journal.restore_ref(&numbered);
+                    restored.held.insert(*id, numbered);
+                }
+            }
             let key = self.sessions.add(restored);
             self.has_peers |= session.kind == SessionKind::Peer;
             if (session.kind == SessionKind::Bridge) != bridge.is_some() {
@@ -168,7 +177,7 @@ impl Broker {
     fn resume_session(&mut self, key: SessionKey) {
         let now = self.now;
         let session = &mut self.sessions[key];
-        if self.settings.limits.like_mosquitto {
+        if self.settings.limits.has(Difference::RareSaves) {
             // It does not save wills.
             session.set_will(None, &mut self.journal);
         }
@@ -202,6 +211,15 @@ impl Broker {
             if self.is_bridge_to_node(self.bridges[index].session) {
                 // It connects when the node is found.
                 self.bridges[index].link = Link::Stopped;
+            } else if self.bridge_settings(number).start == StartType::Once
+                && self.settings.limits.has(Difference::NeverOnce)
+            {
+                self.bridges[index].link = Link::Stopped;
+                let reason = "mosquitto never connects with `start_type once`".to_owned();
+                self.emit_event(Event::BridgeDown {
+                    bridge: self.bridge_settings(number).name.clone(),
+                    reason,
+                });
             } else {
                 self.set_link_timer(number, Some(self.now));
             }
@@ -223,6 +241,9 @@ impl Broker {
         });
         self.bridges.push(Bridge::new(session));
         self.subscribe_out_rules(number);
-        self.notify_locally(number, false);
+        // Else `dial` does it, after the retained messages.
+        if !self.settings.limits.has(Difference::RetainedAgain) {
+            self.notify_locally(number, false);
+        }
     }
 }

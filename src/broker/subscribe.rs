@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::differences::Difference;
 use super::durable::{Record, Subscription};
 use super::event::{Cause, DropReason, Event};
 use super::io::ConnId;
@@ -56,6 +57,7 @@ impl Broker {
         if defect::is_planted(Defect::OmitsSubackReason) && reasons.len() > 1 {
             reasons.pop();
         }
+        self.journal.count_change();
         self.await_nodes(conn, key);
         let ack = FilterAck::new(packet.id, reasons);
         let persistent = self.sessions[key].persistent;
@@ -95,6 +97,7 @@ impl Broker {
     }
 
     pub(super) fn unsubscribe(&mut self, conn: ConnId, key: SessionKey, packet: &Unsubscribe) {
+        self.journal.count_change();
         let mut reasons = Vec::with_capacity(packet.filters.len());
         for filter in &packet.filters {
             if self.sessions[key].subscriptions.remove(filter).is_none() {
@@ -153,7 +156,7 @@ impl Broker {
         let for_peer = self.sessions[key].outgoing.for_peer;
         for retained in self.retained.for_subscriber(filter, for_peer) {
             let is_own = retained.origin.as_ref() == Some(&self.sessions[key].client);
-            if options.no_local && is_own && !self.settings.limits.like_mosquitto {
+            if options.no_local && is_own && !self.settings.limits.has(Difference::RetainedAgain) {
                 continue;
             }
             let qos = self.delivery_qos(retained.numbered.message.qos, options.qos);

@@ -30,9 +30,8 @@ pub struct Subscribers {
 /// A shared subscription: each message goes to one of the members.
 #[derive(Debug, Clone, Default)]
 struct Group {
+    /// In the order of their turns.
     members: Vec<Subscriber>,
-    /// Index of the next member, modulo their number.
-    turn: usize,
 }
 
 impl Subscribers {
@@ -91,10 +90,8 @@ impl Subscribers {
 
 impl Group {
     fn rotate(&mut self) -> Vec<Subscriber> {
-        let mut members = self.members.clone();
-        let turn = self.turn % members.len();
-        members.rotate_left(turn);
-        self.turn = turn + 1;
+        let members = self.members.clone();
+        self.members.rotate_left(1);
         members
     }
 }

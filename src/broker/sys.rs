@@ -19,6 +19,7 @@ use std::time::Duration;
 use super::Broker;
 use super::bridge::Link;
 use super::counters::Counters;
+use super::differences::Difference;
 use super::session::Session;
 use super::timers::Timer;
 use crate::mqtt::{Message, QoS, Topic};
@@ -108,7 +109,7 @@ impl Broker {
     /// Publishes the values that have changed.
     pub(super) fn update_statistics(&mut self) {
         let mut values = self.values();
-        if !self.settings.limits.like_mosquitto {
+        if !self.settings.limits.has(Difference::Packets) {
             values.extend(self.partners());
         }
         values.extend(self.sys.loads(self.now, &self.counters));

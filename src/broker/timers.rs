@@ -30,6 +30,8 @@ pub enum Timer {
     Statistics,
     /// The next save of a broker like mosquitto.
     Autosave,
+    /// Whether a bridge like that of mosquitto returns to its first address.
+    Probe(BridgeNumber),
 }
 
 #[derive(Debug, Clone, Default)]

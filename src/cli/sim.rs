@@ -63,7 +63,8 @@ pub struct Sim {
         ]
     )]
     tui: bool,
-    #[arg(long, value_name = "[BOARD=]ENGINE", hide = true)]
+    /// What is simulated, for one board or for all: native or mosquitto
+    #[arg(long, value_name = "[BOARD=]ENGINE")]
     engine: Vec<EngineOverride>,
     #[command(flatten)]
     windows: SimWindows,
@@ -96,7 +97,7 @@ fn seeds(text: &str) -> Result<Range<u64>, String> {
 
 /// Runs the scenario. The exit status is 1 when a promise was broken or an expectation failed.
 pub fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    let folder = sim.scenario.folder()?;
+    let mut folder = sim.scenario.folder()?;
     if sim.windows.windows
         && let Some(status) = super::windows::ask(&folder, &sim.scenario)?
     {
@@ -105,6 +106,12 @@ pub fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let system = open::system(&folder, &sim.engine, "lab")?;
     if folder.project.is_some() {
         open::introduce(&folder, &system);
+    }
+    // A saved run must have the same engines.
+    for (_, host, broker) in system.brokers().filter(|_| !sim.engine.is_empty()) {
+        folder
+            .set_simulated_engine(host.name.as_str(), &broker.engine)
+            .map_err(|why| anyhow!(why))?;
     }
     // Report at once that a scenario cannot be simulated.
     drop(World::new(Arc::new(system), sim.seed).map_err(|why| anyhow!(why))?);

@@ -15,7 +15,7 @@ use time::UtcOffset;
 
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent, signals};
 use crate::cli::open::Scenario;
-use crate::conf::{Engine, EngineOverride, Folder, save};
+use crate::conf::{Folder, save};
 use crate::gui;
 use crate::net;
 use crate::run::lesson;
@@ -172,9 +172,8 @@ impl SimWindows {
         system: Arc<System>,
         spec: RunSpec,
     ) -> anyhow::Result<ExitCode> {
-        let engine = EngineOverride { board: None, engine: Engine::Native };
         let source = gui::Source {
-            engines: vec![engine],
+            engines: crate::run::spec::simulated_engines(&folder),
             ..source(
                 folder,
                 HOST,

@@ -100,7 +100,7 @@ impl Folder {
         machines.map(|own| (own.board.name, own.board.title, shown(own.address))).collect()
     }
 
-    pub(super) fn boards(&self) -> Vec<Board> {
+    pub(crate) fn boards(&self) -> Vec<Board> {
         Scenario::parse(SCENARIO_FILE, self.scenario())
             .map(|scenario| scenario.boards)
             .unwrap_or_default()

@@ -63,12 +63,16 @@ pub(super) fn with_scenario(
     for (copy, address) in others.iter_mut().zip(outside.keys()) {
         copy.document.append(service_limits(address, project, own));
     }
-    for (copy, _) in own
+    for (copy, broker) in own
         .iter_mut()
         .zip(&project.brokers)
         .filter(|(_, broker)| !matches!(broker.source, Source::VerneMq | Source::Toml))
     {
-        copy.document.append(["like_mosquitto true"]);
+        copy.document.append([if broker.is_before_2_1() {
+            "like_mosquitto 2.0"
+        } else {
+            "like_mosquitto true"
+        }]);
     }
     let probes = Probes::new(&confs, project.brokers.len());
     for client in &probes.logins {

@@ -184,13 +184,20 @@ impl BalancerState {
 
     async fn check_again_and_again(self: Arc<Self>, index: usize) {
         let broker = &self.brokers[index];
+        let mut may_want_tls = broker.own.tls.is_none();
         loop {
             let started = Instant::now();
             let check = check(broker, self.check_every / 2).await;
             let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+            may_want_tls &= !matches!(check, Check::Passed { .. });
+            let help = if may_want_tls && matches!(check, Check::NoAnswer(_)) {
+                "; if it wants TLS, give it a `cafile`"
+            } else {
+                ""
+            };
             let change = self.selection.lock().checked(index, now, check);
             if let Some(change) = change {
-                (self.on_change)(format!("{} {}", broker.own.name, change.text));
+                (self.on_change)(format!("{} {}{help}", broker.own.name, change.text));
                 if change.ends_connections {
                     broker.own.connector.cable.apply(CableCommand::Reset);
                 }

@@ -509,6 +509,10 @@ impl Pair {
     /// Replaces this machine's state by that of the primary.
     fn take_state(&mut self, role: StoredRole, parts: Vec<Record>) {
         let only_here = self.only_here(&role);
+        let is_old = std::mem::take(&mut self.was_replaced) && !self.state.messages.is_empty();
+        if is_old && only_here.is_empty() {
+            self.say("had an older state than the primary, and keeps a copy of its store");
+        }
         if !only_here.is_empty() {
             let names: Vec<_> = only_here.iter().take(MAX_NAMED).map(Topic::as_str).collect();
             let more = if only_here.len() > MAX_NAMED { " …" } else { "" };
@@ -519,7 +523,7 @@ impl Pair {
             );
             self.say(&text);
         }
-        self.records.push(Record::Clear { keep_copy: !only_here.is_empty() });
+        self.records.push(Record::Clear { keep_copy: is_old || !only_here.is_empty() });
         self.records.push(Record::Role(role));
         self.state = StoredState::default();
         self.state.apply(&Record::Role(role));
@@ -538,9 +542,11 @@ impl Pair {
     }
 
     /// The topics of the messages that the primary with this role never had.
-    fn only_here(&mut self, primary: &StoredRole) -> Vec<Topic> {
-        if std::mem::take(&mut self.was_replaced) {
-            return self.state.messages.values().map(|message| message.topic.clone()).collect();
+    fn only_here(&self, primary: &StoredRole) -> Vec<Topic> {
+        if self.was_replaced {
+            // What an old disk has of earlier starts was on the other machine, too.
+            let own = self.state.messages.range(MessageId::first(self.state.role.start_count)..);
+            return own.map(|(_, message)| message.topic.clone()).collect();
         }
         let takeover = primary.start_count - primary.start_count % STARTS_PER_TAKEOVER;
         let known = match primary.taken_over_after {

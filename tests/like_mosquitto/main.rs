@@ -2,6 +2,7 @@
 //! users must see the same. `TWINBOARD_MOSQUITTO` is the path of that mosquitto; `tests/mosquitto.sh` fetches it.
 //! `TWINBOARD_SYSTEMS` is how many systems are played, and `TWINBOARD_SEED` the seed of the first.
 
+mod bursts;
 #[expect(dead_code, reason = "other tests use the rest")]
 #[path = "../integration/common/client.rs"]
 mod client;
@@ -154,4 +155,26 @@ fn messages_go_where_check_says() {
     });
     let wrong = wrong.into_iter().flatten().count();
     assert_eq!(wrong, 0, "`check` is wrong about so many of {systems} systems");
+}
+
+/// What is lost depends on time here. So a system differs only if no run of one program ends like any run of the other.
+#[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn bursts_lose_what_they_lose_with_mosquitto() {
+    let (mosquitto, seeds) = trials();
+    let differing = in_parallel(&seeds, |seed| {
+        let burst = bursts::Burst::random(&mut Random(*seed));
+        let (mut theirs, mut ours) = (Vec::new(), Vec::new());
+        for _ in 0..MAX_ROUNDS {
+            theirs.extend(burst.play(&mosquitto));
+            ours.extend(burst.play(&twinboard()));
+            if let Some(same) = ours.iter().find(|outcome| theirs.contains(outcome)) {
+                eprintln!("TWINBOARD_SEED={seed} {burst:?}: {same:?}");
+                return None;
+            }
+        }
+        Some(format!("TWINBOARD_SEED={seed} {burst:?}\n    {ours:?}\n    mosquitto: {theirs:?}\n"))
+    });
+    let differing: String = differing.into_iter().flatten().collect();
+    assert!(differing.is_empty(), "{differing}");
 }

@@ -102,7 +102,7 @@ fn sort_copies(all: &mut [String]) {
 }
 
 /// A free port that no other system of this process has.
-fn next_port() -> u16 {
+pub fn next_port() -> u16 {
     static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     let mut taken = TAKEN.lock().expect("no thread panicked");
     if taken.len() > 8_000 {
@@ -115,7 +115,7 @@ fn next_port() -> u16 {
 fn new_client(number: usize, plan: &ClientPlan) -> Client {
     let level = if plan.v5 { ProtocolLevel::V5 } else { ProtocolLevel::V311 };
     let mut client = Client::new(&format!("c{number}"), plan.clean).with_version(level);
-    client.may_reuse_ids = true;
+    (client.may_reuse_ids, client.receive_maximum) = (true, plan.receive_maximum);
     client.will = plan.will.map(|(topic, qos, retain)| {
         let topic = Topic::parse(topic).expect("a topic");
         Message::new(topic, format!("w{number}"), qos, retain)
@@ -144,6 +144,12 @@ impl Run<'_> {
             Step::Cut(client) => self.disconnect(client, false),
             Step::Leave(client) => self.disconnect(client, true),
             Step::Return(client) => self.connect(client),
+            Step::TakeOver(client) => {
+                if let Some(connected) = self.clients[client].take() {
+                    self.away[client] = Some(connected);
+                    self.connect(client);
+                }
+            }
             Step::Stop { broker, kill } => {
                 if std::mem::replace(&mut self.is_up[broker], false) {
                     self.brokers[broker].end(!kill);

@@ -22,6 +22,7 @@ pub fn quiet_system(seed: u64) -> System {
         broker,
         v5: false,
         clean: true,
+        receive_maximum: None,
         filters: vec![("#", QoS::ExactlyOnce)],
         will: None,
     };

@@ -24,6 +24,7 @@ pub struct ClientPlan {
     pub broker: usize,
     pub v5: bool,
     pub clean: bool,
+    pub receive_maximum: Option<u16>,
     pub filters: Vec<(&'static str, QoS)>,
     /// The topic, QoS and retain flag of its last will.
     pub will: Option<(&'static str, QoS, bool)>,
@@ -43,6 +44,8 @@ pub enum Step {
     Cut(usize),
     Leave(usize),
     Return(usize),
+    /// The client connects again while its old connection is open.
+    TakeOver(usize),
     Stop {
         broker: usize,
         kill: bool,
@@ -143,11 +146,11 @@ fn below(random: &mut Random, limit: u64) -> u64 {
     random.next_u64() % limit
 }
 
-fn pick(random: &mut Random, limit: u64) -> usize {
+pub fn pick(random: &mut Random, limit: u64) -> usize {
     usize::try_from(below(random, limit)).expect("a small number")
 }
 
-fn one_of<T: Copy>(random: &mut Random, all: &[T]) -> T {
+pub fn one_of<T: Copy>(random: &mut Random, all: &[T]) -> T {
     all[pick(random, all.len() as u64)]
 }
 
@@ -164,7 +167,7 @@ fn options(random: &mut Random) -> Vec<String> {
         "upgrade_outgoing_qos true",
         "max_queued_messages 2",
         "max_inflight_messages 1",
-        "message_size_limit 3",
+        "message_size_limit 1",
     ];
     let chosen = possible.iter().filter(|_| below(random, 6) == 0);
     chosen.flat_map(|lines| lines.lines()).map(str::to_owned).collect()
@@ -195,12 +198,13 @@ fn bridge(random: &mut Random, from: usize, to: usize) -> Vec<String> {
 
 fn client(random: &mut Random, brokers: usize) -> ClientPlan {
     let filters = (0..=pick(random, 2))
-        .map(|_| (one_of(random, &["#", "a/#", "+/b", "a/b", "+"]), qos(random)));
+        .map(|_| (one_of(random, &["#", "a/#", "+/b", "a/b", "+", "$share/g/a/#"]), qos(random)));
     ClientPlan {
         filters: filters.collect(),
         broker: pick(random, brokers as u64),
         v5: below(random, 2) == 0,
         clean: below(random, 2) == 0,
+        receive_maximum: one_of(random, &[None, Some(1), Some(50)]),
         will: (below(random, 3) == 0)
             .then(|| (one_of(random, &TOPICS), qos(random), below(random, 2) == 0)),
     }
@@ -234,6 +238,7 @@ fn steps(random: &mut Random, brokers: usize, clients: usize) -> Vec<Step> {
                 steps.extend((0..away).map(|_| publish(random)));
                 steps.push(Step::Start(broker));
             }
+            3 => steps.push(Step::TakeOver(client)),
             _ => steps.push(publish(random)),
         }
     }

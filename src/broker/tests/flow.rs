@@ -80,22 +80,25 @@ fn fast_publisher_waits_and_loses_nothing() {
     }
 }
 
-/// Each publisher has only one message, but the queue is too short for all.
+/// The queue is too short even for one message of each publisher.
 #[test]
 fn many_publishers_take_turns() {
     let mut bench = short_queue_bench();
     let s = bench.connect("s", true);
     bench.subscribe(s, "t", Q1);
-    let publishers: Vec<_> = (0..2000).map(|at| bench.connect(&format!("p{at}"), true)).collect();
-    for round in 1..=2 {
+    let publishers: Vec<_> = (0..200).map(|at| bench.connect(&format!("p{at}"), true)).collect();
+    for round in 1..=64 {
         for p in &publishers {
             bench.send(*p, publish("t", &round.to_string(), Q1, round));
         }
     }
     let came = read_all(&mut bench, s);
-    assert_eq!((came.len(), dropped_messages(&bench)), (4000, vec![]));
-    // Nearly all first messages come before any second one.
-    assert!(came[..1900].iter().all(|payload| payload == "1"));
+    assert_eq!((came.len(), dropped_messages(&bench)), (12_800, vec![]));
+    // All first messages come before any last one: a turn has at most 32.
+    assert!(
+        came.iter().rposition(|payload| payload == "1")
+            < came.iter().position(|payload| payload == "64")
+    );
 }
 
 /// Its last connection ended while messages from it waited.

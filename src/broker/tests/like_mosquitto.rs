@@ -1,4 +1,4 @@
-//! A broker with `like_mosquitto true` saves its state when mosquitto does, and nothing waits for that.
+//! The details of what a broker with `like_mosquitto true` does. `differences.rs` has one test for each difference.
 
 use super::test_bench::*;
 use crate::broker::Autosave;
@@ -140,4 +140,55 @@ fn a_bridge_sends_retained_messages_for_each_rule() {
         _ => None,
     });
     assert_eq!(sent.filter(|qos| *qos == Q0).count(), 1);
+}
+
+#[test]
+fn only_changes_of_the_stored_state_count_for_a_save() {
+    let mut bench = TestBench::with(|settings| {
+        (settings.limits.like_mosquitto, settings.autosave) =
+            (true, Autosave { interval: 100, on_changes: true });
+    });
+    let a = bench.connect("a", true);
+    for count in 1..=100 {
+        assert_eq!(bench.stored.retained.len(), 0);
+        bench.publish(a, retain(publish(&format!("t{count}"), "x", Q1, 1)));
+    }
+    assert_eq!(bench.stored.retained.len(), 100);
+}
+
+#[test]
+fn a_message_waits_for_pubrel_over_a_restart() {
+    let mut bench = TestBench::with(|settings| settings.limits.like_mosquitto = true);
+    let (a, gone) = (bench.connect("a", false), bench.connect("gone", false));
+    bench.send(gone, publish("t", "never", Q2, 1));
+    for (payload, id) in [("x", 1), ("y", 2), ("x", 3)] {
+        bench.send(a, publish("t", payload, Q2, id));
+    }
+    bench.input(Input::Shutdown);
+    bench.power_cycle(|_| {});
+    let (a, b) = (bench.connect("a", false), bench.connect("gone", true));
+    bench.subscribe(b, "t", Q0);
+    for id in 1..=3 {
+        bench.send(a, pubrel(id));
+    }
+    assert_eq!(bench.take_payloads(b), ["x", "y", "x"]);
+    bench.input(Input::Shutdown);
+    assert_eq!(bench.stored.messages.len(), 0);
+}
+
+#[test]
+fn the_queue_of_a_bridge_holds_a_window_more_after_a_dial() {
+    let mut bench = TestBench::with(|settings| {
+        settings.limits.like_mosquitto = true;
+        settings.bridges = vec![bridge(&[("t", Direction::Out, Q1, "", "")])];
+    });
+    let a = bench.connect("a", true);
+    for expected in [1000, 1020, 1020] {
+        for _ in 0..1100 {
+            bench.publish(a, publish("t", "x", Q1, 1));
+        }
+        assert_eq!(bench.broker.status().bridges[0].queued, expected);
+        bench.input(Input::DialFailed { bridge: BRIDGE, reason: String::new() });
+        bench.wait(secs(60));
+    }
 }

@@ -113,7 +113,7 @@ fn answers_that_wait_for_the_store_are_bounded() {
     bench.hold_commits();
     bench.send(b, publish("u", "x", Q2, 1));
     let large = "x".repeat(1_000_000);
-    for _ in 0..100 {
+    for _ in 0..170 {
         bench.send(a, publish("t", &large, Q0, 0));
     }
     assert!(bench.broker.status().refused > 20);

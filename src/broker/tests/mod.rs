@@ -9,6 +9,7 @@ mod clock;
 mod cluster;
 mod connect;
 mod counts;
+mod differences;
 mod disconnect_reasons;
 mod flow;
 mod hostile;

@@ -107,3 +107,22 @@ fn retained_messages_at_services() {
     check("aws-iot-core", "a", "#", 0);
     check("aws-iot-core", "a", "a", 1);
 }
+
+#[test]
+fn the_topics_and_payloads_of_services() {
+    for (id, topic, payload, arrives) in [
+        ("aws-iot-core", "1/2/3/4/5/6/7/8", "x", Some("1/2/3/4/5/6/7/8")),
+        ("aws-iot-core", "1/2/3/4/5/6/7/8/9", "x", None),
+        ("thingsboard", "v2/t", "{}", Some("v2/t")),
+        ("thingsboard", "v2/t", "warm", None),
+        ("rabbitmq", "a.b", "x", Some("a/b")),
+    ] {
+        let mut bench = bench(id);
+        let reader = bench.connect("reader", true);
+        bench.subscribe(reader, "#", Q0);
+        let conn = bench.send_connect(login(|connect| connect.password = Some("secret".into())));
+        bench.send(conn, publish(topic, payload, Q0, 0));
+        assert_eq!(bench.take_publishes(reader).first().map(|own| own.topic.as_str()), arrives);
+        assert_eq!(bench.is_open(conn), arrives.is_some(), "{topic}");
+    }
+}

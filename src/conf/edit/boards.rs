@@ -121,6 +121,33 @@ impl Folder {
         })
     }
 
+    /// Changes the engine of a board, if this makes a difference in simulated time.
+    pub(crate) fn set_simulated_engine(
+        &mut self,
+        board: &str,
+        engine: &crate::conf::Engine,
+    ) -> Result<(), String> {
+        let is_mosquitto = |engine: &crate::conf::Engine| *engine == crate::conf::Engine::Mosquitto;
+        if self
+            .boards()
+            .iter()
+            .all(|own| own.name != board || is_mosquitto(&own.engine) == is_mosquitto(engine))
+        {
+            return Ok(());
+        }
+        self.edit_scenario(|document| {
+            if let Some(boards) = document.get_mut("board") {
+                *boards = std::mem::take(boards)
+                    .into_array_of_tables()
+                    .map_or_else(|same| same, Item::from);
+            }
+            let board = find(document, board)?;
+            board.remove("address");
+            set(board, "engine", engine.name().into());
+            Ok(())
+        })
+    }
+
     /// Says on which machine the broker of a board will run: `HOST` or `HOST:PORT`.
     ///
     /// # Errors

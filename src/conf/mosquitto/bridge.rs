@@ -148,6 +148,7 @@ fn plain_option<'a>(
             let most: usize = line.number();
             settings.max_packet_size = (most > 0).then_some(most);
         }
+        "bridge_max_topic_alias" => settings.max_topic_alias = line.number(),
         "threshold" => settings.threshold = line.number(),
         "peer" => {
             settings.peer = line.flag();

@@ -59,6 +59,20 @@ fn limit_option(limits: &mut Limits, line: &Line<'_>) -> bool {
     true
 }
 
+fn like_mosquitto(reader: &mut Reader<'_>, line: &Line<'_>) {
+    let (limits, given) = (&mut reader.config.settings.limits, &reader.config.lines.options);
+    limits.like_mosquitto = line.flag() || line.value.contains('.');
+    limits.wait_for_subscribers &= !limits.like_mosquitto;
+    if line.value == "2.0" {
+        limits.mosquitto_version = crate::broker::MosquittoVersion::V2_0;
+        // Its defaults. Later lines replace them.
+        limits.allow_duplicate_messages &= given.contains_key("allow_duplicate_messages");
+        if !given.contains_key("max_packet_size") {
+            limits.max_packet_size = crate::mqtt::codec::MAX_PACKET_SIZE;
+        }
+    }
+}
+
 fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
     match line.option {
         "persistent_client_expiration" => {
@@ -81,11 +95,7 @@ fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mista
         // Unless it does what mosquitto does, Twinboard saves a message before it acknowledges it.
         "autosave_interval" => reader.config.settings.autosave.interval = line.number(),
         "autosave_on_changes" => reader.config.settings.autosave.on_changes = line.flag(),
-        "like_mosquitto" => {
-            let settings = &mut reader.config.settings;
-            settings.limits.like_mosquitto = line.flag();
-            settings.limits.wait_for_subscribers &= !settings.limits.like_mosquitto;
-        }
+        "like_mosquitto" => like_mosquitto(reader, line),
         "persistence_location" => {
             let location = PathBuf::from(line.value);
             reader.config.persistence_location = Some(location);

@@ -387,6 +387,10 @@ impl Found {
         self.paths.container.as_ref()?.image
     }
 
+    pub fn is_before_2_1(&self) -> bool {
+        self.image().is_some_and(|image| image != Image::V2_1)
+    }
+
     /// Adds what an older mosquitto makes of the file.
     fn follow_image(&mut self) {
         let Some(image) = self.image().filter(|image| *image != Image::V2_1) else { return };

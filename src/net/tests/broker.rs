@@ -118,8 +118,8 @@ async fn a_client_that_does_not_read_delays_neither_others_nor_the_shutdown() {
     stalled.subscribe("flood", QoS::AtMostOnce).await;
     let (mut publisher, _) = Client::connect(address, "publisher").await;
     let body = vec![b'x'; 64 * 1024];
-    // Much more than the buffers of sockets and outboxes together.
-    for _ in 0..600 {
+    // Much more than the buffers of sockets and outboxes, and the queue, together.
+    for _ in 0..1600 {
         publisher.send(&publish("flood", QoS::AtMostOnce, 0, &body)).await;
     }
     publisher.send(&Packet::PingReq).await;

@@ -163,10 +163,17 @@ impl Source {
     }
 }
 
-/// Opens the scenario with the native engine for all boards: only this engine can be simulated.
 fn open(folder: &Folder) -> Result<CheckedScenario, ConfError> {
-    let engine_override = EngineOverride { board: None, engine: Engine::Native };
-    folder.open_with(HOST, &[engine_override])
+    folder.open_with(HOST, &simulated_engines(folder))
+}
+
+/// The native engine for all boards whose own cannot be simulated.
+pub(crate) fn simulated_engines(folder: &Folder) -> Vec<EngineOverride> {
+    let others = folder
+        .boards()
+        .into_iter()
+        .filter(|board| !matches!(board.engine, Engine::Native | Engine::Mosquitto));
+    others.map(|board| EngineOverride { board: Some(board.name), engine: Engine::Native }).collect()
 }
 
 /// A checksum of the files: eight hexadecimal digits. CRLF and LF line endings are equal.

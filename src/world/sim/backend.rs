@@ -41,6 +41,11 @@ impl WorldBackend for World {
 
     fn set_power(&mut self, host: usize, on: bool) {
         self.hosts[host].power = on;
+        for node in &self.hosts[host].nodes {
+            if let NodeKind::Broker { number, .. } | NodeKind::Balancer(number) = node.kind {
+                self.sim.nodes[number.0].is_dark = !on;
+            }
+        }
     }
 
     fn run_state(&self, node: NodeIndex) -> &RunState {

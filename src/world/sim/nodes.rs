@@ -25,6 +25,8 @@ pub(super) struct Node {
     /// Only nodes that are balancers have one.
     pub(super) balancer: Option<Balancer>,
     pub(super) disk: Disk,
+    /// Whether its machine is off. Then nothing refuses a connection.
+    pub(super) is_dark: bool,
     /// Counts the starts: events of an earlier start are ignored.
     start: u64,
     pub(super) wake: Option<Duration>,
@@ -43,6 +45,7 @@ impl Node {
             broker: None,
             balancer: None,
             disk: Disk::default(),
+            is_dark: false,
             start: 0,
             wake: None,
             frozen: None,
@@ -213,7 +216,15 @@ impl Sim {
         let cut = self.connections.cable(&cable).state() == CableState::Cut;
         let reachable = remote.filter(|remote| !cut && self.nodes[remote.0].accepts());
         let Some(remote) = reachable else {
-            let reason = format!("connection refused at {address}");
+            // Only for mosquitto does this make a difference.
+            let is_silent =
+                settings.limits.has(crate::broker::differences::Difference::HastyReturn)
+                    && remote.is_some_and(|remote| self.nodes[remote.0].is_dark);
+            let reason = if is_silent {
+                format!("no answer from {address}")
+            } else {
+                format!("connection refused at {address}")
+            };
             return self.input(node, Input::DialFailed { bridge, reason });
         };
         let (conn, remote_conn) = (self.new_conn(node), self.new_conn(remote));

@@ -18,7 +18,6 @@ use super::client::Client;
 use super::latency::LatencyModel;
 use super::watch::Recorded;
 use super::{ClientNumber, NodeNumber, Sim};
-use crate::broker::Settings;
 use crate::conf::Engine;
 use crate::program::ProgramState;
 use crate::program::session::Session;
@@ -92,6 +91,7 @@ impl World {
     }
 
     fn begin(system: Arc<System>, latency_model: LatencyModel) -> Result<Self, String> {
+        let system = simulated(system);
         let mut world = Self {
             system: Arc::default(),
             sim: Sim { latency_model, record: Some(Recorded::default()), ..Sim::new() },
@@ -113,7 +113,7 @@ impl World {
         self.sim.close_ports();
         for (_, host, broker) in system.brokers() {
             let ports = broker.listen.iter().map(std::net::SocketAddr::port).collect();
-            self.sim.set_board(host.name.clone(), ports, simulated_settings(broker));
+            self.sim.set_board(host.name.clone(), ports, broker.settings.clone());
         }
         for node in system.hosts.iter().flat_map(|host| &host.nodes) {
             if let Role::Balancer(balancer) = &node.role {
@@ -210,7 +210,10 @@ impl World {
     }
 
     /// Carries out a command. An error goes to the snapshots and the trace.
-    pub fn execute(&mut self, command: Command) {
+    pub fn execute(&mut self, mut command: Command) {
+        if let Command::ChangeSystem(system, _) = &mut command {
+            *system = simulated(Arc::clone(system));
+        }
         ready(execute(self, command));
     }
 
@@ -265,16 +268,23 @@ impl World {
     }
 }
 
-/// The settings of the native broker that takes the place of a broker.
-fn simulated_settings(broker: &system::Broker) -> Settings {
-    let mut settings = broker.settings.clone();
-    if broker.engine == Engine::Mosquitto {
-        settings.limits.like_mosquitto = true;
-        settings.limits.wait_for_subscribers = false;
-        // Mosquitto reads its password files itself, so the users are not known here.
-        settings.access = Arc::default();
+/// The system with Twinboard's broker in the place of each mosquitto.
+fn simulated(mut system: Arc<System>) -> Arc<System> {
+    if system.brokers().any(|(.., broker)| broker.engine == Engine::Mosquitto) {
+        for node in Arc::make_mut(&mut system).hosts.iter_mut().flat_map(|host| &mut host.nodes) {
+            if let system::Role::Broker(broker) = &mut node.role
+                && broker.engine == Engine::Mosquitto
+            {
+                broker.engine = Engine::Native;
+                for limits in
+                    broker.settings.limits_by_port.values_mut().chain([&mut broker.settings.limits])
+                {
+                    limits.like_mosquitto = true;
+                }
+            }
+        }
     }
-    settings
+    system
 }
 
 /// Fails if a part of the system cannot be simulated.

@@ -34,6 +34,7 @@ pub struct Client {
     early: VecDeque<Publish>,
     /// Whether the broker may use a packet id again that it has not released. mosquitto does so with a will.
     pub may_reuse_ids: bool,
+    pub receive_maximum: Option<u16>,
 }
 
 struct Unfinished {
@@ -76,6 +77,7 @@ impl Client {
             unreleased: BTreeSet::new(),
             early: VecDeque::new(),
             may_reuse_ids: false,
+            receive_maximum: None,
         }
     }
 
@@ -95,15 +97,13 @@ impl Client {
         let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
         stream.set_nodelay(true)?;
         let mut connection = Connection { stream, buffer: BytesMut::new(), level: self.level };
-        let keeps = !self.clean_session;
+        let expiry = (!self.clean_session).then_some(Property::SessionExpiryInterval(u32::MAX));
+        let properties: Vec<_> =
+            expiry.into_iter().chain(self.receive_maximum.map(Property::ReceiveMaximum)).collect();
         connection.send(&Packet::Connect(Box::new(Connect {
             client_id: ClientId::new(&self.name),
             clean_start: self.clean_session,
-            properties: if keeps {
-                Properties::of(&[Property::SessionExpiryInterval(u32::MAX)])
-            } else {
-                Properties::NONE
-            },
+            properties: Properties::of(&properties),
             will: self.will.clone().map(Will::from),
             username: self.login.as_ref().map(|(user, _)| user.clone()),
             password: self.login.as_ref().map(|(_, password)| password.clone().into()),

@@ -1,0 +1,251 @@
+//! Each difference shows in the versions of mosquitto that have it, and never in Twinboard's own broker.
+
+use super::test_bench::*;
+use crate::broker::MosquittoVersion::{self, V2_0, V2_1};
+use crate::broker::differences::Difference;
+use crate::broker::event::DropReason;
+use crate::broker::settings::StartType;
+
+/// A broker with a bridge that has dialled the first of two addresses, a publisher, and a subscriber of `t` with a session.
+struct Trial {
+    bench: TestBench,
+    from: ConnId,
+    to: ConnId,
+}
+
+impl Trial {
+    fn new(like: Option<MosquittoVersion>) -> Self {
+        let mut bench = TestBench::with(|settings| {
+            (settings.limits.like_mosquitto, settings.limits.mosquitto_version) =
+                (like.is_some(), like.unwrap_or_default());
+            (settings.limits.queue_qos0_messages, settings.limits.allow_duplicate_messages) =
+                (true, false);
+            let mut bridge = bridge(&[("out", Direction::Out, Q2, "", "")]);
+            bridge.addresses.push(Address { host: "second".to_owned(), port: 1 });
+            settings.bridges = vec![BridgeSettings { level: ProtocolLevel::V5, ..bridge }];
+        });
+        let (from, to) = (bench.connect5("from", true, &[]), bench.connect("to", false));
+        bench.subscribe(to, "t", Q2);
+        Self { bench, from, to }
+    }
+
+    fn publish(&mut self, count: usize, topic: &str, qos: QoS) {
+        for _ in 0..count {
+            self.bench.publish(self.from, publish(topic, "x", qos, u16::from(qos > Q0)));
+        }
+    }
+
+    fn count(&mut self, conn: ConnId, topic: &str) -> usize {
+        let is_wanted = |packet: &&Packet| matches!(packet, Packet::Publish(own) if own.topic.as_str() == topic);
+        self.bench.take_sent(conn).iter().filter(is_wanted).count()
+    }
+
+    fn arrived(&mut self) -> usize {
+        self.count(self.to, "t")
+    }
+
+    fn with_will(&mut self, expiry_s: u32, delay_s: u32) -> ConnId {
+        let will = Some(Will { delay_s, ..message("t", "gone", Q2, false).into() });
+        self.bench
+            .send_connect(Connect { will, ..connect5("will", false, &[session_expiry(expiry_s)]) })
+    }
+
+    fn fail_dial(&mut self, reason: &str) {
+        self.bench.dials.clear();
+        self.bench.input(Input::DialFailed { bridge: BRIDGE, reason: reason.to_owned() });
+    }
+
+    #[expect(clippy::too_many_lines, reason = "one arm for each difference")]
+    fn shows(mut self, difference: Difference) -> bool {
+        let Self { from, to, .. } = self;
+        match difference {
+            Difference::RareSaves => self.bench.stored.sessions.is_empty(),
+            Difference::ShortQueues => {
+                self.publish(1100, "out", Q1);
+                self.bench.dropped(DropReason::QueueFull) == 100
+            }
+            Difference::LateQos2 => {
+                self.bench.send(from, publish("t", "x", Q2, 1));
+                self.arrived() == 0
+            }
+            Difference::MiscountedWindow => {
+                self.publish(30, "out", Q2);
+                let link = self.bench.connect_bridge(true);
+                self.bench.send(link, puback(999));
+                self.count(link, "out") == 21
+            }
+            Difference::ReceiveMaximum => {
+                let wide = self.bench.connect5("wide", true, &[Property::ReceiveMaximum(25)]);
+                self.bench.subscribe(wide, "t", Q1);
+                self.publish(30, "t", Q1);
+                for id in 1..=21 {
+                    self.bench.send(from, publish("other", "x", Q2, id));
+                }
+                assert_eq!(self.count(wide, "t") == 25, self.bench.is_open(from));
+                self.bench.is_open(from)
+            }
+            Difference::Qos0Overtakes => {
+                self.publish(30, "t", Q1);
+                self.publish(1, "t", Q0);
+                self.arrived() == 21
+            }
+            Difference::StrictRotation => {
+                let away = self.bench.connect("away", false);
+                for member in [to, away] {
+                    self.bench.subscribe(member, "$share/g/s", Q1);
+                }
+                self.bench.cut(away);
+                self.publish(10, "s", Q1);
+                self.count(to, "s") == 5
+            }
+            Difference::FirstSubscription => {
+                for filter in ["s", "+"] {
+                    self.bench.subscribe(from, filter, Q0);
+                }
+                self.publish(1, "s", Q0);
+                self.count(from, "s") == 2
+            }
+            Difference::NoWillAtTakeover => {
+                self.with_will(60, 0);
+                self.with_will(60, 0);
+                self.arrived() == 0
+            }
+            Difference::WillOutlivesSession => {
+                let conn = self.with_will(0, 3);
+                self.bench.cut(conn);
+                let early = self.arrived();
+                self.bench.wait(secs(3));
+                (early, self.arrived()) == (0, 1)
+            }
+            Difference::WillsAtStop => {
+                self.with_will(0, 0);
+                self.bench.subscribe(to, "t", Q0);
+                self.bench.input(Input::Shutdown);
+                self.arrived() == 1
+            }
+            Difference::ExpiryZero => {
+                self.bench.cut(to);
+                self.bench.publish(from, with(publish("t", "x", Q1, 1), &[message_expiry(0)]));
+                self.bench.wait(secs(2));
+                self.to = self.bench.connect("to", false);
+                self.arrived() == 1
+            }
+            Difference::RetainedAgain => {
+                let link = self.bench.connect_bridge(true);
+                self.bench.publish(from, retain(publish("out", "x", Q0, 0)));
+                self.bench.cut(link);
+                let link = self.bench.connect_bridge(true);
+                self.count(link, "out") > 0
+            }
+            Difference::OldSubscriptions => {
+                let link = self.bench.connect_bridge(true);
+                self.bench.send(link, publish("t", "x", Q0, 0));
+                self.arrived() == 1
+            }
+            Difference::RefusalIsFinal => {
+                let link = self.bench.connect_bridge(true);
+                self.bench.take_sent(link);
+                self.publish(1, "out", Q1);
+                let id = self.bench.take_publishes(link)[0].packet_id.expect("an id");
+                self.bench.send(link, with_reason(puback(id.get()), Reason::QuotaExceeded));
+                self.bench.broker.status().bridges[0].queued == 0
+            }
+            Difference::NextAddress => {
+                let link = self.bench.connect_bridge(true);
+                self.bench.cut(link);
+                self.bench.wait(secs(30));
+                self.bench.dials[0].host == "second"
+            }
+            Difference::HastyReturn => {
+                self.fail_dial("connection refused");
+                let link = self.bench.connect_bridge(true);
+                for reason in ["connection refused", "connection refused", "no answer"] {
+                    self.bench.wait(secs(5));
+                    assert!(self.bench.is_open(link));
+                    self.fail_dial(reason);
+                }
+                self.bench.wait(secs(1));
+                !self.bench.is_open(link)
+            }
+            Difference::NeverOnce => {
+                self.bench.dials.clear();
+                self.bench.power_cycle(|settings| settings.bridges[0].start = StartType::Once);
+                self.bench.dials.is_empty()
+            }
+            Difference::Packets => {
+                self.bench.connect5("from", true, &[]);
+                self.bench.take_sent(from) == [Packet::Disconnect(Reason::SessionTakenOver.into())]
+            }
+            Difference::NoAliases => self.bench.dial().1.properties.topic_alias_maximum().is_none(),
+        }
+    }
+}
+
+#[test]
+fn each_difference_shows_only_where_the_table_says() {
+    for (difference, ..) in Difference::ALL {
+        let shown = [None, Some(V2_0), Some(V2_1)].map(|like| Trial::new(like).shows(*difference));
+        assert_eq!(
+            shown,
+            [false, difference.is_in(V2_0), difference.is_in(V2_1)],
+            "{difference:?}"
+        );
+    }
+}
+
+#[test]
+fn the_manual_has_the_table() {
+    let mut text = "\n## All differences\n\n| name | in | mosquitto | Twinboard |\n| --- | --- | --- | --- |\n".to_owned();
+    for (difference, mosquitto, twinboard) in Difference::ALL {
+        let versions = [(V2_0, "2.0"), (V2_1, "2.1")]
+            .into_iter()
+            .filter(|(version, _)| difference.is_in(*version));
+        let versions: Vec<_> = versions.map(|(_, name)| name).collect();
+        text +=
+            &format!("| {difference:?} | {} | {mosquitto} | {twinboard} |\n", versions.join(", "));
+    }
+    crate::manual::assert_ends_with("conf-files.md", &text);
+}
+
+#[test]
+fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
+    for qos in [Q0, Q1] {
+        let mut trial = Trial::new(None);
+        let (to, other) = (trial.bench.connect("pauses", true), trial.bench.connect("other", true));
+        trial.bench.subscribe(to, "s", qos);
+        trial.bench.subscribe(other, "s", Q0);
+        trial.bench.input(Input::Stalled { conn: to });
+        trial.publish(1, "s", qos);
+        trial.bench.wait(secs(2));
+        trial.publish(4999, "s", qos);
+        assert_eq!(trial.count(other, "s"), 5000, "nobody waits for it");
+        // 64 MiB are the limit.
+        let large = publish("s", &"x".repeat(1 << 20), qos, u16::from(qos > Q0));
+        for _ in 0..100 {
+            trial.bench.publish(trial.from, large.clone());
+        }
+        trial.bench.input(Input::Drained { conn: to });
+        let mut count = 0;
+        while let Some(Packet::Publish(message)) =
+            trial.bench.sent.entry(to).or_default().pop_front()
+        {
+            count += 1;
+            if let Some(id) = message.packet_id {
+                trial.bench.send(to, puback(id.get()));
+            }
+        }
+        assert_eq!(count, 5062, "{qos}");
+    }
+}
+
+#[test]
+fn the_own_broker_takes_the_21st_message_of_mosquittos_bridge() {
+    let mut trial = Trial::new(None);
+    trial.bench.subscribe(trial.to, "t", Q0);
+    let will = Some(message("$SYS/broker/connection/b/state", "0", Q1, true).into());
+    let bridge = trial.bench.send_connect(Connect { will, ..connect5("b", false, &[]) });
+    for id in 1..=21 {
+        trial.bench.send(bridge, publish("t", "x", Q2, id));
+    }
+    assert_eq!((trial.arrived(), trial.bench.is_open(bridge)), (21, true));
+}
