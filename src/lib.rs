@@ -177,8 +177,8 @@
 //!
 //! 1. `lint/checks/NAME.rs`: a [`lint::Check`] with an id, an explanation, and a function.
 //! 2. `lint/checks/mod.rs`: `mod NAME`, and its place in `CHECKS`.
-//! 3. It gets a `lint::System` with the conf files. `lint/graph.rs` has the way of each topic.
-//! 4. It returns findings with file, line, and a fix that works.
+//! 3. It gets a `lint::System` with the conf files. `lint/trial` says what becomes of messages.
+//! 4. It returns findings with file and line, and proposes changes, which are tried.
 //! 5. Its tests are conf files in the same file.
 //!
 //! # How to add a report

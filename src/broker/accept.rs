@@ -183,7 +183,16 @@ impl Broker {
             let allowed = self.settings.limits.allow_zero_length_clientid || is_for_http(connect);
             if !allowed || !clean || connect.level == ProtocolLevel::V31 {
                 let text = "an empty client id is not allowed, or needs a clean session";
-                return Err((Reason::ClientIdentifierNotValid, text));
+                let is_vague = connect.level == ProtocolLevel::V5
+                    && self.settings.limits.has(Difference::Packets);
+                return Err((
+                    if is_vague {
+                        Reason::UnspecifiedError
+                    } else {
+                        Reason::ClientIdentifierNotValid
+                    },
+                    text,
+                ));
             }
             self.check_client_limit(false)?;
             let prefix = self.client_prefix(conn, connect);

@@ -4,6 +4,7 @@
 //! remote broker, and the QoS 2 handshakes of both directions. So a bridge delivers exactly once,
 //! even if the connection is cut or the process is killed.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,9 +50,9 @@ pub struct Bridge {
     /// False once the remote broker has refused a retained will.
     pub accepts_retained_will: bool,
     /// SUBSCRIBE packets without SUBACK, and their filters.
-    pub pending_subscribes: Vec<(PacketId, Vec<(Filter, Subscription)>)>,
+    pub pending_subscribes: VecDeque<(PacketId, Vec<(Filter, Subscription)>)>,
     /// UNSUBSCRIBE packets without UNSUBACK, and their filters.
-    pub pending_unsubscribes: Vec<(PacketId, Vec<Filter>)>,
+    pub pending_unsubscribes: VecDeque<(PacketId, Vec<Filter>)>,
     /// The remote broker's keep-alive, which replaces `keepalive_interval`.
     pub server_keep_alive: Option<Duration>,
     /// Messages delivered to the remote broker.
@@ -97,8 +98,8 @@ impl Bridge {
             accepts_bridge_bit: true,
             accepts_v5: true,
             accepts_retained_will: true,
-            pending_subscribes: Vec::new(),
-            pending_unsubscribes: Vec::new(),
+            pending_subscribes: VecDeque::new(),
+            pending_unsubscribes: VecDeque::new(),
             server_keep_alive: None,
             sent: 0,
             received: 0,

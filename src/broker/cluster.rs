@@ -473,7 +473,7 @@ impl Broker {
         });
         let mut packet = Subscribe::new(id, with_options.collect());
         packet.properties = Properties::of(identifier.as_slice());
-        self.bridges[bridge.0].pending_subscribes.push((id, filters));
+        self.bridges[bridge.0].pending_subscribes.push_back((id, filters));
         self.send(conn, Packet::Subscribe(packet), true);
     }
 
@@ -495,7 +495,7 @@ impl Broker {
             return;
         }
         let awaited = self.bridges.iter().enumerate().filter_map(|(index, bridge)| {
-            let (id, _) = bridge.pending_subscribes.last()?;
+            let (id, _) = bridge.pending_subscribes.back()?;
             matches!(bridge.link, Link::Up { .. }).then_some((BridgeNumber(index), *id))
         });
         let Some(connection) = self.connections.get_mut(&conn) else { return };

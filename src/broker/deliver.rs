@@ -148,7 +148,7 @@ impl Broker {
             (&self.settings.limits, &session.outgoing, numbered.message.size_bytes());
         let is_kept = limits.queue_qos0_messages && session.persistent;
         let pauses = conn.is_some() && (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
-        if pauses && outgoing.has_paused_too_long(size) {
+        if pauses && outgoing.is_full_for_qos_0(size) {
             return self.drop_and_mark_missed(key, numbered, qos, DropReason::SlowReader);
         }
         let (may_wait, overtakes) = (is_kept || pauses, limits.has(Difference::Qos0Overtakes));

@@ -60,6 +60,9 @@ differences! {
     StrictRotation in V2_0 | V2_1 =>
         "a member of a shared subscription has its turn while it is away, and nobody else gets its messages",
         "prefers connected members";
+    GroupsAreNotSaved in V2_0 | V2_1 =>
+        "after a restart, a kept session has no shared subscriptions, and its client is not told",
+        "saves them";
     FirstSubscription in V2_0 | V2_1 =>
         "with `allow_duplicate_messages false`, overlapping subscriptions give the QoS of the first; MQTT 5 gets all copies",
         "one copy, with the highest QoS";

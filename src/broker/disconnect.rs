@@ -73,7 +73,7 @@ impl Broker {
                 self.counters.connected -= 1;
             }
             let client = self.sessions[key].client.clone();
-            self.sessions[key].end_connection();
+            self.sessions[key].end_connection(&mut self.journal);
             self.emit_event(Event::Disconnected { client, reason: reason.to_owned() });
             self.update_congestion(key);
         }

@@ -48,7 +48,7 @@ impl Broker {
             Packet::UnsubAck(answers) => self.remote_unsuback(bridge, answers.id),
             Packet::PingResp => {}
             Packet::PingReq if self.settings.limits.has(Difference::Packets) => {
-                self.send(conn, Packet::PingResp, false)
+                self.send(conn, Packet::PingResp, false);
             }
             Packet::Disconnect(notice) if self.is_v5(conn) => self.remote_disconnect(conn, &notice),
             _ => {
@@ -288,7 +288,7 @@ impl Broker {
             let id = self.sessions[key].outgoing.new_packet_id();
             let granted = |qos| Subscription { qos, ..Subscription::default() };
             let pending = missing.iter().map(|(filter, qos)| (filter.clone(), granted(*qos)));
-            self.bridges[bridge.0].pending_subscribes.push((id, pending.collect()));
+            self.bridges[bridge.0].pending_subscribes.push_back((id, pending.collect()));
             // The same as the bridge bit in MQTT 3.1.1.
             let options = |qos| SubscribeOptions {
                 qos,
@@ -310,7 +310,7 @@ impl Broker {
     ) {
         if !stale.is_empty() {
             let id = self.sessions[self.bridges[bridge.0].session].outgoing.new_packet_id();
-            self.bridges[bridge.0].pending_unsubscribes.push((id, stale.clone()));
+            self.bridges[bridge.0].pending_unsubscribes.push_back((id, stale.clone()));
             self.send(conn, Packet::Unsubscribe(Unsubscribe::new(id, stale)), true);
         }
     }
@@ -319,7 +319,7 @@ impl Broker {
         let key = self.bridges[bridge.0].session;
         let pending = &mut self.bridges[bridge.0].pending_subscribes;
         let Some(index) = pending.iter().position(|(id, _)| *id == answers.id) else { return };
-        let (_, filters) = pending.remove(index);
+        let Some((_, filters)) = pending.remove(index) else { return };
         for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
             if reason.is_error() {
                 let bridge = self.bridge_settings(bridge).name.clone();
@@ -341,7 +341,7 @@ impl Broker {
         let key = self.bridges[bridge.0].session;
         let pending = &mut self.bridges[bridge.0].pending_unsubscribes;
         let Some(index) = pending.iter().position(|(sent, _)| *sent == id) else { return };
-        for filter in pending.remove(index).1 {
+        for filter in pending.remove(index).into_iter().flat_map(|(_, filters)| filters) {
             self.sessions[key].subscriptions.remove(&filter);
             self.sessions[key]
                 .journal(&mut self.journal)
@@ -353,7 +353,7 @@ impl Broker {
     pub(super) fn link_closed(&mut self, bridge: BridgeNumber, conn: ConnId, reason: &str) {
         let key = self.bridges[bridge.0].session;
         if self.sessions[key].conn == Some(conn) {
-            self.sessions[key].end_connection();
+            self.sessions[key].end_connection(&mut self.journal);
             if !self.sessions[key].persistent {
                 self.sessions[key].forget_received(&mut self.journal);
                 let (outgoing, mut journal) =

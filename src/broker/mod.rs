@@ -238,6 +238,12 @@ impl Broker {
         self.finish_input(outputs);
     }
 
+    /// Publishes a message of the broker itself. No access list applies to that.
+    pub(crate) fn publish_own(&mut self, message: crate::mqtt::Message, outputs: &mut Vec<Output>) {
+        self.publish_message(message, None);
+        self.finish_input(outputs);
+    }
+
     fn finish_input(&mut self, outputs: &mut Vec<Output>) {
         self.try_to_join();
         if self.flow.ready {

@@ -183,8 +183,16 @@ impl Outgoing {
             let numbered = message_of(stored);
             let StoredDelivery { qos, retain, subscription_ids, stage, .. } = stored.clone();
             let (number, cause) = (*number, Cause::Live);
-            let item =
-                PendingDelivery { number, numbered, qos, retain, subscription_ids, cause, stage };
+            let item = PendingDelivery {
+                number,
+                numbered,
+                qos,
+                retain,
+                subscription_ids,
+                cause,
+                stage,
+                is_fleeting: false,
+            };
             outgoing.next_number = number + 1;
             match stage {
                 Stage::Queued => outgoing.push_queued(item),
@@ -198,7 +206,14 @@ impl Outgoing {
     }
 
     /// Notes the end of the connection.
-    pub fn disconnected(&mut self) {
+    pub fn disconnected(&mut self, log: &mut SessionJournal) {
+        if self.has_qos_0() {
+            for item in self.queued.iter().filter(|item| item.is_fleeting) {
+                self.queue_size.remove(item);
+                Self::record_removal(item, log);
+            }
+            self.queued.retain(|item| !item.is_fleeting);
+        }
         (self.is_connected, self.staged) = (false, Staged::default());
     }
 
@@ -256,7 +271,9 @@ impl Outgoing {
         } else if let Some(limit) = self.limit_of_link(limits) {
             (limit * LINK_RESERVE, limits.max_queued_bytes)
         } else if self.is_connected && limits.allows_pauses() {
-            return self.has_paused_too_long(more_bytes);
+            // It never has less room than a client that is away.
+            return self.queued.len() >= DEFAULT_QUEUED_MESSAGES
+                && self.pause_bytes() + more_bytes > PAUSE_BYTES;
         } else {
             (limits.max_queued_messages, limits.max_queued_bytes)
         };
@@ -271,12 +288,13 @@ impl Outgoing {
             || (bytes > 0 && self.queue_size.bytes + more_bytes > bytes)
     }
 
-    /// Whether the queue of a connected client has no room for `more_bytes`: see [`Limits::allows_pauses`].
-    pub fn has_paused_too_long(&self, more_bytes: usize) -> bool {
-        let count = self.queued.len();
-        // It never has less room than a client that is away.
-        (count >= DEFAULT_QUEUED_MESSAGES || self.has_qos_0())
-            && self.queue_size.bytes + count * MESSAGE_BYTES + more_bytes > PAUSE_BYTES
+    /// Whether a client that pauses has no room for a message of QoS 0. Half of its queue is kept for the others.
+    pub fn is_full_for_qos_0(&self, more_bytes: usize) -> bool {
+        self.pause_bytes() + more_bytes > PAUSE_BYTES / 2
+    }
+
+    fn pause_bytes(&self) -> usize {
+        self.queue_size.bytes + self.queued.len() * MESSAGE_BYTES
     }
 
     /// Whether another broker is at the other side.
@@ -365,15 +383,24 @@ impl Outgoing {
         let stage = if at_once { Stage::Published(self.new_packet_id()) } else { Stage::Queued };
         let DeliveryOptions { qos, retain, subscription_ids, cause, .. } = options;
         let (qos, retain) = if at_once { self.accepts.lower(qos, retain) } else { (qos, retain) };
-        log.journal.add_ref(numbered, log.persistent);
-        if log.persistent {
+        let is_fleeting = !at_once && qos == QoS::AtMostOnce && !limits.queue_qos0_messages;
+        log.journal.add_ref(numbered, log.persistent && !is_fleeting);
+        if log.persistent && !is_fleeting {
             let subscription_ids = subscription_ids.clone();
             let delivery = StoredDelivery { id: numbered.id, qos, retain, subscription_ids, stage };
             log.record(|client| Record::Queue { client, number, delivery });
         }
         let numbered = numbered.clone();
-        let item =
-            PendingDelivery { number, numbered, qos, retain, subscription_ids, cause, stage };
+        let item = PendingDelivery {
+            number,
+            numbered,
+            qos,
+            retain,
+            subscription_ids,
+            cause,
+            stage,
+            is_fleeting,
+        };
         if at_once {
             let packet = item.packet(false, self.for_peer, now);
             self.push_in_flight(item);
@@ -716,8 +743,10 @@ impl Outgoing {
 
     fn record_removal(item: &PendingDelivery, log: &mut SessionJournal) {
         let number = item.number;
-        log.record(|client| Record::Dequeue { client, number });
-        log.journal.remove_ref(&item.numbered, log.persistent);
+        if !item.is_fleeting {
+            log.record(|client| Record::Dequeue { client, number });
+        }
+        log.journal.remove_ref(&item.numbered, log.persistent && !item.is_fleeting);
     }
 
     fn push_in_flight(&mut self, item: PendingDelivery) {

@@ -48,6 +48,8 @@ pub struct PendingDelivery {
     /// See [`DeliveryOptions`]. Not stored: after a restart it is [`Cause::Live`].
     pub cause: Cause,
     pub stage: Stage,
+    /// Whether it has QoS 0 and only waits for a subscriber that pauses. It is not stored, and ends with the connection.
+    pub is_fleeting: bool,
 }
 
 impl PendingDelivery {

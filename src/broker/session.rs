@@ -145,9 +145,10 @@ impl Session {
         }
     }
 
-    pub fn end_connection(&mut self) {
+    pub fn end_connection(&mut self, journal: &mut Journal) {
         self.conn = None;
-        self.outgoing.disconnected();
+        let (outgoing, mut log) = self.outgoing_and_journal(journal);
+        outgoing.disconnected(&mut log);
     }
 
     /// Sets how long it outlives its connection, and if it has none, when it ends.

@@ -63,12 +63,14 @@ impl Sessions {
 impl Index<SessionKey> for Sessions {
     type Output = Session;
 
+    #[inline]
     fn index(&self, key: SessionKey) -> &Session {
         self.slots[key.0].as_ref().expect("no session has this key")
     }
 }
 
 impl IndexMut<SessionKey> for Sessions {
+    #[inline]
     fn index_mut(&mut self, key: SessionKey) -> &mut Session {
         self.slots[key.0].as_mut().expect("no session has this key")
     }

@@ -42,6 +42,12 @@ pub struct Settings {
 }
 
 impl Settings {
+    pub(crate) fn set_like_mosquitto(&mut self) {
+        for limits in self.limits_by_port.values_mut().chain([&mut self.limits]) {
+            limits.like_mosquitto = true;
+        }
+    }
+
     /// Takes over what can change while the broker runs.
     pub fn reload(&mut self, new: &Self) {
         self.limits = new.limits.clone();

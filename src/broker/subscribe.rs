@@ -125,6 +125,9 @@ impl Broker {
         let previous = self.sessions[key].subscriptions.insert(filter.clone(), options);
         if previous != Some(options) {
             self.add_subscriber(filter, key, 0, options);
+            if filter.group().is_some() && self.settings.limits.has(Difference::GroupsAreNotSaved) {
+                return;
+            }
             let filter = filter.clone();
             self.sessions[key].journal(&mut self.journal).record(|client| Record::Subscribe {
                 client,

@@ -67,8 +67,14 @@ pub fn introduce(folder: &Folder, system: &system::System) {
     if folder.project.is_some() {
         eprintln!("{}", system.description);
     }
-    for finding in system.findings.iter().filter(|finding| finding.severity >= Severity::Warning) {
+    let mut ids = std::collections::BTreeSet::new();
+    let serious = system.findings.iter().filter(|finding| finding.severity >= Severity::Warning);
+    let (first, more): (Vec<_>, Vec<_>) = serious.partition(|finding| ids.insert(finding.id));
+    for finding in first {
         eprintln!("{}", findings::line(finding));
+    }
+    if !more.is_empty() {
+        eprintln!("… and {} more of these kinds: see `twinboard check --losses`", more.len());
     }
 }
 

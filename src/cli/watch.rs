@@ -26,7 +26,7 @@ use crate::report::jsonl::Header;
 use crate::report::ladder::LiveLadder;
 use crate::trace::Entry;
 use crate::verdict::ledger::Ledger;
-use crate::verdict::{is_quiet, judge};
+use crate::verdict::{CAUSE, is_quiet, judge};
 use crate::world::watch::WatchedBrokers;
 
 /// How long messages may still arrive after the request to stop.
@@ -210,6 +210,7 @@ impl Watcher {
             let note = format!("{under_way} deliveries are under way and may still arrive");
             report.notes.push(note);
         }
+        report.notes.extend(self.watched.unreachable.values().map(|why| format!("{CAUSE}{why}")));
         self.trace_sink.finish();
         self.watched.stop();
         self.printer.verdict(&report, &mut self.out).map_err(output_closed)?;

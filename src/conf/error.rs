@@ -81,7 +81,8 @@ impl Mistake {
 
     /// Adds the character that causes it, as `characters` describes it.
     pub(super) fn with_cause(self, cause: Option<String>) -> Self {
-        let Some((what, advice)) = cause.as_ref().and_then(|cause| cause.split_once(": ")) else {
+        let cause = cause.unwrap_or_default();
+        let Some((what, advice)) = cause.split_once(": ") else {
             return self;
         };
         Self { message: format!("{}; {what}", self.message), ..self.with_help(advice) }

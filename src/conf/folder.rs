@@ -391,7 +391,7 @@ impl Folder {
         leave_out_steps(&mut scenario);
         let mut mistakes = Vec::new();
         let (mut confs, mut texts) = (Vec::new(), Vec::new());
-        let real: BTreeMap<_, _> = self
+        let originals: BTreeMap<_, _> = self
             .project
             .iter()
             .flat_map(|project| &project.brokers)
@@ -413,8 +413,9 @@ impl Folder {
                     mistakes.extend(read.1);
                     (text.text, text.origins) = (joined.text, joined.origins);
                     mistakes.extend(self.leaving_bridges(&read.0));
-                    text.origins.reach =
-                        real.get(&board.name).map_or_else(|| read.0.reach(), |conf| conf.reach());
+                    text.origins.reach = originals
+                        .get(&board.name)
+                        .map_or_else(|| read.0.reach(), |conf| conf.reach());
                     let named = super::mosquitto::parse_lines(&text.text)
                         .filter(|line| matches!(line.option, "password_file" | "acl_file"));
                     let named = named.filter_map(|line| self.files.get_key_value(line.value));

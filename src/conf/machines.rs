@@ -24,6 +24,7 @@ use super::scenario::{Board, Scenario};
 use super::security::{Security, TLS_FILES, Tls};
 use super::without_scenario::conf_copy::LEFT_OUT;
 use crate::broker::{Address, is_loopback};
+use crate::mqtt::{Direction, QoS};
 
 /// The folder of these files, beside `scenario.toml`.
 pub const FOLDER: &str = "machines";
@@ -32,6 +33,9 @@ pub(crate) const HOME_FILE: &str = "machines.json";
 pub(super) const LOGINS_FILE: &str = "machines/logins.txt";
 /// Where Debian keeps the state of mosquitto.
 const STATE: &str = "persistence_location /var/lib/mosquitto/";
+
+const LOCAL_STATE: &str = "# Without this, mosquitto loses each 21st message of QoS 2 after a cut.\n\
+    notifications_local_only true";
 
 /// What the real machines have, and the lab has not. It gets into no link.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -189,7 +193,16 @@ impl Folder {
         for (own, mut files) in confs {
             let (board, address) = (own.board.name.as_str(), own.address_of(own.config.ports()[0]));
             if own.original.is_none() {
-                files.extend(self.files_named_in(own.text));
+                // A pasted copy may have the users of the lab, whose password everybody knows.
+                let hash = super::without_scenario::probes::hash();
+                let real = |text: String| {
+                    text.split_inclusive('\n').filter(|line| !line.contains(&hash)).collect()
+                };
+                files.extend(
+                    self.files_named_in(own.text)
+                        .into_iter()
+                        .map(|(name, text)| (name, real(text))),
+                );
             }
             if let Some(users) = writer.users.get(board) {
                 files.insert(
@@ -253,7 +266,7 @@ impl Folder {
                 match &file.path {
                     // Containers may share a file.
                     Some(path) if text != file.text || !all.contains_key(path) => {
-                        drop(all.insert(path.clone(), text))
+                        drop(all.insert(path.clone(), text));
                     }
                     None if text != file.text => return None,
                     _ => {}
@@ -398,7 +411,11 @@ impl<'a> Writer<'a> {
             "allow_anonymous" | "listener_allow_anonymous" if own.gets_passwords => vec![entry.with_value("false")],
             "connection" => {
                 entry.word().clone_into(&mut bridge);
-                return None;
+                let mut bridges = own.config.settings.bridges.iter().zip(&own.config.lines.bridges);
+                let (settings, lines) = bridges.find(|(settings, _)| settings.name == bridge)?;
+                settings.rules.subscribing(Direction::Out).find(|(_, rule)| rule.qos() == QoS::ExactlyOnce)?;
+                let is_chosen = lines.options.keys().any(|option| option.starts_with("notification"));
+                [entry.raw].into_iter().chain(LOCAL_STATE.lines().filter(|_| !is_chosen)).map(str::to_owned).collect()
             }
             "address" => self.dial(own, &bridge, entry),
             "remote_password" if has_lost_tls => vec!["# This bridge is a copy. Check its address and its TLS, then add `remote_password`.".to_owned()],

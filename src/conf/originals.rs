@@ -215,7 +215,7 @@ impl Original {
                 changes.entry((file, number)).or_default().replaced = Some(Vec::new());
             }
         }
-        let mut above = (0, 0);
+        let (mut above, mut commented) = ((0, 0), BTreeSet::new());
         for (&(bridge, text), row) in new.iter().zip(&rows) {
             let mut for_machine = |text: &str| {
                 if option(text).starts_with("address") {
@@ -227,8 +227,9 @@ impl Original {
             match row.map(|row| (old[row].1, place(row))) {
                 Some((base, Some(at))) => {
                     let original = texts[at.0][at.1 - 1];
-                    let changed = with_changed_words(original, base, text, moved, &mut for_machine);
-                    changes.extend(changed.map(|line| {
+                    let new_line =
+                        with_changed_words(original, base, text, moved, &mut for_machine);
+                    changes.extend(new_line.map(|line| {
                         (at, Change { replaced: Some(vec![line]), below: Vec::new() })
                     }));
                     above = at;
@@ -237,17 +238,33 @@ impl Original {
                 _ if text.starts_with(LEFT_OUT) || is_own_option(option(text)) => {}
                 _ => {
                     // A new section takes no line from the one above it.
-                    let follows = |at: (usize, usize)| {
-                        self.lines
-                            .iter()
-                            .position(|line| *line == Some(at))
-                            .is_some_and(|row| old[row].1.starts_with(LEFT_OUT))
-                    };
-                    while matches!(option(text), "connection" | "listener")
-                        && follows((above.0, above.1 + 1))
-                    {
-                        above.1 += 1;
+                    if matches!(option(text), "connection" | "listener") {
+                        let document = &documents[above.0];
+                        let start = document
+                            .all(option(text))
+                            .map(|entry| entry.line.number)
+                            .take_while(|line| *line <= above.1)
+                            .last();
+                        let section = document
+                            .entries()
+                            .filter(|entry| start.is_some() && entry.section == start)
+                            .map(|entry| entry.line.number);
+                        let is_left_out = |number: &usize| {
+                            self.lines
+                                .iter()
+                                .position(|line| *line == Some((above.0, *number)))
+                                .is_none_or(|row| old[row].1.starts_with(LEFT_OUT))
+                        };
+                        above.1 = section.filter(is_left_out).fold(above.1, usize::max);
                     }
+                    // A line that becomes a comment keeps its real value.
+                    let code = text.trim_start_matches(['#', ' ']);
+                    let was = (0..old.len()).take_while(|_| text.starts_with('#')).find(|row| {
+                        old[*row].1 == code && !kept.contains(row) && commented.insert(*row)
+                    });
+                    let text = &was.and_then(place).map_or(text.to_owned(), |at| {
+                        format!("{}{}", &text[..text.len() - code.len()], texts[at.0][at.1 - 1])
+                    });
                     changes.entry(above).or_default().below.extend(for_machine(text));
                 }
             }
@@ -287,6 +304,16 @@ fn with_bridges(text: &str) -> Vec<(&str, &str)> {
 /// For each new line, the index of the old one from which it comes: an equal one, or one with its option at its place.
 fn pair(old: &[(&str, &str)], new: &[(&str, &str)]) -> Vec<Option<usize>> {
     let mut rows = vec![None; new.len()];
+    let (before, after): (BTreeSet<_>, BTreeSet<_>) =
+        (old.iter().map(|line| line.0).collect(), new.iter().map(|line| line.0).collect());
+    // A line of a bridge never becomes that of another one, but a bridge may get a new name.
+    let may_become = |row: usize, at: usize| {
+        let (from, to) = (old[row].0, new[at].0);
+        from == to
+            || !(after.contains(from) || before.contains(to))
+            || !(matches!(option(old[row].1), "" | "connection")
+                || super::mosquitto::is_bridge_option(option(old[row].1)))
+    };
     for hunk in capture_diff_slices(Algorithm::Patience, old, new) {
         let mut free = hunk.old_range();
         for at in hunk
@@ -294,17 +321,17 @@ fn pair(old: &[(&str, &str)], new: &[(&str, &str)]) -> Vec<Option<usize>> {
             .filter(|at| !new[*at].1.is_empty() || hunk.old_range().len() == hunk.new_range().len())
         {
             let (text, name) = (new[at].1, option(new[at].1));
-            rows[at] = free.clone().find(|row| old[*row].1 == text).or_else(|| {
-                free.clone().find(|row| !name.is_empty() && option(old[*row].1) == name)
+            let candidates = free.clone().filter(|row| may_become(*row, at));
+            rows[at] = candidates.clone().find(|row| old[*row].1 == text).or_else(|| {
+                candidates.clone().find(|row| !name.is_empty() && option(old[*row].1) == name)
             });
             free.start = rows[at].map_or(free.start, |row| row + 1);
         }
     }
-    // A line that was moved is still that line, also one of the lab.
+    // A line that was moved is still that line, also one of the lab. It stays where it is, with those that are left out.
     let used: BTreeSet<_> = rows.iter().flatten().copied().collect();
-    let is_single = |row: &usize| {
-        !used.contains(row) && !matches!(option(old[*row].1), "" | "topic" | "connection")
-    };
+    let is_single =
+        |row: &usize| !used.contains(row) && !matches!(option(old[*row].1), "" | "topic");
     let key = |(bridge, text): (&str, &str)| {
         (
             if super::mosquitto::is_bridge_option(option(text)) { bridge } else { "" }.to_owned(),
@@ -353,4 +380,66 @@ fn with_changed_words(
             .next()?
             .with_value(&(merged.collect::<Vec<_>>().join(" ") + comment)),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::conf::Folder;
+
+    const START: &str = "listener 1883\n# made with the password SECRET\npassword_file pw\n";
+    const ONE: &str =
+        "connection one\naddress one.invalid:8883\ntopic a out 1\nbridge_capath /etc\n";
+    const TWO: &str =
+        "connection two\naddress two.invalid:8883\ntopic b out 1\n\nbridge_capath /usr\n";
+
+    fn folder() -> Folder {
+        let users = format!("ann:{}\n", crate::broker::password::PasswordHash::quick(b"x"));
+        let files = [("m.conf".to_owned(), [START, ONE, TWO].concat()), ("pw".to_owned(), users)];
+        Folder::from_files("site", &files.into(), &[]).expect("a broker")
+    }
+
+    /// The lines of the real file after a change of its copy.
+    fn merged(change: impl Fn(&str) -> String) -> String {
+        let original = &folder().home.originals.brokers["m.conf"];
+        original
+            .merge(&change(&original.copy), &mut |_, line| vec![line.to_owned()], &[].into())
+            .remove(0)
+            .replace("\n\n", "\n")
+    }
+
+    #[test]
+    fn a_bridge_keeps_its_address_and_its_tls() {
+        let same = merged(str::to_owned);
+        let swapped = merged(|copy| {
+            let mut parts: Vec<_> = copy.split("connection ").collect();
+            parts.swap(1, 2);
+            parts.join("connection ")
+        });
+        assert_eq!(swapped, same);
+        let three = "connection three\naddress three\ntopic c\n";
+        assert_eq!(
+            merged(|copy| copy.replace("topic b out 1\n", &format!("topic b out 1\n{three}"))),
+            format!("{same}{three}")
+        );
+        assert_eq!(
+            merged(|copy| copy.replace("address", "#address")),
+            same.replace("address", "#address")
+        );
+    }
+
+    #[test]
+    fn nothing_of_the_lab_goes_home_with_a_pasted_board_and_no_comment_into_a_link() {
+        assert!(folder().without_secrets().files.values().all(|text| !text.contains("SECRET")));
+        let other = Folder::builtin("counting").expect("a scenario");
+        for (mut target, has_original) in [(folder(), true), (other, false)] {
+            let name = target.paste(&folder().copy_board("m").expect("a board")).expect("a copy");
+            target.set_machine(&name, "there").expect("a board");
+            let all: String = target.machine_files().into_values().collect();
+            assert_eq!(
+                (all.matches(":$").count(), all.contains("two.invalid:8883")),
+                (1, has_original),
+                "{all}"
+            );
+        }
+    }
 }

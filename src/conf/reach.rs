@@ -68,6 +68,15 @@ impl Config {
                 Login::Certificate
             }
             _ if access.allow_anonymous => Login::None,
+            Some(users)
+                if users.is_empty()
+                    && self
+                        .notes
+                        .iter()
+                        .any(|note| note.kind == super::MistakeKind::RefusesAll) =>
+            {
+                Login::Impossible
+            }
             Some(_) => Login::Password,
             None if has_plugin => Login::Plugin,
             None => Login::Impossible,
@@ -99,7 +108,8 @@ impl Config {
             from_machine: !is_inside || (is_open && published.is_some()),
             from_containers: is_open,
             from_network: is_open
-                && (!is_inside || published.as_ref().is_some_and(|ports| !ports.is_local)),
+                && (self.container().is_none_or(|own| own.is_in_the_network)
+                    || published.as_ref().is_some_and(|ports| !ports.is_local)),
             listener,
             published,
             login,

@@ -11,7 +11,7 @@
 //! and no bridge leaves it. Passwords, access lists and certificates stay, if their files are here.
 
 pub(super) mod conf_copy;
-mod probes;
+pub(super) mod probes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -256,14 +256,19 @@ fn description(
             .iter()
             .filter(|mistake| mistake.stops_mosquitto())
             .chain(has_note(MistakeKind::Refused))
-            .next()
+            .min_by_key(|mistake| mistake.message.contains("cannot be read"))
         {
             let file = super::project::tree::name(first.file.as_ref());
             lines.push(format!(
-                "The real {} would not start: {file}:{}: {}.",
+                "The real {} would not start{}: {file}:{}: {}.",
                 broker.name,
+                if first.message.contains("cannot be read") {
+                    ", unless its machine has this file"
+                } else {
+                    ""
+                },
                 first.line.unwrap_or(1),
-                first.message
+                first.message.trim_start_matches("mosquitto 2.1 does not start: ")
             ));
         }
         if has_note(MistakeKind::RefusesAll).next().is_some() {

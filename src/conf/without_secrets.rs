@@ -52,6 +52,13 @@ impl Folder {
                     let file = named_files.entry(line.value.to_owned()).or_insert(file);
                     format!("{} {}", line.option, file.name)
                 }
+                // People note passwords in the comments of their real files.
+                None if self.home.originals.brokers.contains_key(name)
+                    && !raw.starts_with(super::without_scenario::conf_copy::LEFT_OUT)
+                    || raw.contains("mosquitto_passwd -b") =>
+                {
+                    String::new()
+                }
                 _ => raw.to_owned(),
             });
             let lines = lines.collect::<Vec<_>>().join("\n");

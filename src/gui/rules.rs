@@ -2,8 +2,8 @@
 //! edited system will do. It reads and writes no files.
 //!
 //! ```text
-//! each keystroke ---> Reading: findings, and where topics go
-//! a short pause  ---> System ---> Preview: what a failure would lose
+//! each keystroke ---> Reading: mistakes
+//! a short pause  ---> findings, cures, where topics go; System ---> Preview: what a failure would lose
 //! Apply          ---> Command::ChangeSystem
 //! ```
 
@@ -255,7 +255,7 @@ impl RuleEditor {
 impl Editor {
     fn new(source: Source) -> Self {
         let mut reading = Reading::default();
-        reading.update(&source, None);
+        reading.update(&source, None, true);
         let first = reading.files.iter().position(|file| !file.bridges.is_empty());
         Self {
             saving: Saving::new(&source.folder),
@@ -325,7 +325,7 @@ impl Editor {
             effects.resizable(true).default_size(size * EFFECTS_PART).show(ui, |ui| {
                 // With a wide table, a panel without a horizontal scroll bar would grow.
                 let area = ScrollArea::both().id_salt("effects").auto_shrink([false, false]);
-                area.show(ui, |ui| self.show_effects(ui));
+                area.show(ui, |ui| self.show_effects(ui, outbox));
             });
         }
         let content = CentralPanel::default().frame(Frame::new()).show(ui, |ui| {
@@ -382,7 +382,7 @@ impl Editor {
 
     /// Shows what the new files do.
     fn files_changed(&mut self) {
-        self.read();
+        self.read(true);
         self.board_form.forget();
         self.build_at = Some(0.0);
     }
@@ -399,14 +399,14 @@ impl Editor {
     }
 
     fn text_changed(&mut self, ui: &Ui) {
-        self.read();
+        self.read(true);
         (self.system, self.preview) = (None, None);
         self.build_at = Some(ui.input(|input| input.time) + PAUSE);
     }
 
-    fn read(&mut self) {
+    fn read(&mut self, is_typing: bool) {
         let topic = Topic::parse(&self.topic).ok();
-        self.reading.update(&self.files.source, topic.as_ref());
+        self.reading.update(&self.files.source, topic.as_ref(), is_typing);
     }
 
     fn build_when_due(&mut self, ui: &Ui) {
@@ -417,6 +417,7 @@ impl Editor {
             return;
         }
         self.build_at = None;
+        self.read(false);
         if self.system.insert(self.files.system()).is_ok()
             && self.files.is_edited()
             && self.saving.is_changed(&self.files)
@@ -525,7 +526,28 @@ impl Editor {
         }
     }
 
-    fn show_effects(&mut self, ui: &mut Ui) {
+    fn cure(&mut self, at: usize, outbox: &Outbox) {
+        let ((finding, edits), files) =
+            (self.reading.cures[at].clone(), self.reading.files.clone());
+        let cured = self.change(&format!("Cure {}", finding.id), outbox, |folder| {
+            for edit in edits.iter().rev() {
+                let file = files.iter().find(|file| file.shown_name == edit.file);
+                let text = file
+                    .and_then(|file| folder.files.get_mut(&file.name))
+                    .ok_or("the file is gone")?;
+                *text = edit.apply(text);
+            }
+            Ok(())
+        });
+        self.files.error = cured.err().or(self.files.error.take());
+    }
+
+    fn show_effects(&mut self, ui: &mut Ui, outbox: &Outbox) {
+        if let Some(at) =
+            effects::show_cures(ui, self.reading.cures.iter().map(|(finding, _)| finding))
+        {
+            self.cure(at, outbox);
+        }
         let shown_file = self.reading.files.get(self.chosen.0).map(|file| &file.shown_name);
         let elsewhere = self.reading.findings.iter();
         let elsewhere =
@@ -537,7 +559,7 @@ impl Editor {
             effects::show_error(ui, why);
         }
         if effects::show_routes(ui, &self.reading.routes, &mut self.topic) {
-            self.read();
+            self.read(false);
         }
         if self.bridge().is_some() {
             effects::show_losses(ui, self.preview.as_ref());

@@ -1,33 +1,39 @@
 //! The linter: finds problems in the conf files of brokers that belong together.
 //!
 //! ```text
-//! System (conf files, their programs) ---> each Check in turn ---> Findings (file, line, fix)
+//! System (conf files, their programs) ---> trials ---> each Check in turn ---> Findings (file, line, cure)
+//!                                            ^                                     |
+//!                                            '------- the same, with the cure -----'
 //! ```
 //!
-//! Each check has a file in `checks` and an entry in [`CHECKS`]. It reports only what the files
-//! prove. The linter reads no files and runs nothing: its callers build the [`System`].
+//! Each check has a file in `checks` and an entry in [`CHECKS`]. What it says about messages comes from a trial. The
+//! linter reads no files: its callers build the [`System`].
 
 mod checks;
+mod cure;
 #[cfg(test)]
 pub(crate) mod fixtures;
-mod graph;
 mod routes;
 mod scenario;
-mod search;
 pub mod system;
 #[cfg(test)]
 mod tests;
+mod trial;
 
 pub use checks::CHECKS;
+pub(crate) use cure::Edit;
 pub use routes::{Arrival, Route, routes, routes_of};
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::Serialize;
 
+use self::cure::Change;
+use self::trial::Walks;
 use crate::conf::mosquitto::Config;
 
 #[derive(Debug)]
@@ -44,7 +50,9 @@ pub struct Check {
 /// The findings of one check.
 pub struct Findings {
     check: &'static Check,
-    all: Vec<Finding>,
+    /// Each with the changes that may cure it, the best first.
+    all: Vec<(Finding, Vec<Vec<Change>>)>,
+    walks: Arc<Walks>,
 }
 
 impl Findings {
@@ -58,13 +66,32 @@ impl Findings {
     ) {
         let Check { id, why, .. } = *self.check;
         let (file, line, message, fix) = (file.to_owned(), line.into(), what.into(), fix.into());
-        self.all.push(Finding { id, severity, file, line, message, why, fix });
+        self.all.push((Finding { id, severity, file, line, message, why, fix }, Vec::new()));
+    }
+
+    /// Adds changes that together may cure the last finding.
+    fn propose(&mut self, changes: impl IntoIterator<Item = Change>) {
+        if let Some((_, proposals)) = self.all.last_mut() {
+            proposals.push(changes.into_iter().collect());
+        }
+    }
+
+    /// What was tried, and the bridges by their numbers in it.
+    fn walks<'a>(&self, system: &'a System) -> (Arc<Walks>, Vec<system::Link<'a>>) {
+        (Arc::clone(&self.walks), system.links().collect())
     }
 }
 
 impl Check {
     pub fn findings(&'static self, system: &System) -> Vec<Finding> {
-        let mut found = Findings { check: self, all: Vec::new() };
+        self.run(system, &Arc::new(Walks::of(system, None)))
+            .into_iter()
+            .map(|(finding, _)| finding)
+            .collect()
+    }
+
+    fn run(&'static self, system: &System, walks: &Arc<Walks>) -> Vec<(Finding, Vec<Vec<Change>>)> {
+        let mut found = Findings { check: self, all: Vec::new(), walks: Arc::clone(walks) };
         (self.find)(system, &mut found);
         found.all
     }
@@ -72,14 +99,21 @@ impl Check {
 
 /// The findings of all checks, the most serious first, then by file and line.
 pub fn check(system: &System) -> Vec<Finding> {
-    let mut findings: Vec<_> = CHECKS.iter().flat_map(|check| check.findings(system)).collect();
-    findings.sort_by(|one, other| {
-        let key = |finding: &Finding| {
-            (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
-        };
-        key(one).cmp(&key(other))
+    check_with_cures(system).into_iter().map(|(finding, _)| finding).collect()
+}
+
+/// The same, each with the edits that cure it, if some were tried.
+pub(crate) fn check_with_cures(system: &System) -> Vec<(Finding, Vec<Edit>)> {
+    let walks = Arc::new(Walks::of(system, None));
+    let mut found = find_all(system, &walks);
+    found.sort_by_cached_key(|(finding, _)| {
+        (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
     });
-    findings
+    cure::try_all(system, &walks, found)
+}
+
+fn find_all(system: &System, walks: &Arc<Walks>) -> Vec<(Finding, Vec<Vec<Change>>)> {
+    CHECKS.iter().flat_map(|check| check.run(system, walks)).collect()
 }
 
 /// The findings about conf files without a scenario, by their names.
@@ -140,10 +174,10 @@ pub struct Finding {
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:", self.file)?;
+        write!(f, "{}:", crate::mqtt::visible(self.file.clone()))?;
         if let Some(line) = self.line {
             write!(f, "{line}:")?;
         }
-        write!(f, " {}[{}]: {}", self.severity, self.id, self.message)
+        write!(f, " {}[{}]: {}", self.severity, self.id, crate::mqtt::visible(self.message.clone()))
     }
 }

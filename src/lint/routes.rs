@@ -1,14 +1,17 @@
 //! Where a message goes: the brokers to which bridges bring it, its topics there, the clients that get it, and
 //! where it ends.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::Serialize;
 
-use super::graph::{Graph, Hop, follow, published};
 use super::scenario::system;
-use super::search::Search;
-use super::system::{Link, System};
+use super::system::{Node, System};
+use super::trial::{Walk, Walker};
+use crate::broker::acl::Action;
+use crate::broker::settings::StartType;
 use crate::conf::PartialScenario;
-use crate::mqtt::{Direction, QoS, Topic};
+use crate::mqtt::{ClientId, Direction, QoS, Topic};
 
 /// The way of a message from the broker where it is published.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -42,6 +45,7 @@ pub struct Arrival {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Reader {
     pub broker: String,
+    /// For a shared subscription, all members: "a or b".
     pub client: String,
     pub topic: Topic,
     pub qos: QoS,
@@ -51,6 +55,7 @@ pub struct Reader {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct End {
     pub broker: String,
+    /// Empty for other remarks, such as that a client may not get the message.
     pub bridge: String,
     pub why: String,
 }
@@ -59,15 +64,18 @@ pub struct End {
 /// it is published with QoS 2 at each board. Conf files are followed as far as they can be read.
 pub fn routes(partial: &PartialScenario, extra: Option<&Topic>) -> Vec<Route> {
     let system = system(&partial.scenario, partial.confs.clone(), Vec::new());
-    let title = |name: &str| {
-        let mut boards = partial.scenario.boards.iter();
-        let board = boards.find(|board| board.name == name);
-        board.map(|board| board.title.clone()).unwrap_or_default()
-    };
-    let routes = Routes::new(&system, &title);
-    let mut all = extra.map(|topic| routes.at_each_broker(topic)).unwrap_or_default();
-    for (node, client, topic, qos) in published(&system) {
-        let route = routes.route(node, client, topic, qos);
+    let mut walker = Walker::new(&system);
+    let titles: BTreeMap<_, _> =
+        partial.scenario.boards.iter().map(|board| (&board.name, &board.title)).collect();
+    for name in &mut walker.names {
+        if let Some(title) = titles.get(name) {
+            name.clone_from(title);
+        }
+    }
+    let mut all =
+        extra.map(|topic| at_each_broker(&system, &mut walker, topic)).unwrap_or_default();
+    for walk in walker.of_programs() {
+        let route = route(&system, &walker, &walk);
         // Several programs may publish the same topic.
         if !all.contains(&route) {
             all.push(route);
@@ -78,120 +86,153 @@ pub fn routes(partial: &PartialScenario, extra: Option<&Topic>) -> Vec<Route> {
 
 /// The ways of a message on this topic, if a client publishes it with QoS 2 at each of the brokers.
 pub fn routes_of(system: &System, topic: &Topic) -> Vec<Route> {
-    Routes::new(system, &str::to_owned).at_each_broker(topic)
+    at_each_broker(system, &mut Walker::new(system), topic)
 }
 
-struct Routes<'a> {
-    system: &'a System,
-    graph: Graph<'a>,
-    /// What a broker is called, by its name.
-    title: &'a dyn Fn(&str) -> String,
-}
-
-impl<'a> Routes<'a> {
-    fn new(system: &'a System, title: &'a dyn Fn(&str) -> String) -> Self {
-        Self { system, graph: Graph::new(system), title }
-    }
-
-    fn at_each_broker(&self, topic: &Topic) -> Vec<Route> {
-        let nodes = 0..self.system.nodes.len();
-        nodes.map(|node| self.route(node, "", topic, QoS::ExactlyOnce)).collect()
-    }
-
-    fn title(&self, node: usize) -> String {
-        (self.title)(self.graph.names[node])
-    }
-
-    fn route(&self, node: usize, client: &str, topic: &Topic, qos: QoS) -> Route {
-        let hops = follow(&self.graph, node, client, topic, qos);
-        let mut search = Search::new(&self.graph);
-        let mut copies = vec![(node, topic, qos, None)];
-        copies.extend(
-            hops.iter()
-                .map(|hop| (hop.edge.to, &hop.forwarded, hop.qos.min(hop.edge.qos()), Some(hop))),
-        );
-        let arrivals = copies.iter().filter_map(|(node, topic, qos, hop)| {
-            let edge = hop.as_ref()?.edge;
-            let (file, line) = edge.link.at(edge.line());
-            let (file, rule) = (file.to_owned(), edge.rule().to_string());
-            let (broker, topic) = (self.title(*node), Topic::clone(topic));
-            Some(Arrival { broker, topic, qos: *qos, rule, file, line })
-        });
-        let mut arrivals: Vec<_> = arrivals.collect();
-        let (mut clients, mut ends) = (Vec::new(), Vec::new());
-        for (node, topic, qos, hop) in &copies {
-            clients.extend(self.readers(*node, topic, *qos));
-            for link in self.system.links() {
-                if link.local_node == *node && link.remote_node.is_none() {
-                    arrivals.extend(outside(&link, topic, *qos));
-                }
-                ends.extend(self.end(&link, *node, topic, *hop));
-            }
-        }
-        ends.dedup();
-        let loops = hops.iter().any(|hop| search.find_loop(hop.edge.index, &hop.topic).is_some());
-        let (broker, topic) = (self.title(node), topic.clone());
-        Route { broker, topic, qos, arrivals, clients, ends, loops }
-    }
-
-    /// The clients of a broker that get a message.
-    fn readers(&self, node: usize, topic: &Topic, qos: QoS) -> Vec<Reader> {
-        let clients = self.system.nodes[node].clients.iter();
-        let readers = clients.filter_map(|client| {
-            let matching = client.subscribes.iter().filter(|(filter, _)| filter.matches(topic));
-            let most = matching.map(|(_, qos)| *qos).max()?;
-            let (broker, client) = (self.title(node), client.id.clone());
-            Some(Reader { broker, client, topic: topic.clone(), qos: most.min(qos) })
-        });
-        readers.collect()
-    }
-
-    /// Why a bridge does not forward a message that came with `hop`; none if it does, or does not lead on from here.
-    fn end(
-        &self,
-        link: &Link<'_>,
-        node: usize,
-        topic: &Topic,
-        hop: Option<&Hop<'_>>,
-    ) -> Option<End> {
-        let direction = if link.local_node == node {
-            Direction::Out
-        } else if link.remote_node == Some(node) {
-            Direction::In
-        } else {
-            return None;
-        };
-        let rules = &link.settings.rules;
-        let verb = if direction == Direction::Out { "out" } else { "in" };
-        let why = if rules.matching(direction, topic).is_empty() {
-            if hop.is_some_and(|hop| hop.edge.link.number == link.number) {
-                return None; // A rule for one direction only is no reason to mention the way back.
-            }
-            format!("it has no rule that takes `{topic}` {verb}")
-        } else if rules.rename(direction, topic).is_none() {
-            format!("the new name of `{topic}` would be no valid topic")
-        } else {
-            let forwarded = self.graph.forward(node, topic);
-            let edge = forwarded.iter().find(|(edge, _)| edge.link.number == link.number)?.0;
-            hop.filter(|hop| !edge.follows(&hop.edge))?;
-            "it does not send back what it has brought".to_owned()
-        };
-        Some(End { broker: self.title(node), bridge: link.settings.name.clone(), why })
-    }
-}
-
-/// What a bridge sends to a broker that is not in the system.
-fn outside(link: &Link<'_>, topic: &Topic, qos: QoS) -> Vec<Arrival> {
-    let rules = &link.settings.rules;
-    let Some(renamed) = rules.rename(Direction::Out, topic) else { return Vec::new() };
-    let address = link.settings.addresses.first().map(ToString::to_string).unwrap_or_default();
-    let arrivals = rules.matching(Direction::Out, topic).into_iter().map(|at| {
-        let (file, number) = link.at(link.lines.rules[at].line);
-        let (qos, rule) = (qos.min(rules[at].qos()), rules[at].to_string());
-        let (broker, file) = (address.clone(), file.to_owned());
-        Arrival { broker, topic: renamed.clone(), qos, rule, file, line: number }
+fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Vec<Route> {
+    let routes = system.nodes.iter().enumerate().map(|(site, node)| {
+        let walk = walker.walk(site, None, topic.clone(), QoS::ExactlyOnce);
+        let mut route = route(system, walker, &walk);
+        route.ends.extend(publishers(node, topic).map(|why| End {
+            broker: route.broker.clone(),
+            bridge: String::new(),
+            why,
+        }));
+        route
     });
-    arrivals.collect()
+    routes.collect()
+}
+
+/// Who may publish on a topic, if there is an access list.
+fn publishers(node: &Node, topic: &Topic) -> Option<String> {
+    let acl = node
+        .conf
+        .settings
+        .access
+        .at(node.conf.listeners.first().map(|listener| listener.port))
+        .acl
+        .as_ref()?;
+    // A pattern may ask for a level as the name.
+    let may =
+        |user| topic.levels().any(|id| acl.allows(Action::Write, topic, &ClientId::new(id), user));
+    let users: BTreeSet<_> = acl
+        .users
+        .keys()
+        .map(String::as_str)
+        .chain(topic.levels())
+        .filter(|user| may(Some(*user)))
+        .collect();
+    let who = if users.is_empty() {
+        "nobody".to_owned()
+    } else {
+        format!("only {}", Vec::from_iter(users).join(", "))
+    };
+    (!may(None)).then(|| format!("the acl_file lets {who} publish it"))
+}
+
+fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
+    let name = |site: usize| walker.names[site].clone();
+    let (mut arrivals, mut clients, mut ends) = (Vec::new(), Vec::<Reader>::new(), Vec::new());
+    // The copies, by the hops that brought them.
+    let mut copies = BTreeMap::from([(None, (walk.site, &walk.topic, None))]);
+    for (at, hop) in walk.hops.iter().enumerate() {
+        let link = &walker.links[hop.link];
+        if !copies.contains_key(&hop.previous) {
+            continue;
+        }
+        if let Some(why) = walker.refused.get(&hop.link).or(hop.refusal.as_ref()) {
+            ends.push(End {
+                broker: name(hop.from),
+                bridge: link.settings.name.clone(),
+                why: why.clone(),
+            });
+            continue;
+        }
+        let ((file, number), rule) =
+            (link.rule_at(hop.rule), link.settings.rules[hop.rule].to_string());
+        arrivals.push(Arrival {
+            broker: name(hop.to),
+            topic: hop.topic.clone(),
+            qos: hop.qos,
+            rule,
+            file: file.to_owned(),
+            line: number,
+        });
+        let remark = if link.settings.start == StartType::Lazy {
+            Some(format!("connects only when {} messages wait", link.settings.threshold))
+        } else {
+            link.settings.rules[hop.rule]
+                .filter(hop.direction)
+                .group()
+                .map(|group| format!("takes turns with the others of the group `{group}`"))
+        };
+        ends.extend(remark.map(|remark| End {
+            broker: name(hop.from),
+            bridge: String::new(),
+            why: format!("bridge {} {remark}", link.settings.name),
+        }));
+        copies.insert(Some(at), (hop.to, &hop.topic, Some(hop.link)));
+    }
+    let sites: BTreeSet<_> = copies.values().map(|(site, ..)| site).collect();
+    for (site, at, topic, qos) in walk.readers.iter().filter(|(site, ..)| sites.contains(site)) {
+        let all = &system.nodes[*site].clients;
+        let client = all[*at].group_for(topic).map_or_else(
+            || all[*at].id.clone(),
+            |group| {
+                let members = all.iter().filter(|other| other.group_for(topic) == Some(group));
+                members.map(|member| member.id.as_str()).collect::<Vec<_>>().join(" or ")
+            },
+        );
+        clients.push(Reader { broker: name(*site), client, topic: topic.clone(), qos: *qos });
+    }
+    for (site, client, reason) in walk.denied.iter().filter(|(site, ..)| sites.contains(site)) {
+        ends.push(End {
+            broker: name(*site),
+            bridge: String::new(),
+            why: format!("not for client {client}: {reason}"),
+        });
+    }
+    let taken: BTreeSet<_> = walk.hops.iter().map(|hop| (hop.previous, hop.link)).collect();
+    for (at, (site, topic, came_over)) in copies {
+        for link in walker.links.iter().filter(|link| {
+            [Some(link.local_node), link.remote_node].contains(&Some(site))
+                && !taken.contains(&(at, link.number))
+        }) {
+            let (rules, direction) = (
+                &link.settings.rules,
+                if link.local_node == site { Direction::Out } else { Direction::In },
+            );
+            let why =
+                match (rules.matching(direction, topic).is_empty(), came_over == Some(link.number))
+                {
+                    // A rule for one direction only is no reason to mention the way back.
+                    (true, true) => None,
+                    (true, false) => {
+                        Some(format!("it has no rule that takes `{topic}` {direction}"))
+                    }
+                    (false, true) => Some("it does not send back what it has brought".to_owned()),
+                    _ if rules.rename(direction, topic).is_none() => {
+                        Some(format!("the new name of `{topic}` would be no valid topic"))
+                    }
+                    _ => walker.refused.get(&link.number).cloned(),
+                };
+            ends.extend(why.map(|why| End {
+                broker: name(site),
+                bridge: link.settings.name.clone(),
+                why,
+            }));
+        }
+    }
+    ends.dedup();
+    Route {
+        broker: name(walk.site),
+        topic: walk.topic.clone(),
+        qos: walk.qos,
+        arrivals,
+        clients,
+        ends,
+        loops: !walk.loops.is_empty(),
+    }
 }
 
 #[cfg(test)]

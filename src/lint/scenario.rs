@@ -3,7 +3,7 @@
 use super::{Client, Finding, Node, System, check};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::{Board, Program, Scenario, StepAction};
-use crate::conf::{CheckedScenario, Mistake, PartialScenario};
+use crate::conf::{CheckedScenario, Engine, Mistake, PartialScenario};
 
 /// The findings for a scenario without mistakes.
 pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
@@ -36,23 +36,42 @@ pub(super) fn system(
     mistakes: Vec<Mistake>,
 ) -> System {
     let boards = scenario.boards.iter().zip(confs).filter(|(board, _)| board.has_broker());
+    let visitors: Vec<_> = scenario
+        .boards
+        .iter()
+        .flat_map(|board| &board.programs)
+        .filter_map(|program| Some((program, program.address.as_ref()?)))
+        .collect();
+    let balancers: Vec<_> = scenario.balancers().collect();
     let node = |(board, conf): (&Board, Option<Config>)| {
-        let conf = conf?;
-        let is_behind = |port: u16| {
-            let mut balancers = scenario.balancers().filter(|balancer| balancer.port == port);
-            balancers.any(|balancer| balancer.targets.contains(&board.name))
+        let mut conf = conf?;
+        if board.engine == Engine::Mosquitto {
+            conf.settings.set_like_mosquitto();
+        }
+        let ports = conf.ports();
+        let is_behind = |port| {
+            balancers
+                .iter()
+                .any(|balancer| balancer.port == port && balancer.targets.contains(&board.name))
         };
-        let programs = scenario.boards.iter().flat_map(|other| {
-            other.programs.iter().filter(|program| match &program.address {
-                Some(address) => {
-                    let port = address.port;
-                    address.is_loopback() && (conf.listens_on(port) || is_behind(port))
-                }
-                None => other.name == board.name,
-            })
+        let visitors = visitors
+            .iter()
+            .filter(|(_, to)| to.is_loopback() && (ports.contains(&to.port) || is_behind(to.port)));
+        let own = board.programs.iter().filter(|program| program.address.is_none());
+        let clients = own.chain(visitors.map(|(program, _)| *program)).map(|program| {
+            let port = program
+                .address
+                .as_ref()
+                .map(|to| to.port)
+                .filter(|port| ports.contains(port))
+                .or(ports.iter().copied().next());
+            conf.origins.programs.insert(
+                program.name.clone(),
+                (program.link.username.clone(), port.unwrap_or_default()),
+            );
+            client(scenario, program)
         });
-        let clients = programs.map(|program| client(scenario, program)).collect();
-        Some(Node { name: board.name.clone(), conf, clients })
+        Some(Node { name: board.name.clone(), clients: clients.collect(), conf })
     };
     System { nodes: boards.filter_map(node).collect(), mistakes }
 }

@@ -1,11 +1,14 @@
 //! The input of the linter: conf files that belong together, the topics that programs publish to,
 //! and the brokers to which bridges connect.
 
-use crate::broker::BridgeSettings;
+use std::collections::BTreeMap;
+
+use crate::broker::acl::Acl;
+use crate::broker::{Address, BridgeSettings, Limits};
 use crate::conf::Mistake;
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
-use crate::conf::project::Project;
+use crate::conf::project::{Project, Source};
 use crate::conf::remote::{self, Reachable};
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
@@ -51,10 +54,16 @@ pub struct Link<'a> {
 
 impl System {
     pub(crate) fn of_project(project: &Project) -> Self {
-        let nodes = project.brokers.iter().map(|broker| Node {
-            name: broker.name.clone(),
-            conf: broker.conf.clone(),
-            clients: Vec::new(),
+        let nodes = project.brokers.iter().map(|broker| {
+            let mut node =
+                Node { name: broker.name.clone(), conf: broker.conf.clone(), clients: Vec::new() };
+            if !matches!(broker.source, Source::VerneMq | Source::Toml) {
+                node.conf.settings.set_like_mosquitto();
+            }
+            if broker.is_before_2_1() {
+                node.conf.set_mosquitto_2_0();
+            }
+            node
         });
         let mistakes = project
             .mistakes
@@ -65,7 +74,13 @@ impl System {
 
     /// All bridges, in the order of the brokers and their files.
     pub fn links(&self) -> impl Iterator<Item = Link<'_>> {
-        let brokers: Vec<_> = self.nodes.iter().map(Node::reachable).collect();
+        // Only the brokers on its port can be meant by an address.
+        let mut by_port: BTreeMap<u16, BTreeMap<usize, Reachable<'_>>> = BTreeMap::new();
+        for (at, node) in self.nodes.iter().enumerate() {
+            for port in node.conf.ports() {
+                by_port.entry(port).or_default().insert(at, node.reachable());
+            }
+        }
         let all = self.nodes.iter().enumerate().flat_map(|(local_node, node)| {
             let bridges = node.conf.settings.bridges.iter().zip(&node.conf.lines.bridges);
             bridges.map(move |(settings, lines)| (local_node, node, settings, lines))
@@ -77,8 +92,15 @@ impl System {
                     return Some(site.leads.get(address)?.broker()?.0)
                         .filter(|at| *at < self.nodes.len());
                 }
-                match remote::named(address, local_node, &brokers)[..] {
-                    [only] => Some(only),
+                let others = by_port
+                    .get(&address.port)?
+                    .iter()
+                    .map(|(at, other)| (*at, *other))
+                    .filter(|(at, _)| *at != local_node);
+                let (numbers, brokers): (Vec<_>, Vec<_>) =
+                    std::iter::once((local_node, node.reachable())).chain(others).unzip();
+                match remote::named(address, 0, &brokers)[..] {
+                    [only] => Some(numbers[only]),
                     // The files are for different machines.
                     _ => None,
                 }
@@ -87,9 +109,29 @@ impl System {
         })
     }
 
+    /// The limits of the listener that a bridge dials.
+    pub(super) fn remote_limits(&self, link: &Link<'_>) -> Option<&Limits> {
+        let settings = &self.remote_node(link)?.conf.settings;
+        Some(settings.limits_by_port.get(&link.remote_port()).unwrap_or(&settings.limits))
+    }
+
+    /// The access list of that listener.
+    pub(super) fn remote_acl(&self, link: &Link<'_>) -> Option<&Acl> {
+        self.remote_node(link)?.conf.settings.access.at(Some(link.remote_port())).acl.as_ref()
+    }
+
     /// The broker to which a bridge connects; none if it is not in the system.
     pub fn remote_node(&self, link: &Link<'_>) -> Option<&Node> {
         link.remote_node.map(|node| &self.nodes[node])
+    }
+}
+
+impl Client {
+    /// Its shared subscription for a topic, if no other one matches.
+    pub(super) fn group_for(&self, topic: &Topic) -> Option<&Filter> {
+        let matching =
+            self.subscribes.iter().map(|(filter, _)| filter).filter(|filter| filter.matches(topic));
+        matching.min_by_key(|filter| filter.group()).filter(|filter| filter.group().is_some())
     }
 }
 
@@ -103,6 +145,40 @@ impl<'a> Link<'a> {
     /// The file and the line of a line number of the bridge.
     pub fn at(&self, line: usize) -> (&'a str, usize) {
         self.conf.at(line)
+    }
+
+    /// The file and the line of a rule.
+    pub(super) fn rule_at(&self, rule: usize) -> (&'a str, usize) {
+        self.at(self.lines.rules[rule].line)
+    }
+
+    /// The port that it dials, as the conf file of the remote broker names it.
+    pub(super) fn remote_port(&self) -> u16 {
+        let inside = self
+            .settings
+            .addresses
+            .iter()
+            .find_map(|address| Some(self.conf.site()?.leads.get(address)?.broker()?.1));
+        inside.or(self.settings.addresses.first().map(|address| address.port)).unwrap_or_default()
+    }
+
+    /// Whether its client id begins with the name of its machine, which no file has.
+    pub(super) fn id_has_host_name(&self) -> bool {
+        self.conf.site().is_some() && !self.lines.options.contains_key("remote_clientid")
+    }
+
+    /// Its settings without what a wire does not need.
+    pub(super) fn bridge_for_trial(&self) -> BridgeSettings {
+        let addresses = vec![Address { host: String::new(), port: 0 }];
+        let mut bridge = BridgeSettings { addresses, tls: None, ..self.settings.clone() };
+        // A file with mistakes is tried, too.
+        bridge.notifications &= bridge.notification_topic.is_some()
+            || Topic::parse(&format!(
+                "$SYS/broker/connection/{} 000000/state",
+                bridge.remote_clientid
+            ))
+            .is_ok();
+        bridge
     }
 
     /// The rules with their lines, in the order of the file.

@@ -34,3 +34,167 @@ fn serious_findings_come_first() {
         ]
     );
 }
+
+/// Two brokers like mosquitto. The bridge of `a` has `rules`, from line 7 on.
+fn two(rules: &str, of_b: &str) -> [(&'static str, String); 2] {
+    let start = |port| {
+        format!(
+            "listener {port} localhost\nallow_anonymous true\nlike_mosquitto true\npersistence true\n"
+        )
+    };
+    [
+        ("a.conf", format!("{}connection up\naddress localhost:2\n{rules}\n", start(1))),
+        ("b.conf", format!("{}{of_b}\n", start(2))),
+    ]
+}
+
+fn read(files: &[(&str, String); 2]) -> super::System {
+    system(&files.each_ref().map(|(name, text)| (*name, text.as_str())))
+}
+
+#[test]
+fn a_cure_is_the_changed_lines_and_works_in_the_file() {
+    let back = |rule| format!("connection back\naddress localhost:1\n{rule}");
+    for (id, rules, of_b, cure) in [
+        (
+            "loop",
+            "topic # both 1",
+            back("topic # both 1"),
+            "remove the bridge that begins in line 5 (tried)",
+        ),
+        (
+            "loop",
+            "topic t out 1",
+            back("topic t out 1\ntopic u out 1"),
+            "remove line 7 (tried); then `t` of b no longer reaches a",
+        ),
+        (
+            "loop",
+            "topic # both 1",
+            back("topic # both 1\nconnection more\naddress localhost:1\ntopic # both 1"),
+            "remove the bridge that begins in line 5, and remove the bridge that begins in line 8 (tried)",
+        ),
+        (
+            "two-ways",
+            "topic t out 1",
+            back("topic # in 1"),
+            "remove the bridge that begins in a.conf:5 (tried)",
+        ),
+        (
+            "burst",
+            "topic t out 2",
+            String::new(),
+            "add `notifications_local_only true` below line 5 (tried); then the remote broker no longer gets the state of the bridge",
+        ),
+        // QoS 2 would lose each 21st message.
+        ("default-qos", "topic t out", String::new(), "write `topic t out 1` in line 7 (tried)"),
+        (
+            "echo",
+            "topic t both 1\ntry_private false",
+            String::new(),
+            "write `try_private true` in line 8 (tried)",
+        ),
+        (
+            "no-session",
+            "topic t in 1\nbridge_protocol_version mqttv50",
+            String::new(),
+            "add `bridge_session_expiry_interval 86400` below line 5 (tried)",
+        ),
+        (
+            "shadowed",
+            "topic # out 0\ntopic t out 1",
+            String::new(),
+            "write `topic # out 1` in line 7, and remove line 8 (tried)",
+        ),
+        (
+            "overlap",
+            "topic a/+ out 1\ntopic +/b out 1",
+            String::new(),
+            "add `allow_duplicate_messages false` to a.conf (tried)",
+        ),
+        (
+            "dead-rule",
+            "topic t out 2",
+            "max_qos 1".to_owned(),
+            "write `topic t out 1` in line 7 (tried)",
+        ),
+        (
+            "odd-name",
+            "topic home/# out 1 home/ far/",
+            String::new(),
+            "write `topic # out 1 home/ far/` in line 7 (tried)",
+        ),
+        (
+            "memory-only",
+            "topic t in 1",
+            String::new(),
+            "add `autosave_interval 1` and `autosave_on_changes true` to b.conf (tried)",
+        ),
+    ] {
+        let mut files = two(rules, &of_b);
+        let (finding, edits) = super::check_with_cures(&read(&files))
+            .into_iter()
+            .find(|(own, _)| own.id == id)
+            .expect(id);
+        assert_eq!(finding.fix, cure, "{finding}");
+        for edit in edits.iter().rev() {
+            let (_, text) = files.iter_mut().find(|(name, _)| *name == edit.file).expect("a file");
+            *text = edit.apply(text);
+        }
+        let left = check(&read(&files));
+        assert!(
+            left.iter().all(|own| own.id != id && own.severity == Severity::Note),
+            "{id}: {left:?}"
+        );
+    }
+}
+
+#[test]
+fn logins_access_lists_and_groups_decide() {
+    use crate::broker::acl::{Acl, Permission, Rule};
+    use crate::mqtt::{Filter, QoS, Topic};
+    let filter = |text| Filter::parse(text).expect("a filter");
+    let mistakes = |system: &super::System| {
+        check(system)
+            .iter()
+            .filter(|own| !own.is_loss() && own.severity > Severity::Note)
+            .map(|own| (own.id, own.line))
+            .collect::<Vec<_>>()
+    };
+    let route = |system: &super::System, topic| {
+        super::routes_of(system, &Topic::parse(topic).expect("a topic")).remove(0)
+    };
+    let mut system = read(&two("topic a/# out 1\ntopic b/# out 1\ntopic c/# in 1", ""));
+    let anonymous = vec![Rule { permission: Permission::ReadWrite, filter: filter("a/only/this") }];
+    std::sync::Arc::make_mut(&mut system.nodes[1].conf.settings.access).common.acl =
+        Some(Acl { anonymous, ..Acl::default() });
+    assert_eq!(mistakes(&system), [("dead-rule", Some(8)), ("dead-rule", Some(9))]);
+    assert_eq!(route(&system, "a/other").ends[0].why, "the acl_file does not allow it");
+    for (node, id) in [(0, "one"), (0, "two"), (1, "three")] {
+        let subscribes = vec![(filter("$share/g/a/#"), QoS::AtLeastOnce)];
+        system.nodes[node].clients.push(super::Client {
+            id: id.to_owned(),
+            publishes: Vec::new(),
+            subscribes,
+        });
+    }
+    assert_eq!(mistakes(&system)[0], ("split-group", Some(7)));
+    let readers = |system: &super::System| {
+        route(system, "a/only/this").clients.into_iter().map(|own| own.client).collect::<Vec<_>>()
+    };
+    assert_eq!(readers(&system), ["one or two", "three"]);
+    std::sync::Arc::make_mut(&mut system.nodes[1].conf.settings.access).common.allow_anonymous =
+        false;
+    assert_eq!((mistakes(&system)[0], readers(&system).len()), (("refused", Some(5)), 1));
+}
+
+#[test]
+fn ten_times_as_many_rules_need_ten_times_as_many_hops() {
+    let hops = |count| {
+        let rules: Vec<_> =
+            (0..count).map(|number| format!("topic line/{number}/state both 1")).collect();
+        let walks = super::Walks::of(&read(&two(&rules.join("\n"), "")), None);
+        (walks.arrivals().count(), walks.is_complete)
+    };
+    assert_eq!([hops(300), hops(3_000)], [(600, true), (6_000, true)]);
+}

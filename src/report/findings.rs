@@ -2,6 +2,9 @@
 
 use crate::lint::{Finding, Severity};
 
+/// More findings of one check are only counted, unless they are mistakes in lines.
+const MAX_OF_A_KIND: usize = 10;
+
 /// Findings for a terminal. `files` is how many files were checked.
 pub fn text(findings: &[Finding], files: usize) -> String {
     text_with(findings, "", files)
@@ -10,10 +13,29 @@ pub fn text(findings: &[Finding], files: usize) -> String {
 /// The same with more lines above the last one.
 pub(crate) fn text_with(findings: &[Finding], more: &str, files: usize) -> String {
     let mut text = String::new();
+    let mut seen = std::collections::BTreeMap::<_, usize>::new();
     for finding in findings {
-        text += &format!("{finding}\n    cure: {}\n", finding.fix);
+        let count = seen.entry(finding.id).or_default();
+        *count += usize::from(!finding.is_about_a_line());
+        if *count > MAX_OF_A_KIND {
+            continue;
+        }
+        text += &format!("{finding}\n    cure: {}\n", crate::mqtt::visible(finding.fix.clone()));
     }
-    let files = count(files, "file");
+    for (id, count) in seen.into_iter().filter(|(_, count)| *count > MAX_OF_A_KIND) {
+        text +=
+            &format!("… and {} more of `{id}`; `--format json` has all\n", count - MAX_OF_A_KIND);
+    }
+    let files = count(
+        files.max(
+            findings
+                .iter()
+                .map(|finding| &finding.file)
+                .collect::<std::collections::BTreeSet<_>>()
+                .len(),
+        ),
+        "file",
+    );
     let end = match findings.first() {
         None => format!("nothing found in {files}\n"),
         Some(first) => format!(

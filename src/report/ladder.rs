@@ -218,7 +218,7 @@ fn header(columns: &[Endpoint], places: &[usize]) -> String {
     let mut line = format!("{:>10}  ", "ms");
     let margin = line.len();
     for (endpoint, place) in columns.iter().zip(places) {
-        let name = endpoint.name();
+        let name = &crate::mqtt::visible(endpoint.name().to_owned());
         let half = name.chars().count() / 2;
         let want = margin + place.saturating_sub(half);
         let have = line.chars().count();

@@ -57,11 +57,17 @@ pub fn texts<'a>(
     wanted: impl Fn(&Topic) -> bool + 'a,
 ) -> impl Iterator<Item = String> + 'a {
     let reports = queue_reports(ledger);
+    let forgotten = (ledger.counts().published + ledger.counts().bridged)
+        .saturating_sub(ledger.messages().count() as u64);
+    let note = (forgotten > 0).then(|| {
+        format!("{forgotten} older messages are left out: there are too many to remember.\n")
+    });
     ledger
         .messages()
         .filter(|message| message.parent.and_then(|key| ledger.message(key)).is_none())
         .filter(move |message| wanted(&message.topic))
         .map(move |message| tree(ledger, &reports, message, offset))
+        .chain(note)
 }
 
 /// When and why native brokers queued messages, from their own events.
@@ -115,7 +121,7 @@ struct Tree<'a> {
 
 impl Tree<'_> {
     fn line(&mut self, indent: &str, what: std::fmt::Arguments<'_>) {
-        self.text += format!("{indent}{what}").trim_end();
+        self.text += crate::mqtt::visible(format!("{indent}{what}")).trim_end();
         self.text.push('\n');
     }
 

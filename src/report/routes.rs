@@ -23,11 +23,21 @@ pub fn text(routes: &[Route]) -> String {
         }
         for end in ends {
             let (broker, bridge) = (&end.broker, &end.bridge);
-            text += &format!("  not over bridge {bridge} from {broker}: {}\n", end.why);
+            let place = if bridge.is_empty() {
+                format!("at {broker}")
+            } else {
+                format!("not over bridge {bridge} from {broker}")
+            };
+            text += &format!("  {place}: {}\n", end.why);
         }
         if *loops {
             text += "  It comes back to a broker again and again: this is a loop.\n";
         }
     }
-    text
+    let lines: Vec<_> = text.lines().map(|line| crate::mqtt::visible(line.to_owned())).collect();
+    let counted = lines.chunk_by(|one, other| one == other).map(|equal| match equal.len() {
+        1 => format!("{}\n", equal[0]),
+        count => format!("{}, {count} times\n", equal[0]),
+    });
+    counted.collect()
 }

@@ -28,11 +28,22 @@ const FAILURES: [(&str, &str); 3] = [
 /// The folder with these costs in its description, if it has copies of somebody's conf files.
 pub(crate) fn described(mut folder: Folder) -> Folder {
     let brokers = folder.project.iter().flat_map(|project| &project.brokers).take(MAX_BROKERS);
-    let lines: Vec<_> = brokers
+    let costs: Vec<_> = brokers
         .filter_map(|broker| {
-            sentence(&broker.name, folder.files.get(&format!("{}.conf", broker.name))?)
+            Some((
+                broker.name.as_str(),
+                sentence("", folder.files.get(&format!("{}.conf", broker.name))?)?,
+            ))
         })
         .collect();
+    let lines = costs.chunk_by(|one, other| one.1 == other.1).map(|same| {
+        same[0].1.replacen(
+            "At ",
+            &format!("At {}", same.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(" and ")),
+            1,
+        )
+    });
+    let lines: Vec<_> = lines.collect();
     if !lines.is_empty()
         && let Err(why) = folder.describe(&lines)
     {

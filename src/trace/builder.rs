@@ -231,7 +231,9 @@ impl TrackedConnection {
         }
         let mut connection = Connection::clone(&self.connection);
         if matches!(connection.dialer, Endpoint::Outside(_)) {
-            connection.dialer = Endpoint::Client(client.clone());
+            connection.dialer = Endpoint::Client(crate::mqtt::ClientId::new(
+                &crate::mqtt::visible(client.to_string()),
+            ));
         }
         connection.client = Some(client.clone());
         self.connection = Arc::new(connection);

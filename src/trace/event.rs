@@ -122,6 +122,10 @@ impl Event {
     /// A sentence with names, such as "board1: power off". For a packet, it does not say what the
     /// cable did.
     pub fn describe(&self) -> String {
+        crate::mqtt::visible(self.words())
+    }
+
+    fn words(&self) -> String {
         match self {
             Self::Packet(event) => {
                 format!("{} -> {}: {}", event.sender(), event.receiver(), event.describe())

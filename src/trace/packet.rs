@@ -186,7 +186,7 @@ impl PacketEvent {
             }
             Packet::PingReq | Packet::PingResp => {}
         }
-        words
+        crate::mqtt::visible(words)
     }
 
     fn write_publish(&self, words: &mut String, publish: &Publish) {

@@ -38,6 +38,9 @@ use crate::trace::Endpoint;
 
 /// If a broker could send an acknowledged message for this time, but does not, the message counts as lost.
 pub const LOST_AFTER: Duration = Duration::from_secs(2);
+/// Begins a note that says why something does not work. Reports show it first.
+pub(crate) const CAUSE: &str = "cause: ";
+
 /// The number of breaches of one kind that are described. The others are only counted.
 const MAX_PER_KIND: usize = 5;
 
@@ -154,6 +157,7 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
             }
         }
     }
+    verdict.notes.extend(ledger.causes.sentences().map(|sentence| format!("{CAUSE}{sentence}")));
     verdict.add_anomalies(ledger);
     verdict.add_protocol_violations(ledger, settled.then(|| ledger.now()));
     for (reason, count) in dropped {

@@ -8,6 +8,9 @@ use crate::system::name::NodeName;
 use crate::verdict::Breach;
 use crate::verdict::ledger::Ledger;
 
+/// A sensor may change by itself just before the verdict. No cable has seen that message yet.
+const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
+
 /// Finds programs that show different states of a sensor although all nodes are connected and
 /// nothing is under way, false acknowledgements, and lost sensor states.
 pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
@@ -30,7 +33,11 @@ fn is_at_rest(snapshot: &Snapshot) -> bool {
             let mut bridges = broker.bridges.iter();
             bridges.all(|bridge| matches!(bridge.state, BridgeState::Connected { .. }))
         }
-        NodeView::Program(program) => program.state.connection.is_online(),
+        NodeView::Program(program) => {
+            let mut changes = program.state.own_sensors.iter().filter_map(|sensor| sensor.origin);
+            program.state.connection.is_online()
+                && changes.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
+        }
         NodeView::Balancer(_) => true,
     };
     nodes.all(|node| *node.run() == RunState::Running && is_connected(node))

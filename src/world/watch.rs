@@ -18,7 +18,7 @@ use crossbeam_channel::{Receiver, Sender, unbounded};
 use tokio::runtime::Runtime;
 
 use crate::broker::Address;
-use crate::cable::{Cable, CableCommand, frame};
+use crate::cable::{Cable, CableCommand, Direction, frame};
 use crate::net::{
     CableEvent, CableEventKind, CableListener, Clock, ConnectionCounter, Observer, SharedCable,
     Target,
@@ -41,6 +41,8 @@ pub struct WatchedBrokers {
     trace_builder: TraceBuilder,
     clock: Clock,
     number: u64,
+    /// A sentence for each broker that was dialled and has never answered, by its index.
+    pub(crate) unreachable: std::collections::BTreeMap<usize, String>,
 }
 
 /// The index of the broker, and what its cable reported.
@@ -51,6 +53,7 @@ struct WatchedBroker {
     cable: SharedCable,
     listener: CableListener,
     cable_ends: Arc<CableEnds>,
+    has_answered: bool,
 }
 
 #[derive(Default)]
@@ -90,7 +93,7 @@ impl WatchedBrokers {
             let cable = SharedCable::default();
             let target = Target::Host(address.clone());
             let listener = CableListener::listen(listener, None, cable.clone(), target, observer)?;
-            brokers.push(WatchedBroker { name, cable, listener, cable_ends });
+            brokers.push(WatchedBroker { name, cable, listener, cable_ends, has_answered: false });
         }
         drop(runtime_guard);
         Ok(Self {
@@ -101,6 +104,7 @@ impl WatchedBrokers {
             trace_builder: TraceBuilder::default(),
             clock,
             number: 0,
+            unreachable: std::collections::BTreeMap::new(),
         })
     }
 
@@ -123,6 +127,22 @@ impl WatchedBrokers {
     pub fn entries(&mut self, (at, event): IndexedCableEvent) -> Vec<Arc<Entry>> {
         self.waiting.bytes.fetch_sub(size(&event), Ordering::Relaxed);
         let time = event.at;
+        match &event.kind {
+            CableEventKind::Closed { reason }
+                if !self.brokers[at].has_answered
+                    && reason != crate::cable::CLOSED_BY_BOTH
+                    && self.brokers[at].cable.now().is_clear() =>
+            {
+                self.unreachable
+                    .insert(at, format!("nobody answers at {}: {reason}", self.brokers[at].name));
+            }
+            CableEventKind::Forwarded { direction: Direction::In, .. }
+            | CableEventKind::Affected { .. } => {
+                self.brokers[at].has_answered = true;
+                self.unreachable.remove(&at);
+            }
+            _ => {}
+        }
         let mut events =
             cable_events::events(&mut self.trace_builder, &self.brokers[at].cable_ends, event);
         let lost = self.waiting.lost.swap(0, Ordering::Relaxed);

@@ -7,6 +7,7 @@ mod sample;
 mod balancer;
 mod bench;
 mod by_hand;
+mod causes;
 mod changes;
 mod check;
 mod clients;

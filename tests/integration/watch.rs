@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::common::client::Client;
 use crate::common::process::{Process, free_port};
 
 /// A subscriber that is connected for so long after the acknowledgement must have the message.
@@ -167,4 +168,27 @@ fn watch_reports_lost_messages_after_the_subscriber_has_disconnected() {
     let (status, output) = watch.quit();
     assert_eq!(status, Some(1), "{output}");
     assert!(output.contains("broken  10 lost: 10 published"), "{output}");
+}
+
+#[test]
+fn watch_names_causes_and_shows_control_characters() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut broker =
+        Process::new(env!("CARGO_BIN_EXE_twinboard"), folder.path(), "b", free_port(), "");
+    let watch = Watch::start(folder.path(), broker.address());
+    Client::new("early", true).connect(watch.address).expect_err("no broker");
+    let (_, output) = watch.quit();
+    assert!(output.contains("cause   nobody answers at 127.0.0.1:"), "{output}");
+    broker.start();
+    let watch = Watch::start(folder.path(), broker.address());
+    let mut clients = [(); 8].map(|()| Client::new("a\u{1b}\nb", true));
+    for (at, client) in clients.iter_mut().enumerate() {
+        client.connect(watch.address).expect("a connection");
+        watch.wait_until("CONNACK", at + 1);
+    }
+    let (_, output) = watch.quit();
+    assert!(
+        output.contains(r"two clients have the same id `a\u{1b}\nb`") && !output.contains('\u{1b}'),
+        "{output}"
+    );
 }

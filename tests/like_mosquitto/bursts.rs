@@ -218,7 +218,7 @@ impl Run {
             let Some(ends) = &mut self.ends else { break };
             match ends[from].read(&mut buffer) {
                 Ok(count @ 1..) if ends[1 - from].write_all(&buffer[..count]).is_ok() => {
-                    is_busy = true
+                    is_busy = true;
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 _ => self.ends = None,

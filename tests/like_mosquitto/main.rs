@@ -168,8 +168,7 @@ fn bursts_lose_what_they_lose_with_mosquitto() {
         for _ in 0..MAX_ROUNDS {
             theirs.extend(burst.play(&mosquitto));
             ours.extend(burst.play(&twinboard()));
-            if let Some(same) = ours.iter().find(|outcome| theirs.contains(outcome)) {
-                eprintln!("TWINBOARD_SEED={seed} {burst:?}: {same:?}");
+            if ours.iter().any(|outcome| theirs.contains(outcome)) {
                 return None;
             }
         }

@@ -98,6 +98,11 @@ impl Trial {
                 self.publish(10, "s", Q1);
                 self.count(to, "s") == 5
             }
+            Difference::GroupsAreNotSaved => {
+                self.bench.subscribe(to, "$share/g/s", Q1);
+                self.bench.input(Input::Shutdown);
+                self.bench.stored.sessions[&ClientId::new("to")].subscriptions.len() == 1
+            }
             Difference::FirstSubscription => {
                 for filter in ["s", "+"] {
                     self.bench.subscribe(from, filter, Q0);
@@ -219,7 +224,7 @@ fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
         trial.bench.wait(secs(2));
         trial.publish(4999, "s", qos);
         assert_eq!(trial.count(other, "s"), 5000, "nobody waits for it");
-        // 64 MiB are the limit.
+        // 64 MiB are the limit, and half of that for QoS 0.
         let large = publish("s", &"x".repeat(1 << 20), qos, u16::from(qos > Q0));
         for _ in 0..100 {
             trial.bench.publish(trial.from, large.clone());
@@ -234,7 +239,7 @@ fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
                 trial.bench.send(to, puback(id.get()));
             }
         }
-        assert_eq!(count, 5062, "{qos}");
+        assert_eq!(count, if qos == Q0 { 5030 } else { 5062 }, "{qos}");
     }
 }
 
@@ -248,4 +253,21 @@ fn the_own_broker_takes_the_21st_message_of_mosquittos_bridge() {
         trial.bench.send(bridge, publish("t", "x", Q2, id));
     }
     assert_eq!((trial.arrived(), trial.bench.is_open(bridge)), (21, true));
+}
+
+#[test]
+fn qos_0_for_a_subscriber_that_pauses_takes_no_room_from_its_session() {
+    let mut bench = TestBench::new();
+    let (from, to) = (bench.connect("from", true), bench.connect("to", false));
+    bench.subscribe(to, "t", Q1);
+    bench.input(Input::Stalled { conn: to });
+    bench.wait(secs(2));
+    for _ in 0..2000 {
+        bench.publish(from, publish("t", "0", Q0, 0));
+    }
+    assert_eq!(bench.stored.messages.len(), 0);
+    bench.cut(to);
+    bench.publish(from, publish("t", "1", Q1, 1));
+    let to = bench.connect("to", false);
+    assert_eq!(bench.take_payloads(to), ["1"]);
 }

@@ -37,6 +37,9 @@ pub fn run(args: &SimBenchArgs) -> anyhow::Result<ExitCode> {
         anyhow::Ok(Arc::new(open::system(&open::folder(name, &Choices::default())?, &[], "lab")?))
     };
     let (dual_board, counting) = (system("dual-board")?, system("counting")?);
+    for (boards, rules) in [(5, 3), (200, 1), (300, 1), (3_000, 1), (2, 20_000)] {
+        check(boards, rules);
+    }
     let world = ten_minutes(&dual_board)?;
     copies(&world);
     packets(&counting)?;
@@ -44,6 +47,28 @@ pub fn run(args: &SimBenchArgs) -> anyhow::Result<ExitCode> {
         seeds(system, args.seeds);
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Brokers like mosquitto, each with a bridge to the first one. Their losses have cures to try.
+fn check(boards: usize, rules: usize) {
+    let conf = |board| {
+        let mut text = format!(
+            "listener {} localhost\nallow_anonymous true\nlike_mosquitto true\n",
+            10_000 + board
+        );
+        if board > 0 {
+            text += &format!("connection up{board}\naddress localhost:10000\ntopic all/# in 1\n");
+            text.extend((0..rules).map(|rule| format!("topic b{board}/{rule}/# out 2\n")));
+        }
+        (format!("b{board}.conf"), text)
+    };
+    let (files, started) = ((0..boards).map(conf).collect(), Instant::now());
+    let found = crate::lint::check_confs(&files).len();
+    println!(
+        "check of {boards} boards with {} rules each, {found} findings: {:.3} s",
+        rules + 1,
+        started.elapsed().as_secs_f64()
+    );
 }
 
 fn new_world(system: &Arc<System>) -> anyhow::Result<World> {

@@ -97,7 +97,7 @@ impl Folder {
         new: Option<&BridgeRule>,
     ) -> Result<(), String> {
         if let Some(new) = new {
-            let text = format!("topic {}", topic_value(new));
+            let text = rule_line(new);
             if mosquitto::parse_lines(&text).next().and_then(|line| mosquitto::rule(&line)).as_ref()
                 != Some(new)
             {
@@ -128,7 +128,7 @@ impl Folder {
                 });
                 document.replace([(entry.line.number, Vec::from_iter(line))]);
             }
-            (None, Some(new)) => document.insert(last, [format!("topic {}", topic_value(new))]),
+            (None, Some(new)) => document.insert(last, [rule_line(new)]),
             (None, None) => return Err("the bridge has no such rule".to_owned()),
         }
         self.files.insert(file, document.to_string());
@@ -222,6 +222,10 @@ impl Folder {
         });
         found.ok_or_else(|| format!("{bridge} is not in a conf file of this folder: change it in the file that is included"))
     }
+}
+
+pub(crate) fn rule_line(rule: &BridgeRule) -> String {
+    format!("topic {}", topic_value(rule))
 }
 
 /// The rule as mosquitto reads it: a pattern with spaces is in quotation marks.

@@ -24,6 +24,7 @@ use super::mosquitto::{Config, HOST};
 use super::without_scenario::unique;
 
 pub use boards::{SensorText, Template};
+pub(crate) use bridges::rule_line;
 pub(crate) use displays::SensorId;
 
 impl Folder {

@@ -48,7 +48,21 @@ impl Folder {
             files.insert(SCENARIO_FILE.to_owned(), parts.next().unwrap_or_default().to_owned());
             let confs = parts.filter_map(|part| part.split_once('\n'));
             files.extend(confs.map(|(name, conf)| (name.trim().to_owned(), conf.to_owned())));
-            Self::of("copy", files)
+            let mut copy = Self::of("copy", files);
+            // The copy of a real broker gets its real files, for another machine.
+            for (file, original) in self.home.originals.brokers.iter().filter(|(file, _)| {
+                copy.files.get(*file).is_some_and(|text| {
+                    self.files
+                        .get(*file)
+                        .is_some_and(|own| own.lines().eq(text.lines().take(own.lines().count())))
+                })
+            }) {
+                let mut original = original.clone();
+                original.files.iter_mut().for_each(|file| file.path = None);
+                original.ports.values_mut().for_each(|port| port.host = None);
+                Arc::make_mut(&mut copy.home).originals.brokers.insert(file.clone(), original);
+            }
+            copy
         } else {
             let files = BTreeMap::from([("pasted.conf".to_owned(), text.to_owned())]);
             let is_conf = Document::new(text).entries().any(|entry| {
@@ -143,7 +157,10 @@ impl Folder {
                     .into_iter()
                     .map(|(old, real)| (ports.get(&old).copied().unwrap_or(old), real))
                     .collect();
-                original.copy = conf.to_string();
+                // New names are changes of the real file, and new ports are not.
+                let mut unchanged = Document::new(&original.copy);
+                unchanged.edit(|entry| rename_line(entry, &BTreeMap::new(), &ports));
+                original.copy = unchanged.to_string();
                 Arc::make_mut(&mut self.home).originals.brokers.insert(file.clone(), original);
             }
             if is_conf(name.as_ref()) {

@@ -171,7 +171,7 @@ fn plain_option<'a>(
         }
         "keepalive_interval" => {
             settings.keepalive_interval =
-                clamp("a keepalive interval", line.number(), (5, i64::MAX), remarks)
+                clamp("a keepalive interval", line.number(), (5, i64::MAX), remarks);
         }
         "restart_timeout" => settings.restart = restart_timeout(line, settings.restart, remarks)?,
         _ => {}

@@ -60,12 +60,19 @@ fn limit_option(limits: &mut Limits, line: &Line<'_>) -> bool {
 }
 
 fn like_mosquitto(reader: &mut Reader<'_>, line: &Line<'_>) {
-    let (limits, given) = (&mut reader.config.settings.limits, &reader.config.lines.options);
+    let limits = &mut reader.config.settings.limits;
     limits.like_mosquitto = line.flag() || line.value.contains('.');
     limits.wait_for_subscribers &= !limits.like_mosquitto;
     if line.value == "2.0" {
+        reader.config.set_mosquitto_2_0();
+    }
+}
+
+impl super::Config {
+    /// Chooses that version, with its defaults for the options that no line has set.
+    pub(crate) fn set_mosquitto_2_0(&mut self) {
+        let (limits, given) = (&mut self.settings.limits, &self.lines.options);
         limits.mosquitto_version = crate::broker::MosquittoVersion::V2_0;
-        // Its defaults. Later lines replace them.
         limits.allow_duplicate_messages &= given.contains_key("allow_duplicate_messages");
         if !given.contains_key("max_packet_size") {
             limits.max_packet_size = crate::mqtt::codec::MAX_PACKET_SIZE;

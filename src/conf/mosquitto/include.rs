@@ -175,12 +175,14 @@ pub struct Origins {
     /// The one line for all of a text that no file has as it is.
     only_line: Option<usize>,
     /// The line that decides how clients log in, by the line of their listener.
-    pub(in crate::conf) logins: BTreeMap<usize, usize>,
+    pub(crate) logins: BTreeMap<usize, usize>,
     pub(in crate::conf) site: Option<Arc<Site>>,
     /// Who can reach the real broker.
     pub(crate) reach: Vec<Reach>,
     /// The password files and access lists that may be on no disk, by their names.
     pub(crate) unsaved: BTreeMap<String, String>,
+    /// The user name and the port with which each program of a scenario connects.
+    pub(crate) programs: BTreeMap<String, (Option<String>, u16)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -274,7 +276,7 @@ pub(in crate::conf) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> 
                 }
             }
             Err(mistake) => {
-                joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))))
+                joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))));
             }
         }
         part(lines.len() + 1, index + 2, file);

@@ -38,7 +38,7 @@ impl Sections {
             "per_listener_settings" => self.per_listener |= line.flag(),
             _ if option.loads_plugin() => open.plugin = Some(line.number),
             _ if opens_default => {
-                open.listener = Some(*self.default_listener.get_or_insert(line.number))
+                open.listener = Some(*self.default_listener.get_or_insert(line.number));
             }
             _ => {}
         }

@@ -148,7 +148,7 @@ impl<'a> Reader<'a> {
         }
         match result {
             Err(error) if error.kind != MistakeKind::Unsupported => {
-                self.add_mistake(&line, error.with_cause(cause()))
+                self.add_mistake(&line, error.with_cause(cause()));
             }
             Err(error) if !self.for_mosquitto => self.add_mistake(&line, error),
             _ => {}
@@ -198,7 +198,7 @@ impl<'a> Reader<'a> {
         }
         match option.support {
             Support::NoEffect(why) => {
-                self.hint(line, &format!("`{}` is without effect here: {why}", line.option))
+                self.hint(line, &format!("`{}` is without effect here: {why}", line.option));
             }
             _ if self.for_mosquitto => {}
             Support::No if line.value != "false" => return Err(unsupported(line.option)),

@@ -14,11 +14,14 @@ use crate::conf::error::Mistake;
 
 /// The conf file with which mosquitto's image starts.
 pub(crate) const CONF: &str = "/mosquitto/config/mosquitto.conf";
+/// Programs whose arguments may look like those of a broker.
+const TOOLS: [&str; 5] = ["chown", "chmod", "mkdir", "touch", "cp"];
 /// How many services may extend each other in a row.
 const MAX_EXTENDS: usize = 4;
 
 /// A service of compose files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Container {
     pub service: String,
     /// Its compose file, as it is called in messages, and its line there.
@@ -29,6 +32,8 @@ pub(crate) struct Container {
     pub image: Option<Image>,
     /// Whether it uses the network of its machine.
     pub has_host_network: bool,
+    /// Whether it has an address of its own beside its machine.
+    pub is_in_the_network: bool,
     pub ports: Vec<Published>,
     /// By their paths in the container.
     pub(super) mounts: BTreeMap<PathBuf, Mount>,
@@ -213,6 +218,11 @@ impl<'a> File<'a> {
             hosts.map(|host| self.text(&host).to_lowercase()).filter(|host| !host.is_empty()),
         );
         container.has_host_network |= self.text(&node.get("network_mode")) == "host";
+        let driver =
+            |network: &String| self.text(&self.top.get("networks").get(network).get("driver"));
+        let mut names =
+            networks.entries.keys().chain(networks.items.iter().map(|network| &network.text));
+        container.is_in_the_network |= names.any(|network| driver(network).ends_with("vlan"));
         let (ports, volumes) = (node.get("ports"), node.get("volumes"));
         container.ports.retain(|_| !ports.replaces);
         container.ports.extend(ports.items.iter().filter_map(|port| self.port(port)));
@@ -228,11 +238,22 @@ impl<'a> File<'a> {
                     .entries
                     .get("file")
                     .map(|file| Mount::Path(self.beside(&self.text(file))));
-                // Its variables stay: this text gets into links.
-                let text = defined
-                    .entries
-                    .get("content")
-                    .map(|content| Mount::Text(content.text.replace("$$", "$")));
+                // Its variables get only their defaults: this text gets into links.
+                let text = defined.entries.get("content").map(|content| {
+                    Mount::Text(
+                        content
+                            .text
+                            .split_inclusive('\n')
+                            .map(|line| {
+                                if line.contains(":-") {
+                                    Variables::parse("").fill(line)
+                                } else {
+                                    line.replace("$$", "$")
+                                }
+                            })
+                            .collect(),
+                    )
+                });
                 container
                     .mounts
                     .insert(Path::new(folder).join(target), file.or(text).unwrap_or(Mount::Volume));
@@ -280,8 +301,11 @@ impl<'a> File<'a> {
             let (first, last) = text.split_once('-').unwrap_or((text, text));
             Some(first.trim().parse::<u16>().ok()?..=last.trim().parse().ok()?)
         };
-        let (inside, outside) =
-            (range(parts.next()?)?, parts.next().and_then(range).map(|ports| *ports.start()));
+        // Without its variable, it may be any port.
+        let (inside, outside) = (
+            range(parts.next()?).or(text.contains('$').then_some(1..=u16::MAX))?,
+            parts.next().and_then(range).map(|ports| *ports.start()),
+        );
         let is_local = parts.next().is_some_and(|host| is_loopback(host.trim_matches(['[', ']'])));
         Some(Published {
             inside,
@@ -331,13 +355,25 @@ fn words(command: &str) -> impl Iterator<Item = &str> {
 
 fn add_command(container: &mut Container, command: &str) {
     let is_broker = |word: &&str| name(Path::new(word)) == "mosquitto";
-    let mut arguments = words(command)
-        .skip_while(|word| !is_broker(word))
-        .skip_while(|word| !matches!(*word, "-c" | "--config-file"));
-    container.conf = arguments.nth(1).map(str::to_owned).or(container.conf.take());
+    let programs = || {
+        command.split(['&', ';', '\n']).filter(|part| {
+            !words(part).any(|word| TOOLS.contains(&word) || word.starts_with("mosquitto_"))
+        })
+    };
+    let conf = programs().find_map(|part| {
+        words(part)
+            .skip_while(|word| !is_broker(word))
+            .skip_while(|word| !matches!(*word, "-c" | "--config-file"))
+            .nth(1)
+    });
+    container.conf = conf.map(str::to_owned).or(container.conf.take());
     container.is_custom |= words(command).next().is_some_and(|first| !is_broker(&first));
-    container.is_client |=
-        command.contains("mosquitto_") && !words(command).any(|word| is_broker(&word));
+    let has_tool =
+        command.contains("mosquitto_") || words(command).any(|word| TOOLS.contains(&word));
+    container.is_client |= has_tool
+        && !programs().flat_map(words).any(|word| {
+            is_broker(&word) || Path::new(word).extension().is_some_and(|end| end == "sh")
+        });
 }
 
 fn image(reference: &str) -> Option<Image> {

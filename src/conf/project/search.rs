@@ -133,11 +133,24 @@ impl<'a> Search<'a> {
                     .of_container(&container, &folder, confs, &mut mistakes)
                     .filter(|found| is_own || confs.contains(&found.path));
                 match found {
-                    Some(found)
-                        if self.found.iter().any(|other| {
-                            other.path == found.path && other.is_same_service(&found)
-                        }) => {}
-                    Some(found) => self.found.push(found),
+                    Some(found) => match self
+                        .found
+                        .iter_mut()
+                        .find(|other| other.path == found.path && other.is_same_service(&found))
+                    {
+                        // What any of the files publishes may be open.
+                        Some(same) => {
+                            if let Some(Container { ports, .. }) = &mut same.paths.container {
+                                let more: Vec<_> = container
+                                    .ports
+                                    .into_iter()
+                                    .filter(|new| ports.iter().all(|own| own.text != new.text))
+                                    .collect();
+                                ports.extend(more);
+                            }
+                        }
+                        None => self.found.push(found),
+                    },
                     None => self.other_hosts.extend(container.hosts),
                 }
             }
@@ -175,8 +188,11 @@ impl<'a> Search<'a> {
                 "the conf file of the service `{}` cannot be read: {why}",
                 container.service
             );
-            let help =
-                "put it there, or correct `volumes`: without it, the container stops at once";
+            let help = if container.is_custom {
+                "if a script or the build writes it, open a copy of that file"
+            } else {
+                "put it there, or correct `volumes`: without it on its machine, the container stops at once"
+            };
             mistakes.push(Mistake { line: Some(line), ..Mistake::of_file(&file, what, help) });
         };
         let in_compose = |text: &str, source| {
@@ -199,6 +215,7 @@ impl<'a> Search<'a> {
         let path = match container.source(conf) {
             Some(Mount::Text(text)) => return in_compose(&text, Source::Compose),
             Some(Mount::Path(path)) if self.tree.exists(&path) => Some(path),
+            Some(Mount::Path(path)) if !path.starts_with(folder) && guess().is_some() => guess(),
             Some(Mount::Path(_)) => {
                 mistake("it is not in the folder of its volume");
                 return None;
@@ -266,7 +283,8 @@ impl<'a> Search<'a> {
             });
             if used.contains(part) {
                 continue;
-            } else if let Some(why) = objection
+            }
+            if let Some(why) = objection
                 .filter(|_| !is_meant)
                 .or(used.contains(&main).then_some("no `include_dir` names its folder"))
             {

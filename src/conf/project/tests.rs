@@ -117,7 +117,7 @@ fn compose_files_name_brokers_files_and_ports() {
             "yes",
             "yes",
             "no",
-            "password",
+            "refuses all",
             "2.conf:1,2; compose.override.yaml:3"
         ]
     );
@@ -189,4 +189,35 @@ fn a_copy_means_what_its_files_mean() {
             .collect::<Vec<_>>(),
         [1, 2]
     );
+}
+
+#[test]
+fn a_port_that_may_be_open_counts_as_open() {
+    let prod = "services:\n  mq: { ports: ['1883:1883'] }\n";
+    let command = "ports: ['1883'], command: 'sh -c \"chown x /mosquitto && mosquitto_passwd -c pw && mosquitto\"'";
+    for (keys, other, is_open) in [
+        ("tty: true", "", false),
+        ("tty: true", prod, true),
+        ("ports: ['${P}:${P}']", "", true),
+        ("networks: [lan]", "", true),
+        (command, "", true),
+    ] {
+        let services = service("mq", &format!("volumes: ['./c:/mosquitto/config'], {keys}"))
+            + &service("init", "command: chown x /mosquitto");
+        let compose = format!("networks: {{ lan: {{ driver: macvlan }} }}\nservices:\n{services}");
+        let found = project(&[
+            ("c/mosquitto.conf", OPEN),
+            ("compose.yml", &compose),
+            ("compose.prod.yml", other),
+        ]);
+        assert_eq!(
+            found
+                .brokers
+                .iter()
+                .map(|broker| broker.conf.reach()[0].from_network)
+                .collect::<Vec<_>>(),
+            [is_open],
+            "{keys}"
+        );
+    }
 }

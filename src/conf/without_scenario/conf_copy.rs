@@ -163,7 +163,7 @@ impl ConfCopy {
                     matches!(entry.name(), "listener" | "connection").then_some(entry.section),
                 );
                 let is_unsupported = *kind == MistakeKind::Unsupported
-                    || entry.option.is_some_and(|option| option.loads_plugin());
+                    || matches!(entry.option, Some(option) if option.loads_plugin());
                 self.left_out.insert(match entry.line.option.split_once("_opt_") {
                     Some((start, _)) => format!("{start}_opt_… (not supported)"),
                     None => format!(

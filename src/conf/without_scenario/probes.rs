@@ -21,6 +21,11 @@ const NUMBERS: u8 = 5;
 /// It is no secret: only the copies accept it, and they listen only on this machine.
 const PASSWORD: &str = "lab";
 
+/// The hash of that password, which is always the same.
+pub(in crate::conf) fn hash() -> String {
+    PasswordHash::salted(PASSWORD.as_bytes(), &[0; 12])
+}
+
 /// The programs of each board, and the steps for them.
 pub(super) struct Probes<'a> {
     confs: &'a [Config],
@@ -218,7 +223,7 @@ impl Client {
     pub fn add_login(&self, copy: &mut ConfCopy) {
         for (file, text) in &mut copy.files {
             *text += &if file.ends_with("passwords") {
-                format!("{}:{}\n", self.name, PasswordHash::salted(PASSWORD.as_bytes(), &[0; 12]))
+                format!("{}:{}\n", self.name, hash())
             } else {
                 acl_text(&Acl {
                     users: [(self.name.clone(), self.rules.clone())].into(),

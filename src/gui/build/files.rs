@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::conf::{EngineOverride, Folder};
 use crate::gui::outbox::Outbox;
+use crate::lint;
 use crate::run::spec::RunSpec;
 use crate::system::{Command, Role, System};
 
@@ -72,7 +73,17 @@ impl Source {
     fn system(&self) -> Result<System, String> {
         let Self { folder, engines, host, .. } = self;
         let opened = folder.open_with(host, engines).map_err(|error| error.to_string())?;
-        System::new(&folder.name, opened)
+        let mut system = System::new(&folder.name, opened)?;
+        if let Some(project) = &folder.project {
+            // The copies have none of the real ports, logins and wrong lines.
+            let mut real = lint::check(&lint::System::of_project(project));
+            real.retain(|finding| {
+                finding.is_about_a_line()
+                    || ["open-listener", "unreachable", "refuses-all"].contains(&finding.id)
+            });
+            system.findings = real.into_iter().chain(system.findings.iter().cloned()).collect();
+        }
+        Ok(system)
     }
 }
 

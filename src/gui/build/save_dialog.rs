@@ -86,7 +86,8 @@ impl Dialog {
                 .on_hover_text("A path, or a name in the folder where Twinboard was started");
         }
         let mut is_changed = false;
-        ScrollArea::vertical().max_height((screen.y - 220.0).max(80.0)).show(ui, |ui| {
+        let height = (screen.y - 220.0).max(80.0);
+        ScrollArea::vertical().max_height(height).min_scrolled_height(height).show(ui, |ui| {
             let (serious, notes): (Vec<_>, Vec<_>) = self
                 .findings
                 .iter()

@@ -68,6 +68,14 @@ impl Saving {
 
     /// Writes the changed files, or asks what it must know first.
     pub fn begin(&mut self, action: SaveAction, files: &mut Files) {
+        if self.place.is_none()
+            && self.saved.originals.is_some()
+            && let Err(why) = files.system()
+        {
+            files.error =
+                Some(format!("Not saved, since the real broker would not start with it: {why}"));
+            return;
+        }
         let folder = &mut files.source.folder;
         // A new board needs an address if the others have one.
         let lacks_address = || {
@@ -81,7 +89,7 @@ impl Saving {
             Some(changes) => self.write_or_ask(changes, files),
             None => {
                 self.dialog =
-                    Some(Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none()))
+                    Some(Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none()));
             }
         }
     }
@@ -97,6 +105,13 @@ impl Saving {
             old.retain(|path, _| {
                 place.join(path).exists() && (new.contains_key(path) || !now.machines().is_empty())
             });
+            if old == new {
+                // An editor may have changed a board's file, and that of its machine is older. The user is asked.
+                old.retain(|path, text| {
+                    !path.starts_with(crate::conf::machines::FOLDER)
+                        || std::fs::read_to_string(place.join(path)).is_ok_and(|own| own == *text)
+                });
+            }
             return Some(Transaction { folder: place.clone(), old, new });
         }
         // Conf files have no place for boards and programs.
@@ -118,8 +133,8 @@ impl Saving {
     }
 
     pub(super) fn write(&mut self, changes: &Transaction, files: &mut Files) {
-        let changed: Vec<_> = changes.changed().collect();
-        let written = match changed[..] {
+        let texts: Vec<_> = changes.changed().collect();
+        let written = match texts[..] {
             [(path, new)]
                 if changes.old.keys().eq(changes.new.keys()) && changes.conflicts().is_empty() =>
             {
@@ -132,11 +147,11 @@ impl Saving {
             _ => changes.write(),
         };
         let names = listed(
-            changed.iter().filter_map(|(path, _)| Some(path.file_name()?.display().to_string())),
+            texts.iter().filter_map(|(path, _)| Some(path.file_name()?.display().to_string())),
         );
         match written {
-            Ok(()) if changed.is_empty() => {
-                self.done("The files on the disk need no change.".to_owned(), files)
+            Ok(()) if texts.is_empty() => {
+                self.done("The files on the disk need no change.".to_owned(), files);
             }
             Ok(()) => self.done(format!("Saved in {}: {names}.", changes.folder.display()), files),
             Err(why) => files.error = Some(format!("Not saved: {why}")),

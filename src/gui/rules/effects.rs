@@ -31,6 +31,20 @@ pub fn show_findings<'a>(ui: &mut Ui, findings: impl Iterator<Item = &'a Finding
     }
 }
 
+/// Shows a button for each tried cure. Returns the index of the one that was clicked.
+pub fn show_cures<'a>(ui: &mut Ui, findings: impl Iterator<Item = &'a Finding>) -> Option<usize> {
+    let mut clicked = None;
+    for (at, finding) in findings.enumerate() {
+        ui.horizontal_wrapped(|ui| {
+            if ui.button(format!("Cure {}", finding.id)).clicked() {
+                clicked = Some(at);
+            }
+            ui.label(format!("{}: {}. Cure: {}", finding.file, finding.message, finding.fix));
+        });
+    }
+    clicked
+}
+
 pub fn show_error(ui: &mut Ui, text: &str) {
     let colour = theme::palette(ui).bad;
     ui.add(Label::new(RichText::new(text).color(colour)).wrap());

@@ -1,5 +1,5 @@
-//! What the edited files mean, as far as they can be read. This runs after each keystroke, so
-//! it simulates nothing.
+//! What the edited files mean, as far as they can be read. After a keystroke, only their mistakes are new: the
+//! trials wait for a pause.
 
 use crate::conf::ConfError;
 use crate::conf::folder::SCENARIO_FILE;
@@ -18,6 +18,8 @@ pub struct Reading {
     pub files: Vec<File>,
     /// The mistakes, and what the linter found; the worst first.
     pub findings: Vec<Finding>,
+    /// Findings with the edits that cure them.
+    pub cures: Vec<(Finding, Vec<lint::Edit>)>,
     pub has_mistakes: bool,
     pub routes: Vec<Route>,
 }
@@ -47,7 +49,8 @@ impl File {
 
 impl Reading {
     /// Reads all files again. The routes include those of a message on `topic`.
-    pub fn update(&mut self, source: &Source, topic: Option<&Topic>) {
+    pub fn update(&mut self, source: &Source, topic: Option<&Topic>, is_typing: bool) {
+        self.cures.clear();
         let Source { folder, engines, host, .. } = source;
         let partial = match folder.open_partial(host, engines) {
             Ok(partial) => partial,
@@ -79,14 +82,29 @@ impl Reading {
             title: "Programs".to_owned(),
             bridges: Vec::new(),
         });
-        *self = Self {
-            files,
-            has_mistakes: !partial.mistakes.is_empty(),
-            routes: lint::routes(&partial, topic),
-            findings: lint::check_partial(partial),
-        };
+        (self.files, self.has_mistakes) = (files, !partial.mistakes.is_empty());
+        if is_typing {
+            self.findings.retain(|finding| !finding.is_about_a_line());
+            self.findings.splice(
+                0..0,
+                lint::check(&lint::System { nodes: Vec::new(), mistakes: partial.mistakes }),
+            );
+            return;
+        }
+        self.routes = lint::routes(&partial, topic);
+        self.cures = lint::check_with_cures(&lint::partial_system(partial));
+        self.findings = self
+            .cures
+            .iter()
+            .map(|(finding, _)| finding.clone())
+            .filter(|finding| !finding.is_about_old_mosquitto())
+            .collect();
+        let is_here =
+            |edit: &lint::Edit| self.files.iter().any(|file| file.shown_name == edit.file);
+        self.cures.retain(|(_, edits)| !edits.is_empty() && edits.iter().all(is_here));
         if folder.files.contains_key(LESSON_FILE) {
-            // The steps of a lesson publish, too.
+            // The learner finds the cure, and the steps of a lesson publish, too.
+            self.cures.clear();
             self.findings.retain(|finding| finding.id != IDLE_RULE);
         }
     }

@@ -152,3 +152,13 @@ fn programs_are_edited_and_a_client_is_added() {
     editor.expect("Has errors.");
     editor.expect("error: ");
 }
+
+#[test]
+fn one_click_applies_a_cure() {
+    let mut editor = TestEditor::new();
+    let before = editor.harness.state().folder().expect("files").0.files.clone();
+    editor.replace("topic sensors/card1 in 2", "topic sensors/card1 in");
+    editor.wait();
+    editor.click("Cure default-qos");
+    assert_eq!(editor.harness.state().folder().expect("files").0.files, before);
+}

@@ -1,33 +1,74 @@
-//! Finds rules that send topics which every broker refuses.
+//! Finds rules of which no message arrives.
 
+use std::collections::BTreeMap;
+
+use crate::lint::cure::Change;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, Filter, TopicSet};
-
-/// The only topics under `$SYS` that a bridge may publish.
-const BRIDGE_STATE: &str = "$SYS/broker/connection/+/state";
+use crate::mqtt::{Direction, QoS};
 
 pub(super) static CHECK: Check = Check {
     id: "dead-rule",
-    about: "an `out` rule for topics that the remote broker refuses",
+    about: "a rule for topics that the remote broker refuses",
     why: "Topics under `$SYS` belong to the broker. It refuses what clients and bridges publish \
-          there, except `$SYS/broker/connection/…/state`. So no message of this rule ever arrives.",
+          there, except `$SYS/broker/connection/…/state`. An access list holds for a bridge as \
+          for any client. With MQTT 3.1.1 the message is acknowledged all the same, so the sender reports nothing.",
     find,
 };
 
 fn find(system: &System, found: &mut Findings) {
-    let bridge_state = Filter::parse(BRIDGE_STATE).expect("a valid filter");
-    for link in system.links() {
-        for (rule, line) in link.rules_for(Direction::Out) {
-            let remote_topics = TopicSet::of(rule.remote_filter());
-            let is_sys = rule.remote_filter().levels().next() == Some("$SYS");
-            if is_sys && remote_topics.intersection(&TopicSet::of(&bridge_state)).is_none() {
-                let what = format!(
-                    "the remote broker refuses what this rule sends: `{}` belongs to the broker",
-                    rule.remote_filter()
-                );
-                let fix = "give the rule another remote prefix: `topic # out 0 $SYS/ boards/here/`";
-                found.add(Severity::Warning, link.at(line.line), what, fix);
-            }
+    let (walks, links) = found.walks(system);
+    // A copy that has arrived, or else the first one.
+    let mut rules = BTreeMap::new();
+    for hop in walks
+        .all
+        .iter()
+        .flat_map(|walk| &walk.hops)
+        .filter(|hop| !walks.refused.contains_key(&hop.link))
+    {
+        let known =
+            rules.entry((hop.link, hop.rule, hop.direction == Direction::Out)).or_insert(hop);
+        if hop.refusal.is_none() {
+            *known = hop;
+        }
+    }
+    for ((link, at, is_out), hop) in rules.into_iter().filter(|_| walks.is_complete) {
+        let (link, Some(why)) = (&links[link], &hop.refusal) else { continue };
+        let mut patterns = system.remote_acl(link).into_iter().flat_map(|acl| &acl.patterns);
+        if link.id_has_host_name() && patterns.any(|rule| rule.filter.as_str().contains("%c")) {
+            continue;
+        }
+        let filter = link.settings.rules[at].remote_filter();
+        let (why, fix) = if is_out && filter.levels().next() == Some("$SYS") {
+            (
+                format!("`{filter}` belongs to the broker"),
+                "give the rule another remote prefix: `topic # out 0 $SYS/ boards/here/`"
+                    .to_owned(),
+            )
+        } else {
+            let who = link
+                .settings
+                .remote_username
+                .as_ref()
+                .map_or("clients without a user name".to_owned(), |user| {
+                    format!("the user `{user}`")
+                });
+            (
+                why.clone(),
+                format!(
+                    "at the remote broker, let {who} {} `{filter}` with {}",
+                    if is_out { "write" } else { "read" },
+                    hop.qos
+                ),
+            )
+        };
+        let what = format!(
+            "the remote broker refuses what this rule {}: {why}",
+            if is_out { "sends" } else { "asks for" }
+        );
+        found.add(Severity::Warning, link.rule_at(at), what, fix);
+        let most = system.remote_limits(link).map_or(QoS::ExactlyOnce, |limits| limits.max_qos);
+        if hop.qos > most {
+            found.propose([Change::qos(link, at, most)]);
         }
     }
 }

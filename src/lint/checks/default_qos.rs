@@ -1,6 +1,8 @@
 //! Finds rules without a QoS.
 
+use crate::lint::cure::Change;
 use crate::lint::{Check, Findings, Severity, System};
+use crate::mqtt::QoS;
 
 pub(super) static CHECK: Check = Check {
     id: "default-qos",
@@ -13,13 +15,16 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
-        for (rule, line) in link.rules().filter(|(_, line)| !line.has_qos) {
+        for (at, (rule, line)) in link.rules().enumerate().filter(|(_, (_, line))| !line.has_qos) {
             let what = format!(
                 "this rule gives no QoS, so all messages are forwarded with QoS 0 (`{rule}`)"
             );
             let better = rule.to_string().replacen(" 0", " 2", 1);
             let fix = format!("add a QoS: `{better}`, or 0 if messages may be lost");
             found.add(Severity::Warning, link.at(line.line), what, fix);
+            for qos in [QoS::ExactlyOnce, QoS::AtLeastOnce] {
+                found.propose([Change::qos(&link, at, qos)]);
+            }
         }
     }
 }

@@ -1,8 +1,12 @@
 //! Finds rules whose messages come back over the same bridge.
 
-use super::lines_text;
+use std::collections::BTreeSet;
+
+use crate::broker::service;
+use crate::lint::cure::Change;
+use crate::lint::trial::Hop;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, TopicIndex, TopicSet};
+use crate::mqtt::Direction;
 
 pub(super) static CHECK: Check = Check {
     id: "echo",
@@ -17,32 +21,47 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links().filter(|link| !link.is_known_as_bridge()) {
-        let in_rules: Vec<_> = link.rules_for(Direction::In).collect();
-        let mut coming_in = TopicIndex::default();
-        for (index, (rule, _)) in in_rules.iter().enumerate() {
-            coming_in.insert(&TopicSet::of(rule.remote_filter()), index);
+    let (walks, links) = found.walks(system);
+    let mut seen = BTreeSet::new();
+    for (walk, back) in walks.arrivals().filter(|(_, hop)| hop.direction == Direction::In) {
+        let is_new = |out: &&Hop| {
+            out.link == back.link
+                && out.direction == Direction::Out
+                && seen.insert((out.link, out.rule))
+        };
+        let Some(out) = walk.before(back).filter(is_new) else { continue };
+        let link = &links[out.link];
+        let cause = if link.is_known_as_bridge() {
+            "a shared subscription also gets what its own client publishes"
+        } else {
+            "`try_private` is false"
+        };
+        let rule = if out.rule == back.rule {
+            "the rule is `both`".to_owned()
+        } else {
+            format!("line {} brings them in", link.rule_at(back.rule).1)
+        };
+        let what = format!(
+            "messages that this rule sends come back as an echo, for example `{}`: {cause}, and {rule}",
+            out.topic
+        );
+        found.add(
+            Severity::Warning,
+            link.rule_at(out.rule),
+            what,
+            "let each topic go in one direction only",
+        );
+        if link
+            .settings
+            .addresses
+            .iter()
+            .all(|address| service::of_bridge(address, &link.settings.rules).is_none())
+        {
+            found.propose([Change::Bridge(link.number, "try_private true", |bridge| {
+                bridge.try_private = true;
+            })]);
         }
-        for (rule, line) in link.rules_for(Direction::Out) {
-            let remote_topics = TopicSet::of(rule.local_filter())
-                .replace_prefix(rule.local_prefix(), rule.remote_prefix());
-            let Some(remote_topics) = remote_topics else { continue };
-            let first = coming_in.overlapping(&remote_topics).into_iter().min();
-            let Some((in_rule, in_line)) = first.map(|first| in_rules[*first]) else { continue };
-            let shared = remote_topics.intersection(&TopicSet::of(in_rule.remote_filter()));
-            let Some(example) = shared.and_then(|topics| topics.example("x", 0)) else { continue };
-            let reason = if in_line == line {
-                "the rule is `both`".to_owned()
-            } else {
-                format!("{} brings them in", lines_text(&[in_line.line]))
-            };
-            let what = format!(
-                "messages that this rule sends come back as an echo, for example `{example}`: \
-                 `try_private` is false, and {reason}"
-            );
-            let fix = "remove `try_private false`, or let each topic go in one direction only";
-            found.add(Severity::Warning, link.at(line.line), what, fix);
-        }
+        found.propose([Change::without(link, back.rule, Direction::In)]);
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::lint::graph::{Graph, hops, published};
+use crate::lint::cure::Change;
 use crate::lint::{Check, Findings, Severity, System};
+use crate::mqtt::Direction;
 
 pub(super) static CHECK: Check = Check {
     id: "idle-rule",
@@ -15,40 +16,53 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    let graph = Graph::new(system);
+    let (walks, links) = found.walks(system);
     // Without programs, all messages come from outside.
     if system.nodes.iter().all(|node| node.clients.is_empty()) {
         return;
     }
-    let used: BTreeSet<_> = hops(system, &graph)
+    let published = || walks.all.iter().take_while(|walk| walk.client.is_some());
+    let mut used: BTreeSet<_> =
+        published().flat_map(|walk| &walk.hops).map(|hop| (hop.link, hop.rule)).collect();
+    let ways = links
         .iter()
-        .map(|hop| (hop.edge.link.number, hop.edge.rule_index))
-        .collect();
-    let mut reported = BTreeSet::new();
-    for edge in &graph.edges {
-        let rule = (edge.link.number, edge.rule_index);
-        let is_dollar = edge.filter().levels().next().is_some_and(|level| level.starts_with('$'));
-        if is_dollar || used.contains(&rule) || !reported.insert(rule) {
+        .filter(|link| link.remote_node.is_some() && !walks.refused.contains_key(&link.number));
+    let ways = ways.flat_map(|link| {
+        [(link, Direction::Out, Direction::In), (link, Direction::In, Direction::Out)]
+    });
+    for (link, at, filter, other) in ways.flat_map(|(link, way, other)| {
+        link.settings
+            .rules
+            .subscribing(way)
+            .map(move |(at, rule)| (link, at, rule.filter(way), other))
+    }) {
+        if filter.levels().next().is_some_and(|level| level.starts_with('$'))
+            || !used.insert((link.number, at))
+        {
             continue;
         }
-        let filter = edge.filter().as_str();
-        let similar = published(system).find(|(.., topic, _)| is_similar(filter, topic.as_str()));
+        let similar = published()
+            .map(|walk| &walk.topic)
+            .find(|topic| is_similar(filter.as_str(), topic.as_str()));
         let what = format!("no program of the scenario publishes anything that `{filter}` matches");
-        let elsewhere = published(system).any(|(.., topic, _)| edge.filter().matches(topic));
+        let elsewhere = published().any(|walk| filter.matches(&walk.topic));
         let (severity, what, fix) = if elsewhere {
             let what = format!(
                 "`{filter}` matches nothing that is published on the side that this rule takes from"
             );
             let fix = "change the direction of the rule: `in` brings messages into this broker";
             (Severity::Warning, what, fix.to_owned())
-        } else if let Some((.., topic, _)) = similar {
+        } else if let Some(topic) = similar {
             let what = format!("{what}, but one publishes to `{topic}`");
             (Severity::Warning, what, format!("did you mean `{topic}`?"))
         } else {
             let fix = "remove the rule, unless clients from outside publish there";
             (Severity::Note, what, fix.to_owned())
         };
-        found.add(severity, edge.link.at(edge.line()), what, fix);
+        found.add(severity, link.rule_at(at), what, fix);
+        if elsewhere {
+            found.propose([Change::rule(link, at, other, link.settings.rules[at].qos())]);
+        }
     }
 }
 

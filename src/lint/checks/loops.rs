@@ -1,11 +1,11 @@
 //! Finds loops across bridges.
 
-use std::fmt::Write;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lint::graph::Graph;
-use crate::lint::search::{self, Loop};
+use crate::lint::cure::Change;
+use crate::lint::system::Link;
+use crate::lint::trial::Hop;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::Direction;
 
 pub(super) static CHECK: Check = Check {
     id: "loop",
@@ -24,56 +24,110 @@ pub(super) static CHECK: Check = Check {
           ends when the topic has more than 200 levels or 65,535 bytes, long after it has filled \
           every broker with unwanted retained topics.\n\
           \n\
-          The search follows the rules with their prefixes and directions: a triangle is not \
+          Test messages go through the rules with their prefixes: a triangle is not \
           reported if no topic goes all the way round.",
     find,
 };
 
 fn find(system: &System, found: &mut Findings) {
-    let graph = Graph::new(system);
-    let result = search::search(&graph);
-    for one in &result.loops {
-        add(found, &graph, one);
+    let (walks, links) = found.walks(system);
+    // One loop for each set of bridges, and whether another one goes the other way.
+    let mut loops: BTreeMap<BTreeSet<usize>, (Vec<&Hop>, bool)> = BTreeMap::new();
+    let place = |hop: &Hop| (hop.link, hop.rule);
+    // The best example ends with the rule that is the last in the files.
+    let ends_well =
+        |round: &[&Hop]| round.last().copied().map(place) == round.iter().copied().map(place).max();
+    let (examples, of_programs): (Vec<_>, Vec<_>) =
+        walks.all.iter().partition(|walk| walk.client.is_none());
+    for walk in examples.into_iter().chain(of_programs) {
+        for round in &walk.loops {
+            let mut round: Vec<_> = round.iter().map(|at| &walk.hops[*at]).collect();
+            while round[0].sent.0 == round[round.len() - 1].topic && !ends_well(&round) {
+                round.rotate_left(1);
+            }
+            let (known, both_ways) = loops
+                .entry(round.iter().map(|hop| hop.link).collect())
+                .or_insert_with(|| (round.clone(), false));
+            *both_ways |= round.iter().all(|hop| {
+                known.iter().all(|own| (own.link, own.direction) != (hop.link, hop.direction))
+            });
+            if !ends_well(known) && ends_well(&round) {
+                *known = round;
+            }
+        }
     }
-    if result.is_incomplete
-        && let Some(node) = system.nodes.first()
-    {
-        let what = "there are too many paths between the brokers to check all of them, so some \
-                    loops may be missing here";
-        let fix = "check fewer files at a time";
-        found.add(Severity::Note, (&node.conf.file, None::<usize>), what, fix);
+    let (mut loops, mut named) = (Vec::from_iter(loops), BTreeSet::new());
+    loops.sort_by_key(|(_, (round, _))| round.len());
+    let (spare, is_single) = (
+        spare_bridges(loops.iter().flat_map(|(_, (round, _))| round.iter().copied())),
+        loops.len() == 1,
+    );
+    for (bridges, (round, both_ways)) in loops {
+        // A mesh has many more loops than bridges.
+        if !bridges.is_subset(&named) {
+            named.extend(bridges);
+            add(found, &walks.names, &links, &round, both_ways);
+            for hop in round.iter().rev().take(if is_single { 3 } else { 1 }) {
+                let link = &links[hop.link];
+                found.propose([if both_ways {
+                    Change::Rule(hop.link, hop.rule, None)
+                } else {
+                    Change::without(link, hop.rule, hop.direction)
+                }]);
+            }
+            found.propose(spare.iter().copied().map(Change::RemoveBridge));
+        }
+    }
+    if let Some(node) = system.nodes.first().filter(|_| !walks.is_complete) {
+        let what = format!(
+            "there are too many ways between the brokers: only {} messages were tried, so some loops may be missing here",
+            walks.all.len()
+        );
+        found.add(Severity::Note, (&node.conf.file, None), what, "check fewer files at a time");
     }
 }
 
-fn add(found: &mut Findings, graph: &Graph<'_>, one: &Loop<'_>) {
-    let Some(last) = one.path.last() else { return };
-    let mut path = graph.names[one.path[0].from].to_owned();
-    for edge in &one.path {
-        let (name, to) = (&edge.link.settings.name, graph.names[edge.to]);
-        let (file, line) = edge.link.at(edge.line());
-        write!(path, " -> {to} ({file}:{line}, bridge {name}, {})", edge.direction)
-            .expect("writing to a string cannot fail");
+fn add(
+    found: &mut Findings,
+    names: &[String],
+    links: &[Link<'_>],
+    round: &[&Hop],
+    both_ways: bool,
+) {
+    let (first, last) = (round[0], round[round.len() - 1]);
+    let mut path = names[first.from].clone();
+    for hop in round {
+        let (name, (file, line)) =
+            (&links[hop.link].settings.name, links[hop.link].rule_at(hop.rule));
+        path += &format!(" -> {} ({file}:{line}, bridge {name}, {})", names[hop.to], hop.direction);
     }
-    let (topic, returned_topic) = (&one.topic, &one.returned_topic);
-    let mut what = if topic == returned_topic {
-        format!("`{topic}` goes round for ever: {path}")
+    let (topic, returned) = (&first.sent.0, &last.topic);
+    let what = if topic == returned {
+        "goes round for ever".to_owned()
     } else {
         format!(
-            "`{topic}` comes back as `{returned_topic}`, and gets longer in each round until it is \
-             too long for a topic: {path}"
+            "comes back as `{returned}`, and gets longer in each round until it is too long for a topic"
         )
     };
-    what.push_str(". This rule closes the loop");
-    if one.both_ways {
-        what.push_str(", and another goes round the other way");
-    }
-    let fix = if last.rule().direction() == Direction::Both {
-        "remove one bridge of the loop, or use a different prefix for the topics of each broker"
-    } else {
-        "remove this rule or its bridge, or use a different prefix for the topics of each broker and send out \
-         only these"
-    };
-    found.add(Severity::Error, last.link.at(last.line()), what, fix);
+    let other_way = if both_ways { ", and another goes round the other way" } else { "" };
+    let what = format!("`{topic}` {what}: {path}. This rule closes the loop{other_way}");
+    let fix =
+        "remove one bridge of the loop, or use a different prefix for the topics of each broker";
+    found.add(Severity::Error, links[last.link].rule_at(last.rule), what, fix);
+}
+
+/// The bridges between brokers that earlier bridges have joined already.
+fn spare_bridges<'a>(hops: impl Iterator<Item = &'a Hop>) -> Vec<usize> {
+    let mut joined = BTreeMap::new();
+    let bridges: BTreeMap<_, _> = hops.map(|hop| (hop.link, [hop.from, hop.to])).collect();
+    let spare = bridges.into_iter().filter(|(_, ends)| {
+        let [one, other] = ends.map(|end| {
+            std::iter::successors(Some(end), |site| joined.get(site).copied()).last().unwrap_or(end)
+        });
+        joined.extend((one != other).then_some((one, other)));
+        one == other
+    });
+    spare.map(|(link, _)| link).collect()
 }
 
 #[cfg(test)]

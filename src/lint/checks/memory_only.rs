@@ -1,5 +1,9 @@
 //! Finds bridges whose broker saves no sessions to disk.
 
+use std::collections::BTreeSet;
+
+use crate::lint::cure::Change;
+use crate::lint::trial::failures;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::QoS;
 
@@ -8,22 +12,56 @@ pub(super) static CHECK: Check = Check {
     about: "a bridge whose broker keeps sessions only in memory",
     why: "A broker keeps the session of its bridge: the messages that wait, and the handshakes \
           that are not finished. With `persistence false`, which is mosquitto's default, they are \
-          lost when the broker stops, even with QoS 1 or 2.",
+          lost when the broker stops, even with QoS 1 or 2. With `persistence true`, mosquitto saves every \
+          30 minutes. Saving after each change writes its whole file each time, which wears out an SD card.",
     find,
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links().filter(|link| !link.conf.settings.persistence) {
-        if !link.rules().any(|(rule, _)| rule.qos() > QoS::AtMostOnce) {
-            continue;
+    let mut seen = BTreeSet::new();
+    for link in system.links() {
+        for tried in failures(system, &link)
+            .into_iter()
+            .filter(|own| own.qos > QoS::AtMostOnce && !own.loses.in_cut && own.loses.in_kill)
+        {
+            let Some(node) = tried.sender.filter(|node| seen.insert(*node)) else { continue };
+            let conf = &system.nodes[node].conf;
+            let when = if tried.loses.in_stop {
+                "stops, because it does not save them to disk"
+            } else {
+                "is killed or loses its power, because mosquitto saves them only now and then"
+            };
+            let what = format!(
+                "messages that wait for bridge {} are lost when this broker {when}",
+                link.settings.name
+            );
+            let line = conf
+                .lines
+                .options
+                .get("persistence")
+                .or((node == link.local_node).then_some(&link.lines.connection));
+            found.add(
+                Severity::Note,
+                conf.at(line.copied().unwrap_or(1)),
+                what,
+                "write `persistence true`, and let it save after each change",
+            );
+            let at_once = [
+                Change::Broker(node, "autosave_on_changes true", |own| {
+                    own.autosave.on_changes = true;
+                }),
+                Change::Broker(node, "autosave_interval 1", |own| own.autosave.interval = 1),
+            ];
+            let saves =
+                tried.loses.in_stop.then_some(Change::Broker(node, "persistence true", |own| {
+                    own.persistence = true;
+                }));
+            found.propose(
+                saves
+                    .into_iter()
+                    .chain(at_once.into_iter().filter(|_| conf.settings.limits.like_mosquitto)),
+            );
         }
-        let what = format!(
-            "messages that wait for bridge {} are lost when this broker stops, because it does not \
-             save them to disk",
-            link.settings.name
-        );
-        let line = link.conf.lines.options.get("persistence").unwrap_or(&link.lines.connection);
-        found.add(Severity::Note, link.at(*line), what, "write `persistence true`");
     }
 }
 
@@ -43,9 +81,9 @@ mod tests {
             });
             expect(&CHECK, text, what);
         };
-        check("connection a\naddress h\ntopic # in 2\n", Some(1));
-        check("persistence true\nconnection a\naddress h\ntopic # in 2\n", None);
-        check("connection a\naddress h\ntopic # in 0\n", None);
-        check("connection a\naddress h\ntopic # in 1\npersistence false\n", Some(4));
+        check("connection a\naddress h\ntopic # out 2\n", Some(1));
+        check("persistence true\nconnection a\naddress h\ntopic # out 2\n", None);
+        check("connection a\naddress h\ntopic # out 0\n", None);
+        check("connection a\naddress h\ntopic # out 1\npersistence false\n", Some(4));
     }
 }

@@ -1,5 +1,6 @@
 //! The checks, one file each.
 
+mod burst;
 mod cluster;
 mod dead_rule;
 mod default_qos;
@@ -8,19 +9,24 @@ mod idle_rule;
 mod loops;
 mod memory_only;
 mod mistake;
+mod never_queued;
 mod no_listener;
 mod no_session;
+mod odd_name;
 mod older_mosquitto;
 mod one_way_peer;
 mod open_listener;
 mod overlap;
 mod prefix_slash;
 mod qos_cap;
+mod refused;
 mod retain_flag;
 mod retained_deletes;
 mod same_client_id;
 mod service;
 mod shadowed;
+mod split_group;
+mod two_ways;
 mod undone;
 mod unreachable;
 
@@ -34,6 +40,7 @@ pub static CHECKS: &[&Check] = &[
     &loops::CHECK,
     &service::CHECK,
     &unreachable::CHECK,
+    &refused::CHECK,
     &one_way_peer::CHECK,
     &same_client_id::CHECK,
     &cluster::CHECK,
@@ -41,6 +48,8 @@ pub static CHECKS: &[&Check] = &[
     &undone::CHECK,
     &shadowed::CHECK,
     &overlap::CHECK,
+    &two_ways::CHECK,
+    &split_group::CHECK,
     &dead_rule::CHECK,
     &idle_rule::CHECK,
     &default_qos::CHECK,
@@ -48,7 +57,10 @@ pub static CHECKS: &[&Check] = &[
     &no_session::CHECK,
     &retained_deletes::CHECK,
     &retain_flag::CHECK,
+    &burst::CHECK,
+    &never_queued::CHECK,
     &prefix_slash::CHECK,
+    &odd_name::CHECK,
     &open_listener::CHECK,
     &mistake::REFUSES_ALL,
     &no_listener::CHECK,
@@ -58,7 +70,9 @@ pub static CHECKS: &[&Check] = &[
 ];
 
 /// The checks that say what a correct system loses in a failure, or by the QoS that was chosen. The others find mistakes.
-const LOSSES: [&Check; 7] = [
+const LOSSES: [&Check; 9] = [
+    &burst::CHECK,
+    &never_queued::CHECK,
     &default_qos::CHECK,
     &qos_cap::CHECK,
     &no_session::CHECK,
@@ -74,6 +88,13 @@ impl Finding {
         LOSSES.iter().any(|check| check.id == self.id)
     }
 
+    /// Whether the reader of the file has found it.
+    pub(crate) fn is_about_a_line(&self) -> bool {
+        [&mistake::CHECK, &mistake::EMPTY_PREFIX, &mistake::MISLEADING, &mistake::UNSUPPORTED]
+            .iter()
+            .any(|check| check.id == self.id)
+    }
+
     /// Whether this says what another version of mosquitto does.
     pub fn is_about_old_mosquitto(&self) -> bool {
         self.id == older_mosquitto::CHECK.id
@@ -86,6 +107,9 @@ fn lines_text(lines: &[usize]) -> String {
     match text.split_last() {
         None => String::new(),
         Some((only, [])) => format!("line {only}"),
+        Some(_) if text.len() > 6 => {
+            format!("lines {} and {} more", text[..4].join(", "), text.len() - 4)
+        }
         Some((last, others)) => format!("lines {} and {last}", others.join(", ")),
     }
 }

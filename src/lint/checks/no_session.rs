@@ -1,6 +1,10 @@
 //! Finds bridges whose session ends with the connection.
 
+use crate::broker::BridgeSettings;
+use crate::lint::cure::Change;
+use crate::lint::trial::failures;
 use crate::lint::{Check, Findings, Severity, System};
+use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{Direction, QoS};
 
 pub(super) static CHECK: Check = Check {
@@ -14,24 +18,49 @@ pub(super) static CHECK: Check = Check {
     find,
 };
 
+/// Whether it holds, and its cure as a line and as a change.
+type Cause = (bool, &'static str, fn(&mut BridgeSettings));
+
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
         let settings = link.settings;
-        let has_qos_1_or_2 =
-            |direction| link.rules_for(direction).any(|(rule, _)| rule.qos() > QoS::AtMostOnce);
-        let loses_incoming = settings.cleansession && has_qos_1_or_2(Direction::In);
-        let loses_outgoing = settings.local_cleansession && has_qos_1_or_2(Direction::Out);
+        let tried = failures(system, &link);
+        let loses = |direction| {
+            tried.iter().any(|own| {
+                own.direction == direction && own.qos > QoS::AtMostOnce && own.loses.in_cut
+            })
+        };
+        let (loses_incoming, loses_outgoing) = (loses(Direction::In), loses(Direction::Out));
         let what = match (loses_incoming, loses_outgoing) {
             (true, true) => "what is published on either side while it is disconnected",
             (true, false) => "what the remote broker publishes while it is disconnected",
             (false, true) => "what is published here while it is disconnected",
             (false, false) => continue,
         };
-        let option = if settings.cleansession { "cleansession" } else { "local_cleansession" };
-        let line = link.lines.line_or_start(option);
-        let what = format!("bridge {} has no persistent session: {what} is lost", settings.name);
-        let fix = format!("write `{option} false`, or leave it out");
-        found.add(Severity::Warning, link.at(line), what, fix);
+        let ends =
+            settings.level == ProtocolLevel::V5 && settings.session_expiry_s == 0 && loses_incoming;
+        let causes: [Cause; 3] = [
+            (settings.cleansession, "cleansession false", |own| {
+                (own.cleansession, own.local_cleansession) = (false, false);
+            }),
+            (
+                settings.local_cleansession
+                    && link.lines.options.contains_key("local_cleansession"),
+                "local_cleansession false",
+                |own| own.local_cleansession = false,
+            ),
+            (ends, "bridge_session_expiry_interval 86400", |own| own.session_expiry_s = 86_400),
+        ];
+        let causes = causes.into_iter().filter(|(holds, ..)| *holds);
+        let Some((_, first, _)) = causes.clone().next() else { continue };
+        let line = link.lines.line_or_start(first.split(' ').next().unwrap_or(first));
+        let why = if ends { ", since with MQTT 5 it needs an expiry" } else { "" };
+        let what =
+            format!("bridge {} has no persistent session{why}: {what} is lost", settings.name);
+        found.add(Severity::Warning, link.at(line), what, format!("write `{first}`"));
+        let changes = causes.map(|(_, line, change)| Change::Bridge(link.number, line, change));
+        found.propose(changes.clone());
+        found.propose(changes.chain([super::burst::local_state(&link)]));
     }
 }
 

@@ -42,7 +42,7 @@ fn find(system: &System, found: &mut Findings) {
                 "after a cut, bridge {} of mosquitto 2.0.11 delivers 20 waiting messages of QoS 2 and stalls",
                 link.settings.name
             );
-            add(link.at(line.line), what, "use QoS 1, or install mosquitto 2.1");
+            add(link.at(line.line), what, "use QoS 1");
         }
     }
 }

@@ -27,8 +27,20 @@ fn find(system: &System, found: &mut Findings) {
             .into_iter()
             .filter(|reach| reach.from_network && reach.login == Login::None)
         {
-            let (port, passwords) =
-                (reach.listener.port, "write `allow_anonymous false` and add a `password_file`");
+            let port = reach.listener.port;
+            let has_users = node.conf.settings.access.at(Some(port)).users.is_some();
+            let passwords = match node
+                .conf
+                .origins
+                .logins
+                .get(&reach.listener.line)
+                .map(|line| node.conf.at(*line))
+            {
+                Some((file, line)) if has_users => {
+                    format!("write `false` in {file}:{line}, which lets them in")
+                }
+                _ => "write `allow_anonymous false` and add a `password_file`".to_owned(),
+            };
             let clients = reach
                 .listener
                 .bind_address
@@ -49,7 +61,7 @@ fn find(system: &System, found: &mut Findings) {
                     .as_ref()
                     .is_some_and(|folder| folder.starts_with("/mosquitto")) =>
                 {
-                    passwords.to_owned()
+                    passwords
                 }
                 None => format!(
                     "{passwords}; or, if it runs in no container and only its machine needs it: `listener {port} 127.0.0.1`"

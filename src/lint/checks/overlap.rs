@@ -1,7 +1,12 @@
 //! Finds rules of one bridge that have some topics in common.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::lint::cure::Change;
+use crate::lint::system::Link;
+use crate::lint::trial::{Hop, Walks};
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, TopicIndex, TopicSet};
+use crate::mqtt::{Direction, TopicSet};
 
 pub(super) static CHECK: Check = Check {
     id: "overlap",
@@ -15,45 +20,65 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links() {
-        for direction in [Direction::Out, Direction::In] {
-            let sender = if direction == Direction::Out {
-                Some(link.conf)
-            } else {
-                system.remote_node(&link).map(|node| &node.conf)
-            };
-            if sender.is_some_and(|conf| !conf.settings.limits.allow_duplicate_messages) {
-                continue;
-            }
-            let rules = link.subscribing(direction);
-            let rules: Vec<_> =
-                rules.map(|(rule, line)| (TopicSet::of(rule.filter(direction)), line)).collect();
-            let mut earlier = TopicIndex::default();
-            for (index, (topics, line)) in rules.iter().enumerate() {
-                // The check `shadowed` reports rules that cover this one.
-                let is_part = |at: &&usize| !rules[**at].0.is_superset(topics);
-                let overlapping = earlier.overlapping(topics).into_iter();
-                let first = overlapping.filter(is_part).min().copied();
-                earlier.insert(topics, index);
-                let Some((other, earlier_line)) = first.map(|first| &rules[first]) else {
-                    continue;
-                };
-                let Some(shared) = other.intersection(topics) else { continue };
-                let verb = if direction == Direction::Out { "goes out" } else { "comes in" };
-                let Some(example) = shared.example("x", 0) else { continue };
-                let renamed = link.settings.rules.rename(direction, &example);
-                let renamed = renamed.filter(|renamed| *renamed != example);
-                let what = format!(
-                    "`{example}` matches this rule and line {}, and {verb} twice{}",
-                    earlier_line.line,
-                    renamed.map_or_else(String::new, |renamed| format!(" as `{renamed}`"))
+    let (walks, links) = found.walks(system);
+    for (first, second) in copies(&walks, &links, false) {
+        let (link, example) = (&links[first.link], &second.sent.0);
+        let verb = if first.direction == Direction::Out { "goes out" } else { "comes in" };
+        let renamed = if second.topic == *example {
+            String::new()
+        } else {
+            format!(" as `{}`", second.topic)
+        };
+        let what = format!(
+            "`{example}` matches this rule and line {}, and {verb} twice{renamed}",
+            link.rule_at(first.rule).1
+        );
+        found.add(
+            Severity::Warning,
+            link.rule_at(second.rule),
+            what,
+            "write rules whose patterns have no topic in common, such as a prefix each",
+        );
+        found.propose([Change::without(link, first.rule, first.direction)]);
+        if first.from < system.nodes.len() {
+            found.propose([Change::Broker(first.from, "allow_duplicate_messages false", |own| {
+                own.limits.allow_duplicate_messages = false;
+            })]);
+        }
+    }
+}
+
+/// Two copies of a message on one bridge, once for each later rule. `is_covered`: whether the earlier rule has all its topics.
+pub(super) fn copies<'a>(
+    walks: &'a Walks,
+    links: &[Link<'_>],
+    is_covered: bool,
+) -> Vec<(&'a Hop, &'a Hop)> {
+    let (mut pairs, mut seen) = (Vec::new(), BTreeSet::new());
+    let topics =
+        |hop: &Hop| TopicSet::of(links[hop.link].settings.rules[hop.rule].filter(hop.direction));
+    for walk in walks.all.iter().filter(|walk| walk.hops.len() > 1) {
+        let mut groups: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        for hop in walk.arrivals() {
+            groups
+                .entry((hop.previous, hop.link, hop.direction == Direction::Out))
+                .or_default()
+                .insert(hop.rule, hop);
+        }
+        for ((_, link, is_out), group) in groups {
+            for (&rule, &second) in group.iter().skip(1) {
+                let first = group
+                    .range(..rule)
+                    .find(|(_, first)| topics(first).is_superset(&topics(second)) == is_covered);
+                pairs.extend(
+                    first
+                        .filter(|_| seen.insert((link, rule, is_out)))
+                        .map(|(_, first)| (*first, second)),
                 );
-                let fix =
-                    "write rules whose patterns have no topic in common, such as a prefix each";
-                found.add(Severity::Warning, link.at(line.line), what, fix);
             }
         }
     }
+    pairs
 }
 
 #[cfg(test)]

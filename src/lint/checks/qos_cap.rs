@@ -1,10 +1,10 @@
 //! Finds rules with a lower QoS than the messages that reach them.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use crate::lint::graph::{Edge, Graph, hops};
+use crate::lint::cure::Change;
+
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{QoS, TopicIndex, TopicSet};
 
 pub(super) static CHECK: Check = Check {
     id: "qos-cap",
@@ -16,36 +16,37 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    let graph = Graph::new(system);
-    // One finding for each rule. Messages of known programs are better examples than other rules.
-    let mut lowered = BTreeMap::new();
-    for hop in hops(system, &graph).iter().filter(|hop| hop.qos > hop.edge.qos()) {
-        let (client, topic, qos) = (hop.client, &hop.topic, hop.qos);
-        let what = format!("`{client}` publishes `{topic}`, which arrives here with {qos}");
-        lowered.entry((hop.edge.link.number, hop.edge.rule_index)).or_insert((hop.edge, qos, what));
-    }
-    // For each broker, the rules that bring messages there, by their topics there.
-    let mut arriving = vec![TopicIndex::default(); graph.names.len()];
-    for edge in graph.edges.iter().filter(|edge| edge.qos() > QoS::AtMostOnce) {
-        for topics in edge.forward_all(&TopicSet::of(edge.filter())) {
-            arriving[edge.to].insert(&topics, edge);
-        }
-    }
-    for edge in graph.edges.iter().filter(|edge| edge.qos() < QoS::ExactlyOnce) {
-        let before = arriving[edge.from].overlapping(&TopicSet::of(edge.filter())).into_iter();
-        let before = before.filter(|before| before.qos() > edge.qos() && edge.follows(before));
-        if let Some(before) = before.max_by_key(|before| (before.qos(), before.index)) {
-            let ((file, line), qos) = (before.link.at(before.line()), before.qos());
-            let what = format!("messages from {file}:{line} arrive here with {qos}");
-            lowered.entry((edge.link.number, edge.rule_index)).or_insert((*edge, qos, what));
-        }
-    }
-    // The check `default-qos` reports rules without a QoS.
-    let has_qos = |edge: &Edge<'_>| edge.link.lines.rules[edge.rule_index].has_qos;
-    for (edge, qos, what) in lowered.into_values().filter(|(edge, ..)| has_qos(edge)) {
-        let what = format!("{what}, but this rule has {}", edge.qos());
-        let fix = format!("give this rule {qos} as well, if the message must not be lost");
-        found.add(Severity::Warning, edge.link.at(edge.line()), what, fix);
+    let (walks, links) = found.walks(system);
+    // One finding for each rule. The messages of programs come first, and are the better examples.
+    let mut seen = BTreeSet::new();
+    for (walk, hop) in walks.arrivals() {
+        let (link, (topic, qos)) = (&links[hop.link], &hop.sent);
+        // The check `default-qos` reports rules without a QoS.
+        let is_lowered = hop.qos < *qos
+            && hop.qos == link.settings.rules[hop.rule].qos()
+            && link.lines.rules[hop.rule].has_qos;
+        let before = walk.before(hop).map(|before| links[before.link].rule_at(before.rule));
+        let what = match (&walk.client, before) {
+            _ if !is_lowered
+                || link.remote_node.is_none()
+                || seen.contains(&(hop.link, hop.rule)) =>
+            {
+                continue;
+            }
+            (Some(client), _) => format!("`{client}` publishes `{topic}`, which arrives"),
+            (None, Some((file, number))) => format!("messages from {file}:{number} arrive"),
+            (None, None) => continue,
+        };
+        seen.insert((hop.link, hop.rule));
+        let what = format!("{what} here with {qos}, but this rule has {}", hop.qos);
+        found.add(
+            Severity::Warning,
+            link.rule_at(hop.rule),
+            what,
+            format!("give this rule {qos} as well, if the message must not be lost"),
+        );
+        found.propose([Change::qos(link, hop.rule, *qos)]);
+        found.propose([Change::qos(link, hop.rule, *qos), super::burst::local_state(link)]);
     }
 }
 

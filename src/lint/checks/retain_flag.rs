@@ -1,5 +1,7 @@
 //! Finds bridges that do not forward the retain flag.
 
+use crate::lint::cure::Change;
+use crate::lint::trial::failures;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 
@@ -17,9 +19,11 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
-        let has_rules = |direction| link.rules_for(direction).next().is_some();
+        let tried = failures(system, &link);
+        let loses =
+            |direction| tried.iter().any(|own| own.direction == direction && own.loses.retain_flag);
         let name = &link.settings.name;
-        if !link.is_known_as_bridge() && has_rules(Direction::In) {
+        if !link.is_known_as_bridge() && loses(Direction::In) {
             let what = format!(
                 "bridge {name} brings in retained messages when it connects, but later changes and \
                  deletions without the retain flag: messages retained here become old and are \
@@ -27,8 +31,13 @@ fn find(system: &System, found: &mut Findings) {
             );
             let at = link.at(link.lines.line_or_start("try_private"));
             found.add(Severity::Warning, at, what, "remove `try_private false`");
+            if link.remote_node.is_some() {
+                found.propose([Change::Bridge(link.number, "try_private true", |bridge| {
+                    bridge.try_private = true;
+                })]);
+            }
         }
-        if !link.settings.outgoing_retain && has_rules(Direction::Out) {
+        if !link.settings.outgoing_retain && loses(Direction::Out) {
             let what = format!(
                 "bridge {name} sends messages without the retain flag: clients that subscribe at \
                  the remote broker later get no state, and retained messages there are not deleted \
@@ -37,6 +46,9 @@ fn find(system: &System, found: &mut Findings) {
             let at = link.at(link.lines.line_or_start("bridge_outgoing_retain"));
             let fix = "remove `bridge_outgoing_retain false`, unless you want that";
             found.add(Severity::Note, at, what, fix);
+            found.propose([Change::Bridge(link.number, "bridge_outgoing_retain true", |bridge| {
+                bridge.outgoing_retain = true;
+            })]);
         }
     }
 }

@@ -1,8 +1,12 @@
 //! Finds rules that can lose the deletion of a retained message.
 
+use std::collections::BTreeSet;
+
 use super::lines_text;
+use crate::lint::cure::Change;
+use crate::lint::trial::failures;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, QoS};
+use crate::mqtt::QoS;
 
 pub(super) static CHECK: Check = Check {
     id: "retained-deletes",
@@ -16,21 +20,16 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
-        let sender_conf = |direction| match direction {
-            Direction::Out => Some(link.conf),
-            _ => system.remote_node(&link).map(|node| &node.conf),
-        };
-        let lossy_rules = |direction| {
-            let queues_qos0 =
-                sender_conf(direction).is_none_or(|conf| conf.settings.limits.queue_qos0_messages);
-            let rules = link.rules_for(direction).filter(|(rule, _)| rule.qos() == QoS::AtMostOnce);
-            rules.filter(move |_| !queues_qos0).map(|(_, line)| line.line).collect::<Vec<_>>()
-        };
-        let mut rules = lossy_rules(Direction::Out);
-        rules.extend(lossy_rules(Direction::In));
-        rules.sort_unstable();
-        rules.dedup();
-        let Some(first) = rules.first() else { continue };
+        // The options of a broker outside are not known.
+        let tried = failures(system, &link)
+            .into_iter()
+            .filter(|own| own.qos == QoS::AtMostOnce && own.sender.is_some());
+        let lossy: BTreeSet<_> = tried
+            .filter(|own| own.loses.deletion && own.loses.in_cut)
+            .flat_map(|own| own.rules)
+            .collect();
+        let rules: Vec<_> = lossy.iter().map(|at| link.rule_at(*at).1).collect();
+        let Some(first) = lossy.first() else { continue };
         let what = format!(
             "a retained message that is deleted while bridge {} is disconnected stays on the other \
              side for ever: {} have QoS 0 and do not wait for the bridge",
@@ -41,7 +40,8 @@ fn find(system: &System, found: &mut Findings) {
             }
         );
         let fix = "give the rule QoS 1 or 2, or set `queue_qos0_messages true`";
-        found.add(Severity::Warning, link.at(*first), what, fix);
+        found.add(Severity::Warning, link.rule_at(*first), what, fix);
+        found.propose(lossy.iter().map(|at| Change::qos(&link, *at, QoS::AtLeastOnce)));
     }
 }
 

@@ -115,6 +115,12 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
             let what = format!("its highest QoS is {}. Above that, {reaction}", max_qos.level());
             add(what, format!("give this rule the QoS {}", max_qos.level()));
         }
+        if service.is_too_deep(rule.remote_filter().as_str()) {
+            add(
+                format!("`{}` has too many slashes", rule.remote_filter()),
+                "use fewer levels".to_owned(),
+            );
+        }
         let directions = [
             (Direction::Out, service.publish(client_id(link)), "accepts messages"),
             (Direction::In, service.subscribe(client_id(link)), "lets a client subscribe"),

@@ -1,7 +1,8 @@
 //! Finds rules that an earlier rule of the same bridge covers.
 
+use crate::lint::cure::Change;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, TopicIndex, TopicSet};
+use crate::mqtt::Direction;
 
 pub(super) static CHECK: Check = Check {
     id: "shadowed",
@@ -14,28 +15,24 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links() {
-        for direction in [Direction::Out, Direction::In] {
-            let rules: Vec<_> = link.subscribing(direction).collect();
-            let mut earlier = TopicIndex::default();
-            for (index, (rule, line)) in rules.iter().enumerate() {
-                let topics = TopicSet::of(rule.filter(direction));
-                let first = earlier.covering(&topics).into_iter().min().copied();
-                earlier.insert(&topics, index);
-                let Some((earlier, earlier_line)) = first.map(|first| &rules[first]) else {
-                    continue;
-                };
-                let verb = if direction == Direction::Out { "sends out" } else { "brings in" };
-                let what = format!(
-                    "line {} (`{earlier}`) already {verb} everything that this rule {verb}, so \
-                     messages are sent twice",
-                    earlier_line.line
-                );
-                let fix = "remove one of the two rules, or change the patterns so that they have \
-                           no topic in common";
-                found.add(Severity::Warning, link.at(line.line), what, fix);
-            }
-        }
+    let (walks, links) = found.walks(system);
+    for (first, second) in super::overlap::copies(&walks, &links, true) {
+        let link = &links[first.link];
+        let verb = if first.direction == Direction::Out { "sends out" } else { "brings in" };
+        let (number, earlier) = (link.rule_at(first.rule).1, &link.settings.rules[first.rule]);
+        let what = format!(
+            "line {number} (`{earlier}`) already {verb} everything that this rule {verb}, so messages are sent twice"
+        );
+        let fix = "remove one of the two rules, or change the patterns so that they have no topic in common";
+        found.add(Severity::Warning, link.rule_at(second.rule), what, fix);
+        let qos = Some(link.settings.rules[second.rule].qos()).filter(|qos| *qos > earlier.qos());
+        found.propose(
+            qos.map(|qos| Change::qos(link, first.rule, qos)).into_iter().chain([Change::without(
+                link,
+                second.rule,
+                second.direction,
+            )]),
+        );
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::lint::cure::Change;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{BridgeRule, Direction};
@@ -36,6 +37,9 @@ fn find(system: &System, found: &mut Findings) {
             };
             let line = link.lines.rules[*at].line;
             found.add(severity, link.at(line), what, fix);
+            if rule == other {
+                found.propose([Change::Rule(link.number, *at, None)]);
+            }
         }
         for direction in [Direction::Out, Direction::In] {
             without_subscription(found, &link, direction);
@@ -68,6 +72,13 @@ fn without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direct
         let what = format!("line {} (`{}`) {what}", link.lines.rules[other].line, rules[other]);
         let place = link.at(link.lines.rules[at].line);
         found.add(Severity::Warning, place, what, fix);
+        found.propose([if subscribing.contains_key(filter) {
+            Change::without(link, at, direction)
+        } else {
+            Change::Bridge(link.number, "bridge_attempt_unsubscribe false", |bridge| {
+                bridge.attempt_unsubscribe = false;
+            })
+        }]);
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Ledger;
+use super::causes::Cause;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
 use super::session::{Content, Session, SessionKey, Subscription};
@@ -152,6 +153,19 @@ impl Ledger {
         let bridge = self.bridges.iter().find(|bridge| bridge.cable == connection.cable);
         let dialer = bridge.map(BridgeFacts::local_key);
         let target = SessionKey::of(connection, &self.same_brokers);
+        let old = self
+            .find_session(&target)
+            .and_then(|session| self.connections.get(&session.connection?));
+        // A program or a bridge of the system may replace its own connection.
+        if old.is_some_and(|old| {
+            old.connection.cable != connection.cable
+                || matches!(connection.dialer, Endpoint::Client(_))
+        }) {
+            self.causes.add(Cause::TakenOver, &target, String::new);
+        }
+        if !connect.clean_start && !connect.keeps_session() {
+            self.causes.add(Cause::NoExpiry, &target, String::new);
+        }
         let will = connect.will.as_ref().map(|will| &will.message);
         let will = will.map(|will| (will.topic.clone(), will.payload.clone()));
         if let Some(will) = will.clone() {
@@ -187,7 +201,13 @@ impl Ledger {
     }
 
     fn connack(&mut self, event: &PacketEvent, answer: &ConnAck, entry: &Arc<Entry>) {
-        let number = event.connection.number;
+        let (number, session) =
+            (event.connection.number, SessionKey::of(&event.connection, &self.same_brokers));
+        if !answer.reason.is_error() {
+            self.causes.connected(&session);
+        } else if self.brokers.get(&session.broker).is_none_or(|broker| !broker.reports_refusals) {
+            self.causes.add(Cause::Refused, &session, || answer.reason.to_string());
+        }
         let Some(connection) =
             self.connections.get_mut(&number).filter(|_| !answer.reason.is_error())
         else {

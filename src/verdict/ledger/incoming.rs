@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::causes::Cause;
 use super::message::{Delivery, DeliveryProgress, Message, MessageKey, Publisher};
 use super::outgoing::PublishPacket;
 use super::session::{DeliveryKey, IncomingPublish, SessionKey};
@@ -107,7 +108,20 @@ impl Ledger {
         let original = before.map(|message| message.original.unwrap_or(message.key));
         let mut visits = before.map(|message| message.visits.clone()).unwrap_or_default();
         let visit = visits.entry(at.clone()).or_default();
-        *visit += 1;
+        // The remote broker has sent back what this bridge has published there.
+        let cable = |session: &SessionKey| Some(self.behind_bridge(session)?.1);
+        let is_echo = *visit > 0
+            && publisher.rule.is_some()
+            && before.is_some_and(|before| {
+                before.publisher.rule.is_none() && cable(&before.publisher_key()) == cable(from)
+            });
+        if is_echo {
+            self.causes.add(Cause::Echo, from, || topic.to_string());
+        }
+        if let Some(before) = before {
+            self.causes.bridged(from, before, topic);
+        }
+        *visit += u32::from(!is_echo);
         let mut passes = *visit;
         // Where bridges form a mesh, a message has many copies, and each may come back only once.
         if passes > 1

@@ -16,6 +16,7 @@
 
 mod anomalies;
 mod broker_state;
+mod causes;
 mod connections;
 mod delivery_status;
 mod handshakes;
@@ -39,6 +40,7 @@ pub use wrong_delivery::WrongDeliveryKind;
 
 use self::session::{ExpectedPublish, OutgoingRules};
 
+use self::causes::{Cause, Causes};
 use self::connections::ConnectionState;
 use self::message::Messages;
 use crate::broker::Event as BrokerEvent;
@@ -61,6 +63,7 @@ pub struct Ledger {
     access_lists: BTreeMap<Endpoint, Acl>,
     entries: EntryLog,
     anomalies: Anomalies,
+    pub(super) causes: Causes,
     counts: Counts,
     protocol: ProtocolChecker,
     now: Duration,
@@ -187,8 +190,25 @@ impl Ledger {
     fn record_broker_event(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
         let broker = self.brokers.entry(board.clone()).or_default();
         broker.reports_refusals = true;
+        let session = |client: &crate::mqtt::ClientId| SessionKey {
+            broker: board.clone(),
+            client: client.clone(),
+        };
+        if let BrokerEvent::Dropped { message: None, client, topic, reason, .. } = event
+            && !topic.is_dollar()
+        {
+            self.causes.add(Cause::Dropped(*reason), &session(client), || topic.to_string());
+        }
         match event {
             BrokerEvent::StoreFails { .. } | BrokerEvent::StoreWorks => self.update_all_queues(),
+            BrokerEvent::Refused { client: Some(client), reason }
+                if self
+                    .connections
+                    .values()
+                    .any(|own| own.connection.client.as_ref() == Some(client)) =>
+            {
+                self.causes.add(Cause::Refused, &session(client), || reason.clone());
+            }
             BrokerEvent::TakenOut { message, becomes, .. } => {
                 self.messages.add_number(board, *message, *becomes);
             }

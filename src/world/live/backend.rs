@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use time::OffsetDateTime;
 
+use futures_util::StreamExt;
+
 use super::cables::NamedCable;
 use super::host::{Host, Node};
 use super::{World, WorldContext, probe};
@@ -154,7 +156,7 @@ impl WorldBackend for World {
     }
 
     async fn judge(&mut self) {
-        let mut inspection = RetainedTopics::new();
+        let (mut inspection, mut probes) = (RetainedTopics::new(), Vec::new());
         for (index, host, settings) in self.system.brokers() {
             let Node::Broker(broker) = self.node(index) else { continue };
             let Some(running) = &broker.running else { continue };
@@ -166,19 +168,23 @@ impl WorldBackend for World {
             {
                 continue; // It accepts no connections.
             }
-            let found = match (running.address(), &settings.engine) {
-                (Some(address), _) => probe::retained(address).await,
-                (None, Engine::Remote(address)) => {
-                    probe::retained((address.host.as_str(), address.port)).await
-                }
+            let address = match (running.address(), &settings.engine) {
+                (Some(address), _) => (address.ip().to_string(), address.port()),
+                (None, Engine::Remote(address)) => (address.host.clone(), address.port),
                 (None, _) => continue,
             };
+            let name = host.name.clone();
+            probes.push(async move { (name, probe::retained(address).await) });
+        }
+        // Each waits for a moment of silence.
+        let mut probes = futures_util::stream::iter(probes).buffer_unordered(probe::AT_ONCE);
+        while let Some((name, found)) = probes.next().await {
             match found {
                 Ok(found) => {
-                    inspection.insert(Endpoint::Board(host.name.clone()), found);
+                    inspection.insert(Endpoint::Board(name), found);
                 }
                 Err(error) => {
-                    tracing::warn!(board = %host.name, %error, "cannot read retained messages");
+                    tracing::warn!(board = %name, %error, "cannot read retained messages");
                 }
             }
         }

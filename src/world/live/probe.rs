@@ -12,6 +12,8 @@ use crate::mqtt::packet::{Notice, Subscribe};
 use crate::mqtt::{Filter, Packet, PacketId, QoS, Topic};
 use crate::net::QueryClient;
 
+/// How many brokers are asked at the same time.
+pub const AT_ONCE: usize = 64;
 /// The limit for the whole query.
 const LIMIT: Duration = Duration::from_secs(3);
 /// MQTT 3.1.1 does not say which retained message is the last. Brokers send them after SUBACK;

@@ -276,11 +276,7 @@ fn simulated(mut system: Arc<System>) -> Arc<System> {
                 && broker.engine == Engine::Mosquitto
             {
                 broker.engine = Engine::Native;
-                for limits in
-                    broker.settings.limits_by_port.values_mut().chain([&mut broker.settings.limits])
-                {
-                    limits.like_mosquitto = true;
-                }
+                broker.settings.set_like_mosquitto();
             }
         }
     }

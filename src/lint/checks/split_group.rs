@@ -1,0 +1,43 @@
+//! Finds shared subscriptions whose members at two brokers get the same message.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::lint::{Check, Findings, Severity, System};
+
+pub(super) static CHECK: Check = Check {
+    id: "split-group",
+    about: "a shared subscription with members on both sides of a bridge",
+    why: "Each broker chooses a member of its own. A bridge copies the message, so each job is done once at \
+          each broker.",
+    find,
+};
+
+fn find(system: &System, found: &mut Findings) {
+    let (walks, links) = found.walks(system);
+    let mut seen = BTreeSet::new();
+    for walk in &walks.all {
+        let mut groups = BTreeMap::new();
+        for (site, at, topic, _) in &walk.readers {
+            let client = &system.nodes[*site].clients[*at];
+            let Some(group) = client.group_for(topic) else { continue };
+            let (first_site, first) = *groups.entry(group).or_insert((*site, &client.id));
+            // Behind a balancer, a program counts at each broker.
+            let is_other = first_site != *site
+                && system.nodes[first_site].clients.iter().all(|own| own.id != client.id);
+            if let Some(hop) = walk.arrivals().find(|hop| is_other && hop.to == *site)
+                && seen.insert(group)
+            {
+                let what = format!(
+                    "the group `{group}` gets each message twice: {first} at {}, and {} at {}",
+                    walks.names[first_site], client.id, walks.names[*site]
+                );
+                found.add(
+                    Severity::Warning,
+                    links[hop.link].rule_at(hop.rule),
+                    what,
+                    "connect all members to one broker",
+                );
+            }
+        }
+    }
+}

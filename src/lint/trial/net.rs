@@ -1,0 +1,256 @@
+//! Brokers joined by wires. No time passes, packets keep their order, and each commit is durable at once.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use crate::broker::{
+    BridgeCommand, BridgeNumber, Broker, ConnId, Event, Input, Output, Settings, StoredState,
+};
+use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
+use crate::mqtt::{Direction, Message, Packet, QoS, codec};
+
+const NOW: Duration = Duration::ZERO;
+/// A bridge that is refused tries again without MQTT 5, the bridge bit or a retained will.
+const TRIES: usize = 4;
+
+#[derive(Debug, Clone, Default)]
+pub struct Net {
+    sites: Vec<Site>,
+    /// The wire `n` has the connections `2n`, which has dialled, and `2n + 1`.
+    wires: Vec<Wire>,
+    inputs: VecDeque<(usize, Input)>,
+    is_cut: bool,
+    /// Whether a bridge needs a valid login. Clients never do.
+    pub checks_logins: bool,
+    /// If set, messages between brokers wait here.
+    pub held: Option<VecDeque<(ConnId, Publish)>>,
+    /// What the brokers have reported, with their numbers.
+    pub events: Vec<(usize, Event)>,
+    /// What the clients have got.
+    pub received: Vec<(ConnId, Publish)>,
+}
+
+#[derive(Debug, Clone)]
+struct Site {
+    settings: Settings,
+    broker: Broker,
+    disk: StoredState,
+    /// For each of its bridges.
+    targets: Vec<Target>,
+}
+
+/// Where a bridge or a client connects.
+#[derive(Debug, Clone, Copy)]
+pub struct Target {
+    /// The caller's number for the bridge or the client.
+    pub number: usize,
+    pub site: usize,
+    pub port: u16,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Wire {
+    /// None for a client.
+    pub dialer: Option<usize>,
+    pub target: Target,
+    level: ProtocolLevel,
+}
+
+impl Net {
+    /// Adds a broker, without what needs a clock or further machines.
+    pub fn add(&mut self, settings: Settings, targets: Vec<Target>) {
+        let mut settings = Settings {
+            trace: true,
+            sys_interval: Duration::ZERO,
+            standby: None,
+            cluster: None,
+            service: None,
+            ..settings
+        };
+        for limits in settings.limits_by_port.values_mut().chain([&mut settings.limits]) {
+            // A mark has not the size of a real message, and held messages may overtake each other.
+            (
+                limits.wait_for_subscribers,
+                limits.message_size_limit,
+                limits.max_topic_alias_broker,
+            ) = (false, 0, 0);
+        }
+        let disk = StoredState::default();
+        self.sites.push(Site {
+            broker: Broker::new(NOW, settings.clone(), &disk, 0),
+            settings,
+            disk,
+            targets,
+        });
+    }
+
+    pub fn broker(&self, site: usize) -> &Broker {
+        &self.sites[site].broker
+    }
+
+    pub fn wire(&self, conn: ConnId) -> Wire {
+        self.wires[wire_of(conn)]
+    }
+
+    /// The direction of what is sent on a connection.
+    pub fn direction(conn: ConnId) -> Direction {
+        if conn.0.is_multiple_of(2) { Direction::Out } else { Direction::In }
+    }
+
+    /// Connects all bridges that can connect.
+    pub fn mend(&mut self) {
+        self.is_cut = false;
+        for _ in 0..TRIES {
+            (0..self.sites.len()).for_each(|site| self.retry(site));
+        }
+    }
+
+    pub fn retry(&mut self, site: usize) {
+        for bridge in (0..self.sites[site].targets.len()).map(BridgeNumber) {
+            self.inputs.push_back((site, Input::Bridge { bridge, command: BridgeCommand::Retry }));
+            self.settle();
+        }
+    }
+
+    pub fn cut(&mut self) {
+        self.is_cut = true;
+        (0..2 * self.wires.len() as u64)
+            .for_each(|conn| self.close(ConnId(conn), "cut".to_owned()));
+        self.settle();
+    }
+
+    /// Starts a broker again from its disk, while the wires are cut.
+    pub fn restart(&mut self, site: usize, stops_properly: bool) {
+        self.inputs.extend(stops_properly.then_some((site, Input::Shutdown)));
+        self.settle();
+        let Site { settings, broker, disk, .. } = &mut self.sites[site];
+        disk.role.start_count += 1;
+        *broker = Broker::new(NOW, settings.clone(), disk, 0);
+    }
+
+    /// Connects a client that completes all handshakes.
+    pub fn connect(&mut self, target: Target, connect: Connect) -> ConnId {
+        let conn = self.open(None, target);
+        self.send(conn, Packet::Connect(Box::new(connect)));
+        conn
+    }
+
+    /// Publishes a message for somebody who may do everything.
+    pub fn publish(&mut self, site: usize, message: Message) {
+        let mut outputs = Vec::new();
+        self.sites[site].broker.publish_own(message, &mut outputs);
+        self.apply(site, &mut outputs);
+        self.settle();
+    }
+
+    /// Gives a packet to the other end of a connection.
+    pub fn send(&mut self, from: ConnId, packet: Packet) {
+        self.pass(from, packet);
+        self.settle();
+    }
+
+    /// Acknowledges a held message, which never arrives.
+    pub fn swallow(&mut self, from: ConnId, publish: &Publish) {
+        self.acknowledge(from, publish);
+        self.settle();
+    }
+
+    fn acknowledge(&mut self, from: ConnId, publish: &Publish) {
+        let answer = if publish.qos == QoS::ExactlyOnce { Packet::PubRec } else { Packet::PubAck };
+        if let Some(id) = publish.packet_id {
+            self.pass(other(from), answer(id.into()));
+        }
+    }
+
+    fn site_of(&self, conn: ConnId) -> Option<usize> {
+        let wire = self.wire(conn);
+        if Self::direction(conn) == Direction::Out { wire.dialer } else { Some(wire.target.site) }
+    }
+
+    fn open(&mut self, dialer: Option<usize>, target: Target) -> ConnId {
+        let conn = ConnId(2 * self.wires.len() as u64 + 1);
+        self.wires.push(Wire { dialer, target, level: ProtocolLevel::V311 });
+        let trusted = (dialer.is_none() || !self.checks_logins)
+            .then_some(Input::PasswordChecked { conn, is_correct: true });
+        let inputs = [Input::Accepted { conn }, Input::Port { conn, port: target.port }]
+            .into_iter()
+            .chain(trusted);
+        self.inputs.extend(inputs.map(|input| (target.site, input)));
+        other(conn)
+    }
+
+    fn close(&mut self, conn: ConnId, reason: String) {
+        self.inputs.extend(self.site_of(conn).map(|site| (site, Input::Closed { conn, reason })));
+    }
+
+    fn pass(&mut self, from: ConnId, mut packet: Packet) {
+        let (conn, level) = (other(from), &mut self.wires[wire_of(from)].level);
+        match &packet {
+            Packet::Connect(connect) => *level = connect.level,
+            // MQTT 3.1.1 has no bytes for some of their fields.
+            Packet::ConnAck(_) | Packet::Subscribe(_) => {
+                let mut bytes = bytes::BytesMut::new();
+                codec::write(&packet, *level, &mut bytes);
+                packet = codec::decode(&bytes.freeze(), *level).unwrap_or(packet);
+            }
+            _ => {}
+        }
+        match (self.site_of(conn), packet) {
+            (Some(site), packet) => self.inputs.push_back((site, Input::Packet { conn, packet })),
+            (None, Packet::Publish(publish)) => {
+                self.acknowledge(from, &publish);
+                self.received.push((conn, publish));
+            }
+            (None, Packet::PubRec(ack)) => self.pass(conn, Packet::PubRel(ack.id.into())),
+            (None, Packet::PubRel(ack)) => self.pass(conn, Packet::PubComp(ack.id.into())),
+            (None, _) => {}
+        }
+    }
+
+    fn settle(&mut self) {
+        let mut outputs = Vec::new();
+        while let Some((site, input)) = self.inputs.pop_front() {
+            self.sites[site].broker.handle(NOW, input, &mut outputs);
+            self.apply(site, &mut outputs);
+        }
+    }
+
+    fn apply(&mut self, site: usize, outputs: &mut Vec<Output>) {
+        let Site { broker, disk, .. } = &mut self.sites[site];
+        while let Some(commit) = broker.take_commit() {
+            commit.records.iter().for_each(|record| disk.apply(record));
+            broker.handle(NOW, Input::Committed { number: commit.number }, outputs);
+        }
+        for output in outputs.drain(..) {
+            match output {
+                Output::Send { conn, packet } => {
+                    match (self.wire(conn).dialer, &mut self.held, packet) {
+                        (Some(_), Some(held), Packet::Publish(publish)) => {
+                            held.push_back((conn, publish));
+                        }
+                        (_, _, packet) => self.pass(conn, packet),
+                    }
+                }
+                Output::Close { conn, reason } => self.close(other(conn), reason),
+                Output::Dial { bridge, .. } if self.is_cut => {
+                    self.inputs
+                        .push_back((site, Input::DialFailed { bridge, reason: "cut".to_owned() }));
+                }
+                Output::Dial { bridge, .. } => {
+                    let conn = self.open(Some(site), self.sites[site].targets[bridge.0]);
+                    self.inputs.push_back((site, Input::Dialled { bridge, conn }));
+                }
+                Output::Event(event) => self.events.push((site, event)),
+                Output::Pause { .. } | Output::Resume { .. } => {}
+            }
+        }
+    }
+}
+
+fn wire_of(conn: ConnId) -> usize {
+    usize::try_from(conn.0 / 2).expect("the index of a wire")
+}
+
+fn other(conn: ConnId) -> ConnId {
+    ConnId(conn.0 ^ 1)
+}

@@ -1,0 +1,83 @@
+//! A simulated run of mosquitto's files says first why something does not work.
+
+use std::process::Command;
+
+const SCENARIO: &str = r#"
+title = "T"
+step = [{ wait = 1 }, { cut = "up" }, { publish = { program = "c", count = 100 } }, { wait = 1 }, { mend = "up" }, { wait = 31 }]
+board = [
+    { name = "far", conf = "far.conf", program = [{ name = "t", kind = "tally" }] },
+    { name = "near", conf = "near.conf", program = [
+        { name = "c", kind = "counter", rate = 0 },
+        { name = "meter", kind = "client", publish = [{ topic = "home/config", payload = '{"t": "home/state"}' }] },
+    ] },
+]
+"#;
+
+fn twinboard(arguments: &[&str]) -> (String, bool) {
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_twinboard")).args(arguments).output().expect("it starts");
+    (
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        output.status.success(),
+    )
+}
+
+#[test]
+fn the_cause_comes_first() {
+    for (engine, bridge, expected, passes) in [
+        ("native", "topic count out 2", "kept    every promise", true),
+        (
+            "mosquitto",
+            "topic count out 2",
+            "cause   4 times: far dropped count of lab.up: more are in flight",
+            false,
+        ),
+        (
+            "mosquitto",
+            "topic count out 2\nnotifications_local_only true",
+            "kept    every promise",
+            true,
+        ),
+        (
+            "mosquitto",
+            "topic count both 1\ntry_private false",
+            "cause   100 times: count came back to near as an echo",
+            true,
+        ),
+        ("native", "topic home/# out 1 \"\" a/", "its payload still names `home/state`", true),
+        (
+            "native",
+            "topic x in 1\nbridge_protocol_version mqttv50",
+            "set a Session Expiry Interval",
+            true,
+        ),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let near = format!(
+            "listener 1884 127.0.0.1\nallow_anonymous true\nconnection up\naddress localhost:1883\n{bridge}\n"
+        );
+        for (name, text) in [
+            ("scenario.toml", SCENARIO),
+            ("far.conf", "listener 1883 127.0.0.1\nallow_anonymous true\n"),
+            ("near.conf", &near),
+        ] {
+            std::fs::write(folder.path().join(name), text).expect("a file");
+        }
+        let (text, passed) =
+            twinboard(&["sim", &folder.path().to_string_lossy(), "--engine", engine]);
+        let first = text.lines().find(|line| {
+            ["  cause", "  kept", "  broken"].iter().any(|start| line.starts_with(start))
+        });
+        assert!(
+            first.is_some_and(|line| line.contains(expected)) && passed == passes,
+            "{bridge}\n{text}"
+        );
+    }
+}
+
+#[test]
+fn a_sensor_that_changes_at_the_moment_of_the_verdict_breaks_no_promise() {
+    let (text, passed) = twinboard(&["sim", "greenhouse", "--seeds", "79..80"]);
+    assert!(passed, "{text}");
+}
