@@ -198,7 +198,13 @@ fn mosquitto_reads_the_same_lines() {
             .expect("mosquitto")
             .status
             .success();
-        let findings = lint::check_confs(&[("m.conf".to_owned(), text.clone())].into());
+        // Without bridges nothing is simulated.
+        let (mut conf, mistakes) = Config::read("m.conf", text, "host");
+        conf.settings.bridges.clear();
+        let findings = lint::check(&lint::System {
+            nodes: vec![lint::Node { name: "m".to_owned(), conf, clients: Vec::new() }],
+            mistakes,
+        });
         starts
             == findings.iter().any(|found| {
                 found.severity == Severity::Error && !found.message.contains("cannot be read")

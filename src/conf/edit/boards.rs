@@ -122,6 +122,7 @@ impl Folder {
     }
 
     /// Changes the engine of a board, if this makes a difference in simulated time.
+    #[cfg(feature = "live")]
     pub(crate) fn set_simulated_engine(
         &mut self,
         board: &str,

@@ -132,7 +132,7 @@ impl Kind {
         }
         if text.len() > usize::from(u16::MAX) {
             remarks.push(Mistake::refused("the value has more than 65,535 bytes", "shorten it"));
-        } else if text.contains(char::is_control) {
+        } else if text.contains(char::is_control) && !option.ends_with("plugin") {
             remarks.push(Mistake::refused("the value has a control character", "remove it"));
         } else {
             remarks.extend(decoration(text));
