@@ -17,5 +17,6 @@ fi
 mkdir -p "$target/page"
 "$tools/bin/wasm-bindgen" --target web --no-typescript --out-name twinboard \
     --out-dir "$target/page" "$target/$platform/web/twinboard-web.wasm"
-cp assets/web/index.html "$target/page/"
+bytes=$(($(wc -c <"$target/page/twinboard_bg.wasm")))
+sed "s/data-bytes=\"\"/data-bytes=\"$bytes\"/" assets/web/index.html >"$target/page/index.html"
 ls -l "$target/page"

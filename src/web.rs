@@ -109,12 +109,13 @@ fn main() {
             Ok(Box::new(page) as Box<dyn eframe::App>)
         };
         let started = WebRunner::new().start(canvas, options, Box::new(open)).await;
-        let text = match started {
-            Ok(()) => String::new(),
-            Err(why) => format!("Twinboard cannot start in this browser: {why:?}"),
-        };
-        if let Some(message) = element::<HtmlElement>("message") {
-            message.set_text_content(Some(&text));
+        if let (Err(why), Some(details)) = (&started, element::<HtmlElement>("details")) {
+            details.set_text_content(Some(&why.as_string().unwrap_or_else(|| format!("{why:?}"))));
+        }
+        let event = web_sys::Event::new(if started.is_ok() { "started" } else { "failed" });
+        if let (Ok(event), Some(start)) = (event, element::<HtmlElement>("start")) {
+            // An event that was just made can be sent.
+            let _ = start.dispatch_event(&event);
         }
     });
 }

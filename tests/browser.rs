@@ -24,6 +24,9 @@ use twinboard::run::timeline::Timeline;
 /// How long the page may take for anything. Continuous integration has a slow machine without a graphics card.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
+/// A narrower screen is that of a phone, and is touched.
+const PHONE_WIDTH: u32 = 600;
+
 /// A program that runs until the test ends.
 struct Server {
     child: Child,
@@ -65,12 +68,13 @@ struct Chromium {
 impl Chromium {
     fn start([width, height]: [u32; 2]) -> Self {
         let driver = Server::start("chromedriver", &["--port=0"], "successfully on port ");
+        let is_phone = width < PHONE_WIDTH;
         let options = json!({
             "args": [
                 "--headless=new", "--no-sandbox", "--use-angle=swiftshader", "--enable-unsafe-swiftshader",
             ],
             "mobileEmulation": {
-                "deviceMetrics": { "width": width, "height": height, "pixelRatio": 1, "touch": true },
+                "deviceMetrics": { "width": width, "height": height, "pixelRatio": 1, "touch": is_phone, "mobile": is_phone },
             },
         });
         let capabilities = json!({ "alwaysMatch": { "goog:chromeOptions": options } });
@@ -119,7 +123,7 @@ impl Chromium {
         self.ask("POST", "/url", &json!({ "url": address }));
     }
 
-    /// Touches the button with this name.
+    /// Touches or clicks the button with this name.
     fn touch(&self, button: &str) {
         let [x, y] = place(button, self.size);
         let moves = json!({ "type": "pointerMove", "duration": 0, "x": x, "y": y });
@@ -128,11 +132,25 @@ impl Chromium {
             json!({ "type": "pointerDown", "button": 0 }),
             json!({ "type": "pointerUp", "button": 0 }),
         );
+        let kind = if self.size[0] < PHONE_WIDTH { "touch" } else { "mouse" };
         let actions = json!([{
-            "type": "pointer", "id": "finger", "parameters": { "pointerType": "touch" },
+            "type": "pointer", "id": kind, "parameters": { "pointerType": kind },
             "actions": [moves, down, pause, up, pause],
         }]);
         self.ask("POST", "/actions", &json!({ "actions": actions }));
+    }
+
+    fn run(&self, script: &str) -> Value {
+        self.ask("POST", "/execute/sync", &json!({ "script": script, "args": [] }))
+    }
+
+    /// Waits until a script returns true.
+    fn wait_until(&self, script: &str) {
+        let started = Instant::now();
+        while self.run(script) != true {
+            assert!(started.elapsed() < TIMEOUT, "{script}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
     }
 
     /// Waits until the title or the address of the page is as expected, and returns it.
@@ -197,10 +215,10 @@ fn use_the_page(address: &str, size: [u32; 2]) {
     let chromium = Chromium::start(size);
     chromium.open(address);
     let first = chromium.wait_for("/title", |title| delivered(title).is_some());
-    chromium.touch("Click sensor 2 of card1_monitor");
+    chromium.touch("Click sensor 2 of Card 1 monitor");
     chromium.wait_for("/title", |title| delivered(title) > delivered(&first));
     chromium.touch("Cut cable bridge_to_broker1");
-    chromium.touch("Click sensor 2 of card1_monitor");
+    chromium.touch("Click sensor 2 of Card 1 monitor");
     chromium.wait_for("/title", |title| title.ends_with(" way"));
     chromium.touch("Cut cable bridge_to_broker1");
     chromium.wait_for("/title", |title| delivered(title).is_some());
@@ -252,11 +270,71 @@ fn use_the_page(address: &str, size: [u32; 2]) {
     assert_eq!(site.hosts.len(), 2);
 }
 
-#[test]
-fn the_page_works_by_touch_on_a_phone_and_on_a_large_screen() {
+/// Returns the address of the page, too.
+fn serve() -> (Server, String) {
     let program = env!("CARGO_BIN_EXE_twinboard");
     let server = Server::start(program, &["web", "--listen", "127.0.0.1:0"], "http://localhost:");
     let address = format!("http://localhost:{}/", server.port);
+    (server, address)
+}
+
+#[test]
+fn the_page_works_by_touch_on_a_phone_and_with_a_mouse_on_a_large_screen() {
+    let (_server, address) = serve();
     use_the_page(&address, [1340, 1060]);
     use_the_page(&address, [390, 844]);
+}
+
+#[test]
+fn a_reload_keeps_the_edits_and_the_size() {
+    let (_server, address) = serve();
+    let chromium = Chromium::start([1340, 1060]);
+    let reload = || {
+        chromium.ask("POST", "/refresh", &json!({}));
+        chromium.wait_for("/title", |title| delivered(title).is_some())
+    };
+    chromium.open(&address);
+    let first = chromium.wait_for("/title", |title| delivered(title).is_some());
+    chromium.touch("Add board");
+    let keys = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": "\u{e007}" }));
+    let enter = json!({ "actions": [{ "type": "key", "id": "keys", "actions": keys }] });
+    chromium.wait_until("return document.activeElement.tagName === 'INPUT'");
+    chromium.ask("POST", "/actions", &enter);
+    chromium.wait_for("/title", |title| delivered(title) > delivered(&first));
+    reload();
+    chromium.touch("Save run");
+    let link = chromium.wait_for("/url", |url| url.contains("#tb1:"));
+    assert_eq!(RunSpec::read(&link).expect("a run").to_system().expect("a system").hosts.len(), 3);
+
+    reload();
+    chromium.touch("A+");
+    let is_enlarged = "return localStorage.zoom === '1.5'";
+    chromium.wait_until(is_enlarged);
+    reload();
+    // The new page saves the size that it has.
+    chromium.run("localStorage.removeItem('zoom'); dispatchEvent(new Event('blur'))");
+    chromium.wait_until(is_enlarged);
+}
+
+#[test]
+fn the_page_shows_how_far_it_has_loaded_and_why_it_cannot_start() {
+    let (_server, address) = serve();
+    let chromium = Chromium::start([390, 844]);
+    let devtools = |command: &str, parameters: Value| {
+        chromium.ask("POST", "/goog/cdp/execute", &json!({ "cmd": command, "params": parameters }));
+    };
+    let start = "return document.getElementById('start').hidden ? '' : document.body.innerText";
+    chromium.open(&address);
+    chromium.wait_until("return document.getElementById('start').hidden");
+    assert_eq!(chromium.run("return document.getElementById('progress').value"), 1);
+
+    let without = |script: &str, expected: &str| {
+        devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": script }));
+        chromium.open(&address);
+        chromium.wait_for("/title", |title| title == "Twinboard cannot start");
+        let text = chromium.run(start).to_string();
+        assert!(text.contains(expected) && text.contains("Try again"), "{text}");
+    };
+    without("fetch = async () => new Response('', { status: 404 })", "status 404");
+    without("HTMLCanvasElement.prototype.getContext = () => null", "needs WebGL");
 }

@@ -87,7 +87,8 @@ const ONE_WINDOW: &str = "TWINBOARD_ONE_WINDOW";
 /// Leaves out warnings that do not concern users. On Wayland, for example, each window warns that one of two ways to
 /// the clipboard is missing.
 const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off,sctk_adwaita=off,\
-                                  arboard=error,egui_winit::clipboard=error";
+                                  arboard=error,egui_winit::clipboard=error,\
+                                  egui_system_font_provider=error";
 
 #[derive(Debug, Subcommand)]
 enum Command {

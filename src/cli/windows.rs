@@ -33,7 +33,7 @@ pub(crate) struct Windows {
     scenario: Scenario,
     #[command(flatten)]
     scenario_args: ScenarioArgs,
-    /// Show the monitors inside the Lab's window (F9 switches)
+    /// Open only the Lab, whose map has all sensors (F9 switches)
     #[arg(long, env = ONE_WINDOW, hide_env = true)]
     one_window: bool,
 }
@@ -160,7 +160,7 @@ pub(super) struct SimWindows {
     /// Open the windows, with a bar to pause, step, go back, change the speed, and save the run
     #[arg(long, conflicts_with_all = ["tui", "report", "output", "paths", "trace", "pcapng"])]
     pub(super) windows: bool,
-    /// With --windows: show the monitors inside the Lab's window (F9 switches)
+    /// With --windows: open only the Lab, whose map has all sensors (F9 switches)
     #[arg(long, requires = "windows")]
     one_window: bool,
 }

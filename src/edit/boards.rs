@@ -57,7 +57,9 @@ impl Folder {
             _ => String::new(),
         };
         let conf = format!(
-            "listener {port} 127.0.0.1\nallow_anonymous true\n\npersistence true\npersistence_file {name}.db\n{limits}"
+            "listener {port} 127.0.0.1\nallow_anonymous true\n\npersistence true\npersistence_file {name}.db\n\
+             # Without these two lines, mosquitto loses its newest messages with its power.\n\
+             autosave_on_changes true\nautosave_interval 1\n{limits}"
         );
         self.paste_board(&text)?;
         self.files.insert(format!("{name}.conf"), conf);

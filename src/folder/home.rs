@@ -12,6 +12,8 @@ use crate::copies::originals::Originals;
 
 /// It has the [`Home`], beside `scenario.toml`.
 pub(crate) const HOME_FILE: &str = "machines.json";
+/// In a draft: the folder that it came from, and the texts of the files there.
+pub(crate) const ORIGIN_FILE: &str = "origin.json";
 pub(crate) const LOGINS_FILE: &str = "machines/logins.txt";
 
 /// What the real machines have, and the lab has not. It gets into no link.
@@ -26,7 +28,7 @@ pub(crate) struct Home {
 pub(crate) fn has_secrets(name: &str, text: &str) -> bool {
     let has_secret_line =
         || is_conf(name.as_ref()) && replace_secrets(text, |_| String::new()) != text;
-    [HOME_FILE, LOGINS_FILE].iter().any(|file| Path::new(file).ends_with(name))
+    [HOME_FILE, ORIGIN_FILE, LOGINS_FILE].iter().any(|file| Path::new(file).ends_with(name))
         || ["PRIVATE KEY", ":$6$", ":$7$", ":$argon2"].iter().any(|sign| text.contains(sign))
         || ["passw", "psk"].iter().any(|sign| name.contains(sign))
         || (name == SCENARIO_FILE && text.contains("password"))

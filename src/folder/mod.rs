@@ -111,6 +111,14 @@ impl Folder {
         }
     }
 
+    /// Forgets the real files, and so the passwords, of brokers that the system no longer has.
+    pub(crate) fn forget_removed_brokers(&mut self) {
+        Arc::make_mut(&mut self.home)
+            .originals
+            .brokers
+            .retain(|file, _| self.files.contains_key(file));
+    }
+
     /// The text of [`SCENARIO_FILE`].
     #[must_use]
     pub fn scenario(&self) -> &str {

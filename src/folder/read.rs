@@ -118,7 +118,11 @@ impl Folder {
         named.chain(joined.included.into_iter().filter(|(path, _)| is_inside(path))).collect()
     }
 
-    fn with_home(name: &str, mut files: BTreeMap<String, String>) -> Result<Self, Mistake> {
+    /// A scenario from its own files, which may have `machines.json` among them.
+    pub(crate) fn with_home(
+        name: &str,
+        mut files: BTreeMap<String, String>,
+    ) -> Result<Self, Mistake> {
         let home = files
             .remove(HOME_FILE)
             .filter(|text| text.contains("\"originals\""))

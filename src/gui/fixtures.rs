@@ -1,13 +1,36 @@
-//! A snapshot for the tests of the windows, its clock, and a storage in memory. It starts no world.
+//! For the tests of the windows: a harness, snapshots and their clock, a dropped file, and a storage in memory.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use egui_kittest::{Harness, HarnessBuilder};
+
 use super::widgets::clock::Clock;
+use super::widgets::theme;
 use crate::system::run_control::{RunStatus, Speed};
 use crate::world::Snapshot;
 pub(crate) use crate::world::fixtures::*;
+
+/// A window of this size, with the fonts and the look of the program.
+pub(crate) fn harness<State>(size: egui::Vec2) -> HarnessBuilder<State> {
+    Harness::builder().with_size(size).with_context_setup(theme::install)
+}
+
+/// The path and the text of a file that is dropped on a window.
+#[derive(Debug)]
+pub(crate) struct Dropped(pub &'static str, pub &'static str);
+
+impl egui::DroppedFile for Dropped {
+    fn path(&self) -> &Path {
+        Path::new(self.0)
+    }
+
+    fn bytes(&self) -> Result<Vec<u8>, String> {
+        Ok(self.1.into())
+    }
+}
 
 /// What the windows keep between two starts.
 #[derive(Default)]

@@ -1,8 +1,8 @@
 //! The windows: they read a [`Snapshot`](crate::world::Snapshot) and send
-//! [`Command`](crate::system::Command)s. They open no socket. Only `build/saving.rs` uses the disk, to save a system.
+//! [`Command`](crate::system::Command)s. They open no socket. Only `build` uses the disk, to save a system.
 //!
 //! ```text
-//! world --- Arc<Snapshot> ---> App --- ProgramWindow ---> monitor, display, numbers
+//! world --- Arc<Snapshot> ---> App --- ProgramWindow ---> sensors, numbers
 //!                               |----- Snapshot -------> lab
 //! world <----- Command ------ Outbox <--- clicks, keys
 //! ```
@@ -22,8 +22,6 @@ mod editor;
 #[cfg(test)]
 mod fixtures;
 mod lab;
-#[cfg(test)]
-mod layout_tests;
 mod lesson;
 mod map;
 mod panels;

@@ -362,7 +362,7 @@ impl Fix {
     }
 
     /// What to do, for a reader who looks at the file `here`.
-    pub(super) fn words(&self, here: &str) -> String {
+    pub(crate) fn words(&self, here: &str) -> String {
         let is_one = |one: &Edit, other: &Edit| {
             let is_added =
                 matches!((&one.action, &other.action), (Action::AddBelow(_), Action::AddBelow(_)));

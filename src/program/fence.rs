@@ -24,6 +24,11 @@ pub fn is_internal(topic: &Topic) -> bool {
     topic.is_dollar() || topic.as_str().starts_with(INTERNAL_TOPICS)
 }
 
+/// Whether a topic or a filter is that of a fence. The windows do not show these.
+pub(crate) fn is_fence(topic: &str) -> bool {
+    topic.strip_prefix(INTERNAL_TOPICS).is_some_and(|rest| rest.starts_with("fence/"))
+}
+
 /// The fence of one client.
 #[derive(Debug, Clone)]
 pub struct Fence {

@@ -92,7 +92,7 @@ pub enum Input {
     Toggle(SensorName),
     /// A script or a test sets a sensor: to OK (true), to KO (false) or to another value.
     Set(SensorName, Value),
-    /// A counter is to publish this many more numbers at once.
+    /// A counter is to publish this many more numbers at once. A board with sensors publishes its states again.
     PublishNumbers(u64),
     /// The program's deadline has passed.
     Time,

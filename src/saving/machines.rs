@@ -175,9 +175,14 @@ impl Folder {
         self.files_of(|own| own.board.machine.is_some())
     }
 
-    /// The brokers of the real machines, as `check` would find them. A board without a machine gets its usual address.
+    /// The same for all machines. A board without one gets its usual address.
+    pub(crate) fn all_machine_files(&self) -> BTreeMap<String, String> {
+        self.files_of(|_| true)
+    }
+
+    /// The brokers of the real machines, as `check` would find them.
     pub(crate) fn machine_project(&self) -> Project {
-        let files = self.files_of(|_| true);
+        let files = self.all_machine_files();
         let tree = Tree::in_memory(&files);
         let mains = files.keys().filter(|name| name.ends_with("/mosquitto.conf"));
         let mains: Vec<_> = mains.map(|name| (tree.clone(), Some(name.into()))).collect();

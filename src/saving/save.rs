@@ -92,6 +92,25 @@ pub fn forget(path: &Path) {
     }
 }
 
+/// For each line of a copy, the index of that in the original.
+fn places<T: Ord + std::hash::Hash>(original: &[T], copy: &[T]) -> Vec<Option<usize>> {
+    let mut places = vec![None; copy.len()];
+    for hunk in capture_diff_slices(Algorithm::Patience, copy, original) {
+        let (in_copy, in_original) = (hunk.old_range(), hunk.new_range());
+        if in_copy.len() == in_original.len() {
+            places[in_copy].iter_mut().zip(in_original).for_each(|(place, at)| *place = Some(at));
+        }
+    }
+    places
+}
+
+/// The number that a line of a copy has in the original. For a line that only the copy has, it is that of the line before.
+pub(crate) fn line_in_original(original: &str, copy: &str, line: usize) -> usize {
+    let [original, copy] =
+        [original, copy].map(|text| text.lines().map(str::trim_end).collect::<Vec<_>>());
+    places(&original, &copy).into_iter().take(line).flatten().last().map_or(1, |index| index + 1)
+}
+
 /// Changes the lines of a file that were changed in its copy. The copy has other ports and addresses.
 ///
 /// # Errors
@@ -103,14 +122,7 @@ pub fn merge(original: &str, copy: &str, edited: &str) -> Result<String, String>
     let end = line_end(original);
     let (original, copy, edited) = (split(original), split(copy), split(edited));
     let (old, base, new) = (plain(&original), plain(&copy), plain(&edited));
-    // For each line of the copy, that of the original.
-    let mut places = vec![None; base.len()];
-    for hunk in capture_diff_slices(Algorithm::Patience, &base, &old) {
-        let (in_copy, in_original) = (hunk.old_range(), hunk.new_range());
-        if in_copy.len() == in_original.len() {
-            places[in_copy].iter_mut().zip(in_original).for_each(|(place, at)| *place = Some(at));
-        }
-    }
+    let places = places(&old, &base);
     let mut merged = original.clone();
     for hunk in capture_diff_slices(Algorithm::Patience, &base, &new).into_iter().rev() {
         if hunk.tag() == DiffTag::Equal {

@@ -24,7 +24,7 @@ pub enum Command {
     Toggle { program: NodeName, sensor: SensorName },
     /// Sets a sensor to OK (true), to KO (false) or to another value.
     Set { program: NodeName, sensor: SensorName, value: Value },
-    /// Makes a counter publish `count` more numbers at once.
+    /// Makes a counter publish `count` more numbers at once, or a board with sensors its states again.
     Publish { program: NodeName, count: u64 },
     /// Publishes a message over the MQTT connection of a program.
     Message { program: NodeName, message: Message },

@@ -144,9 +144,12 @@ fn publish_more<W: WorldBackend>(
 ) -> Result<(), String> {
     let node = world.system().node_index(program)?;
     match &world.system().node(node).role {
-        Role::Program(settings) if settings.setup.can("publish") => {}
+        Role::Program(settings)
+            if settings.setup.can("publish") || settings.setup.can("republish") => {}
         Role::Program(_) | Role::Broker(_) | Role::Balancer(_) => {
-            return Err(format!("{program} is not a counter: only a counter publishes numbers"));
+            return Err(format!(
+                "{program} is not a counter and has no sensors, so it has nothing to publish"
+            ));
         }
     }
     send_input(world, program, Input::PublishNumbers(count))

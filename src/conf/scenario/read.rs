@@ -467,6 +467,10 @@ impl ScenarioReader<'_> {
         Some(condition)
     }
 
+    pub(super) fn program_can(&self, program: &str, word: &str) -> bool {
+        self.programs.get(program).and_then(Option::as_ref).is_some_and(|setup| setup.can(word))
+    }
+
     /// Checks that a program exists, and that its kind has an action or a condition.
     pub(super) fn check_word(&mut self, at: usize, program: &str, word: &str) {
         if self.check_program(at, program).is_none_or(|setup| setup.can(word)) {

@@ -292,7 +292,9 @@ impl ScenarioReader<'_> {
             | StepAction::EndSession { board, .. } => self.check_board(at, board),
             StepAction::Cable { command, .. } => self.check_cable_command(at, command),
             StepAction::Publish { program, count } => {
-                self.check_word(at, program, "publish");
+                if !self.program_can(program, "republish") {
+                    self.check_word(at, program, "publish");
+                }
                 if !PUBLISH_COUNT.contains(count) {
                     let (first, last) = (PUBLISH_COUNT.start(), PUBLISH_COUNT.end());
                     let what = format!("`count` is {first} to {last}, not {count}");

@@ -16,9 +16,10 @@ use std::collections::BTreeMap;
 use egui::{Pos2, Rect, Vec2, pos2, vec2};
 use serde::{Deserialize, Serialize};
 
-use crate::gui::boards::dock::{COLUMN_WIDTH, share_height};
-use crate::gui::boards::monitor::low_height;
-use crate::gui::widgets::theme::{self, NARROW};
+use crate::gui::boards::sensors;
+use crate::gui::widgets::text::times;
+use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::{NARROW, Sizes};
 use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
@@ -70,12 +71,16 @@ pub(crate) struct Arrangement {
     pub lab: Geometry,
 }
 
+/// A window with many sensors can be made as low as this, and scrolls then; in points.
+const SCROLLING_HEIGHT: f32 = 260.0;
 /// Height of a window's title bar in points, a little more than most systems need.
 const TITLE_BAR: f32 = 38.0;
 const GAP: f32 = 6.0;
+/// The width of the windows beside the Lab, in points.
+const COLUMN_WIDTH: f32 = 330.0;
 /// A work area that is lower than this has no room for the Lab below the monitors.
 const HIGH: f32 = 1000.0;
-/// From this size on, one window shows the dual board's monitors beside the map.
+/// From this size on, one window shows the whole map of the dual board above the tabs.
 const SMALLEST_WINDOW: Vec2 = vec2(970.0, 560.0);
 /// The usual height of a panel, for desktops that do not tell it.
 const PANEL: f32 = 32.0;
@@ -92,7 +97,7 @@ pub(crate) fn default_size(program: &ProgramView) -> Vec2 {
 /// A smaller window would clip its text.
 pub(crate) fn min_size(program: &ProgramView) -> Vec2 {
     let (width, height) = program.setup.facts.window.least;
-    vec2(width.into(), height.into())
+    vec2(width.into(), f32::from(height).max(sensors_height(program).min(SCROLLING_HEIGHT)))
 }
 
 /// The size of the Lab if it is the only window in a work area of this size.
@@ -153,7 +158,11 @@ pub(crate) fn can_separate(snapshot: &Snapshot, screen: Option<Screen>) -> bool 
 
 /// The height of a window that shows all sensors of its program.
 fn least_height(program: &ProgramView) -> f32 {
-    min_size(program).y.max(low_height(program) + theme::window_frame().total_margin().sum().y)
+    min_size(program).y.max(sensors_height(program))
+}
+
+fn sensors_height(program: &ProgramView) -> f32 {
+    sensors::least_height(program, Sizes::DESKTOP) + theme::window_frame().total_margin().sum().y
 }
 
 /// The windows side by side, together as wide as the Lab below them.
@@ -194,6 +203,12 @@ fn beside(programs: &[&ProgramView], area: Rect) -> Option<Arrangement> {
     });
     let lab = Geometry { pos: Some(area.min), size: lab };
     Some(Arrangement { monitors: monitors.collect(), lab })
+}
+
+/// Gives each window its least height, and an equal part of the room that is left.
+fn share_height(least: &[f32], room: f32) -> Vec<f32> {
+    let more = ((room - least.iter().sum::<f32>()) / times(least.len())).floor().max(0.0);
+    least.iter().map(|height| height + more).collect()
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Options {
     /// The scenario's name, for the Lab's title bar: "Twinboard - NAME".
     pub title: String,
-    /// Whether the monitors start docked in the Lab.
+    /// Whether the Lab starts as the only window.
     pub one_window: bool,
     /// The file for window sizes and positions. `None` is the default place of the system.
     pub settings_file: Option<PathBuf>,

@@ -150,7 +150,7 @@ impl Geometries {
         }
     }
 
-    /// Makes the Lab large enough for the docked monitors.
+    /// Makes the Lab large enough to be the only window.
     pub(crate) fn dock(&mut self, ctx: &Context) {
         self.on_all_closed();
         self.undocked = geometry_of(ctx, ViewportId::ROOT);

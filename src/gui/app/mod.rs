@@ -21,6 +21,8 @@ mod platform;
 pub mod screen;
 #[cfg(not(target_arch = "wasm32"))]
 pub(super) mod start;
+#[cfg(test)]
+pub(super) mod test_app;
 #[cfg(target_os = "linux")]
 mod wayland_loop;
 pub(super) mod web_page;
@@ -39,15 +41,15 @@ use egui::{
 use self::feed::Feed;
 use self::geometries::{Geometries, viewport};
 use super::boards::content::show_content;
+use super::boards::keys;
 use super::boards::open_windows::Windows;
 use super::boards::program_window::ProgramWindow;
-use super::boards::{dock, inactive};
 use super::build::Source;
 use super::dialogs::chooser::{Choice, Scenarios};
-use super::lab::{Lab, LabRequest};
+use super::lab::{Lab, LabRequest, Now};
 use super::widgets::clock::Clock;
 use super::widgets::outbox::{AppRequest, Outbox};
-use super::widgets::theme;
+use super::widgets::{IN_BROWSER, theme};
 use crate::conf::scenario::lesson::Lesson;
 use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
@@ -66,8 +68,9 @@ pub(crate) struct App {
     latest: Option<(Arc<Snapshot>, Clock)>,
     windows: Windows,
     pub(super) lab: Lab,
+    /// Whether the Lab is the only window.
     docked: bool,
-    pub(super) geometries: Geometries,
+    geometries: Geometries,
     quitting: bool,
     theme: Option<egui::Theme>,
     /// Gets the scenario that the user wants to open next.
@@ -114,7 +117,7 @@ impl App {
         self.docked = false;
     }
 
-    /// Shows an error above the map.
+    /// Shows an error in the line at the bottom.
     pub(crate) fn show_error(&mut self, text: String) {
         self.lab.command_failed(text);
     }
@@ -137,34 +140,23 @@ impl App {
         }
     }
 
-    /// Draws the Lab and, unless they are docked, opens the other windows.
+    /// Draws the Lab and, unless it is the only one, opens the other windows.
     pub(crate) fn show(&mut self, ui: &mut Ui) {
-        if ui.input(|input| input.key_pressed(Key::F9)) {
-            self.outbox.request(AppRequest::ToggleDock);
+        if !IN_BROWSER && ui.input(|input| input.key_pressed(Key::F9)) {
+            self.outbox.request(AppRequest::ToggleWindows);
         }
         repaint_after_resize(ui.ctx());
-        let frame = theme::window_frame();
+        let panel = CentralPanel::default().frame(egui::Frame::NONE);
         let Some((snapshot, clock)) = self.latest.clone() else {
-            CentralPanel::default().frame(frame).show(ui, |ui| {
-                ui.centered_and_justified(|ui| ui.label("Starting…"));
-            });
+            panel.show(ui, |ui| ui.centered_and_justified(|ui| ui.label("Starting…")));
             return;
         };
         if !self.geometries.are_placed() {
             self.place_windows(ui.ctx(), &snapshot);
         }
-        let request = CentralPanel::default()
-            .frame(frame)
-            .show(ui, |ui| {
-                let Self { lab, outbox, windows, docked, .. } = self;
-                if !*docked {
-                    return lab.show(ui, &snapshot, clock, outbox, false);
-                }
-                dock::show(ui, &snapshot, clock, outbox, windows, |ui| {
-                    lab.show(ui, &snapshot, clock, outbox, true)
-                })
-            })
-            .inner;
+        let now =
+            Now { snapshot: &snapshot, clock, outbox: &self.outbox, is_only_window: self.docked };
+        let request = panel.show(ui, |ui| self.lab.show(ui, now)).inner;
         match request {
             None => {}
             Some(LabRequest::Arrange) => {
@@ -223,7 +215,7 @@ impl App {
         let can_separate = || arrangement::can_separate(snapshot, self.geometries.screen);
         if !is_lesson && !self.docked {
             self.docked = was_docked.unwrap_or_else(|| !can_separate());
-            self.lab.tells_of_one_window = self.docked && was_docked.is_none();
+            self.lab.hints.tells_of_one_window = self.docked && was_docked.is_none();
         }
         if was_docked != Some(self.docked) {
             self.geometries.place_lab(ctx, snapshot, self.docked || is_lesson);
@@ -247,16 +239,16 @@ impl App {
                 if !snapshot.system.windows {
                     self.windows.hide(&program);
                 } else if self.windows.close(&program, snapshot) {
+                    self.lab.window_closed(program.clone());
                     self.outbox.send(Command::Node { node: program, action: Action::Stop });
                 }
             }
             AppRequest::Reopen(program) => self.windows.reopen(&program),
             AppRequest::OwnWindow(program) => self.windows.open(&program),
-            AppRequest::Hide(program) => self.windows.hide(&program),
-            AppRequest::ToggleDock => {
+            AppRequest::ToggleWindows => {
                 let Some((snapshot, _)) = &self.latest else { return };
                 self.docked = !self.docked;
-                self.lab.tells_of_one_window = false;
+                self.lab.hints.tells_of_one_window = false;
                 if self.docked {
                     self.geometries.dock(ctx);
                 } else {
@@ -294,7 +286,7 @@ impl App {
             ctx.show_viewport_deferred(viewport(&program.name), builder, move |ui, class| {
                 let Some((snapshot, clock)) = feed.newest() else { return };
                 if let Some(window) = ProgramWindow::find(&snapshot, clock, &name) {
-                    show_window(ui, &window, &outbox);
+                    show_window(ui, &snapshot, &window, &outbox);
                 }
                 // A browser cannot wait, and there all windows are part of one frame.
                 if class == ViewportClass::Deferred
@@ -319,7 +311,7 @@ fn repaint_after_resize(ctx: &Context) {
     }
 }
 
-fn show_window(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+fn show_window(ui: &mut Ui, snapshot: &Snapshot, window: &ProgramWindow<'_>, outbox: &Outbox) {
     repaint_after_resize(ui.ctx());
     let (close, dock) =
         ui.input(|input| (input.viewport().close_requested(), input.key_pressed(Key::F9)));
@@ -327,11 +319,9 @@ fn show_window(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
         outbox.request(AppRequest::WindowClosed(window.program.name.clone()));
     }
     if dock {
-        outbox.request(AppRequest::ToggleDock);
+        outbox.request(AppRequest::ToggleWindows);
     }
-    let mut frame = theme::window_frame();
-    if inactive::is_inactive(window) {
-        frame = frame.fill(theme::palette(ui).inactive);
-    }
-    CentralPanel::default().frame(frame).show(ui, |ui| show_content(ui, window, outbox));
+    keys::handle(ui, snapshot, (Some(&window.program.name), None), outbox);
+    let panel = CentralPanel::default().frame(theme::window_frame());
+    panel.show(ui, |ui| show_content(ui, window, outbox));
 }

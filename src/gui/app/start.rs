@@ -6,6 +6,9 @@ use egui::{CentralPanel, ScrollArea, Ui, ViewportBuilder, ViewportCommand};
 
 use super::screen::{DisplayError, display_available};
 use crate::gui::dialogs::unclear_files::Question;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::space;
 use crate::project::{Choices, KnownAddress, UnclearAddress};
 
 /// Shows an error in a window of its own, until the user closes it.
@@ -17,7 +20,7 @@ pub fn show_error(text: &str) -> Result<(), DisplayError> {
     show(move |ui| {
         ui.heading("Twinboard cannot start");
         ScrollArea::vertical().max_height(320.0).show(ui, |ui| ui.label(&text));
-        ui.button("Close").clicked()
+        Button::primary("Close").clicked(ui)
     })
 }
 
@@ -44,6 +47,7 @@ fn show_question(mut question: Question) -> Result<Option<Choices>, DisplayError
     let answered = Arc::new(OnceLock::new());
     let result = Arc::clone(&answered);
     show(move |ui| {
+        ui.heading(question.title());
         question.show(ui);
         question.is_answered && result.set(question.answers.clone()).is_ok()
     })?;
@@ -61,7 +65,11 @@ fn show(mut content: impl FnMut(&mut Ui) -> bool + 'static) -> Result<(), Displa
         ..eframe::NativeOptions::default()
     };
     let show = move |ui: &mut Ui, _: &mut eframe::Frame| {
-        CentralPanel::default().show(ui, |ui| {
+        if !theme::is_installed(ui.ctx()) {
+            return;
+        }
+        let frame = egui::Frame::central_panel(ui.style()).inner_margin(space::L);
+        CentralPanel::default().frame(frame).show(ui, |ui| {
             if content(ui) {
                 ui.ctx().send_viewport_cmd(ViewportCommand::Close);
             }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use eframe::{Frame, Storage};
-use egui::{Context, DroppedFileHandle, Id, Modal, Ui, Visuals};
+use egui::{Context, DroppedFileHandle, Ui, Visuals};
 
 use super::App;
 use crate::conf::scenario::lesson::LESSON_FILE;
@@ -24,7 +24,7 @@ use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::lab::verdict::verdict_text;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::{dialog, theme};
 use crate::project::Choices;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
@@ -40,11 +40,12 @@ const FIRST: &str = "dual-board";
 const MAX_WAITING_COMMANDS: usize = 256;
 /// The time between two saves of the run that is shown.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
-/// The storage keys for the run that is shown, the unsaved systems, whether its time passes, and the lessons that were
-/// finished.
+/// The storage keys for the run that is shown, the unsaved systems, whether its time passes, the zoom, and the lessons
+/// that were finished.
 const RUN: &str = "run";
 const DRAFTS: &str = "drafts";
 const PLAYS: &str = "plays";
+const ZOOM: &str = "zoom";
 const LESSONS_DONE: &str = "lessons";
 /// The error of everything that needs a disk. No button leads to it.
 const NO_FILES: &str = "a page has no files";
@@ -90,6 +91,8 @@ pub struct Page {
     next: Arc<OnceLock<Choice>>,
     /// When the last frame was, in seconds.
     last_frame: Option<f64>,
+    /// How many edits there were, and the zoom, when the page was last saved.
+    saved: (u64, f32),
 }
 
 impl Page {
@@ -105,6 +108,9 @@ impl Page {
         browser: Browser,
     ) -> Result<Self, String> {
         theme::install(ctx);
+        if let Some(zoom) = storage.and_then(|storage| eframe::get_value(storage, ZOOM)) {
+            ctx.set_zoom_factor(zoom);
+        }
         let (address, link) = address.split_once('#').unwrap_or((address, ""));
         let stored = |key| storage.and_then(|storage| storage.get_string(key));
         let plays = link.is_empty() && stored(PLAYS).is_some();
@@ -194,6 +200,7 @@ impl Page {
             snapshots,
             next,
             last_frame: None,
+            saved: (0, ctx.zoom_factor()),
         })
     }
 
@@ -210,12 +217,9 @@ impl Page {
 
     fn show(&mut self, ui: &mut Ui) {
         self.app.show(ui);
-        if let Some((_, question)) = &mut self.question {
-            let modal = Modal::new(Id::unique("question")).show(ui.ctx(), |ui| question.show(ui));
-            if modal.should_close() {
-                self.question = None;
-            }
-        }
+        self.question.take_if(|(_, question)| {
+            dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui)).is_closed
+        });
         let is_answered = self.question.as_ref().is_some_and(|(_, question)| question.is_answered);
         if is_answered || !self.commands.is_empty() {
             ui.ctx().request_repaint();
@@ -353,7 +357,12 @@ impl eframe::App for Page {
 
     fn ui(&mut self, ui: &mut Ui, frame: &mut Frame) {
         self.show(ui);
-        if let Some(storage) = frame.storage_mut().filter(|_| self.app.lab.note_answers()) {
+        // A page can end at any time, and it saves by itself only while it paints frames.
+        let now = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
+        let is_changed = std::mem::replace(&mut self.saved, now) != now;
+        if let Some(storage) =
+            frame.storage_mut().filter(|_| self.app.lab.note_answers() || is_changed)
+        {
             self.save(storage);
             storage.flush();
         }
@@ -365,6 +374,7 @@ impl eframe::App for Page {
 
     fn save(&mut self, storage: &mut dyn Storage) {
         self.app.save(storage);
+        eframe::set_value(storage, ZOOM, &self.saved.1);
         self.keep_draft();
         eframe::set_value(storage, DRAFTS, &self.drafts);
         eframe::set_value(storage, LESSONS_DONE, &self.app.lessons_done());
@@ -390,14 +400,12 @@ impl eframe::App for Page {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
-    use egui::DroppedFile;
     use egui::accesskit::Role;
     use egui_kittest::Harness;
     use egui_kittest::kittest::{NodeT as _, Queryable as _};
 
     use super::*;
+    use crate::gui::fixtures::{self, Dropped};
 
     struct TestPage(Harness<'static, Page>);
 
@@ -421,9 +429,8 @@ mod tests {
                 },
             };
             let page = Page::new(&Context::default(), None, address, browser).expect("a page");
-            let harness = Harness::builder().with_size(egui::vec2(1340.0, 1060.0)).build_ui_state(
+            let harness = fixtures::harness(egui::vec2(1340.0, 1060.0)).build_ui_state(
                 |ui: &mut Ui, page: &mut Page| {
-                    theme::install(ui.ctx());
                     page.tick(ui.ctx(), None);
                     page.show(ui);
                 },
@@ -461,8 +468,11 @@ mod tests {
     #[test]
     fn a_page_plays_its_run_and_a_link_opens_it_at_the_same_moment() {
         let mut page = TestPage::open("http://localhost/");
-        page.buttons("Sensor 2: OK", true);
-        assert!(page.buttons("Sensor 2: KO", false) > 0, "the click has reached the program");
+        page.buttons("Click sensor 2 of Card 1 monitor, now OK", true);
+        assert!(
+            page.buttons("Click sensor 2 of Card 1 monitor, now KO", false) > 0,
+            "the click has reached the program"
+        );
         page.buttons("Pause the run", true);
         let was = page.0.state_mut().controller.snapshot();
         page.buttons("Save run", true);
@@ -476,19 +486,6 @@ mod tests {
             states.collect::<Vec<_>>()
         };
         assert_eq!((is.now, programs(&is)), (was.now, programs(&was)));
-    }
-
-    #[derive(Debug)]
-    struct Dropped(&'static str, &'static str);
-
-    impl DroppedFile for Dropped {
-        fn path(&self) -> &Path {
-            Path::new(self.0)
-        }
-
-        fn bytes(&self) -> Result<Vec<u8>, String> {
-            Ok(self.1.into())
-        }
     }
 
     #[test]
@@ -508,7 +505,7 @@ mod tests {
         ]);
         page.0.get_by_label("two").click();
         page.0.run_steps(20);
-        page.0.get_by_role_and_label(Role::Button, "Open").click();
+        page.0.get_all_by_role_and_label(Role::Button, "Open").last().expect("a button").click();
         page.0.run_steps(20);
         let snapshot = page.0.state_mut().controller.snapshot();
         // There would be a fourth host for a simulated broker.
@@ -518,10 +515,10 @@ mod tests {
     #[test]
     fn a_system_is_built_from_an_empty_map() {
         let mut page = TestPage::open("http://localhost/");
-        page.buttons("Open a scenario", true);
-        page.buttons("New, empty", true);
+        page.buttons("Open", true);
+        page.buttons("New system", true);
         for name in ["Garden", "House"] {
-            page.buttons("+ Board", true);
+            page.buttons("Add board", true);
             page.0.get_by_label("Name of the board").type_text(name);
             page.0.run_steps(2);
             page.0.key_press(egui::Key::Enter);
@@ -532,9 +529,9 @@ mod tests {
         // The other direction, too.
         page.0.get_by_role_and_label(Role::CheckBox, "garden/sensor1").click();
         page.0.run_steps(100);
-        page.buttons("Click sensor1 of garden_sensors", true);
+        page.buttons("Click sensor1 of Garden sensors", true);
         page.0.run_steps(100);
-        let way = "Show the way: house_reader got garden/sensor1 false, live";
+        let way = "House reader received garden/sensor1 false, live";
         assert_eq!(page.buttons(way, false), 1);
         // Three boards and bridges less, step by step, and all of it again.
         let shape = |page: &mut TestPage| {
@@ -558,12 +555,12 @@ mod tests {
     #[test]
     fn the_same_change_can_be_made_twice() {
         let mut page = TestPage::open("http://localhost/");
-        for button in ["Open a scenario", "New, empty", "+ Board", "Sensor board"] {
+        for button in ["Open", "New system", "Add board", "Sensor board"] {
             page.buttons(button, true);
         }
         for sensors in [1, 2, 3] {
             assert_eq!(page.buttons("Remove sensor ", false), sensors);
-            page.buttons("+ Sensor board_sensors", true);
+            page.buttons("Add sensor to ", true);
         }
     }
 
@@ -583,7 +580,7 @@ mod tests {
     fn a_damaged_link_is_an_error_beside_the_first_scenario() {
         let mut page = TestPage::open("http://localhost/#tb1:damaged");
         assert!(page.0.query_all_by_label_contains("this link cannot be opened").next().is_some());
-        assert!(page.buttons("Sensor 2:", false) > 0);
+        assert!(page.buttons("Click sensor 2", false) > 0);
     }
 
     #[test]
@@ -592,6 +589,6 @@ mod tests {
         page.buttons("Lessons", true);
         page.buttons("2. ", true);
         assert_eq!(page.0.state_mut().controller.snapshot().system.name, "topics");
-        assert!(page.buttons("Sensor", false) == 0 || page.buttons("Continue", false) > 0);
+        assert!(page.buttons("Next", false) > 0);
     }
 }

@@ -1,23 +1,57 @@
-//! Chooses what the window of a program shows.
+//! Chooses what the window of a program shows, and shows that of a program that does not run.
 
-use egui::Ui;
+use egui::{Label, RichText, Ui};
+use lucide_icons::Icon;
 
 use super::program_window::ProgramWindow;
-use super::{display, inactive, monitor, numbers};
-use crate::gui::widgets::outbox::Outbox;
+use super::{numbers, sensors};
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::outbox::{AppRequest, Outbox};
+use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::{radius, space};
+use crate::system::{Action, Command};
+use crate::world::snapshot::RunState;
 
 /// Shows a program's content, or why the program does not run.
 pub(crate) fn show_content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    if inactive::is_inactive(window) {
-        inactive::show(ui, window, outbox);
-        return;
-    }
-    let state = &window.program.state;
-    if !state.own_sensors.is_empty() {
-        monitor::show(ui, window, outbox);
-    } else if !state.remote_sensors.is_empty() {
-        display::show(ui, window, outbox);
+    ui.spacing_mut().item_spacing.y = space::XS;
+    if !window.runs() {
+        show_inactive(ui, window, outbox);
+    } else if window.program.state.sensors().next().is_some() {
+        sensors::show(ui, window, outbox);
     } else {
         numbers::show(ui, window, outbox);
     }
+}
+
+/// Shows why the program does not run, and a button to make it run.
+fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    let (name, node) = (window.heading(), window.program.name.clone());
+    let act = |action| Command::Node { node: node.clone(), action };
+    let (reason, button, command) = match &window.program.run {
+        _ if !window.power => {
+            let on = Command::Power { board: window.board.clone(), on: true };
+            (format!("{} has no power", window.board_title), "Power on", on)
+        }
+        RunState::Failed(reason) => {
+            (format!("{name} failed: {reason}"), "Start", act(Action::Start))
+        }
+        RunState::Frozen => (format!("{name} is frozen"), "Thaw", act(Action::Thaw)),
+        RunState::Killed => (format!("{name} was killed"), "Start", act(Action::Start)),
+        RunState::Stopped | RunState::Running => {
+            (format!("{name} is stopped"), "Start", act(Action::Start))
+        }
+    };
+    let (palette, rect) = (theme::palette(ui), ui.available_rect_before_wrap());
+    ui.painter().rect_filled(rect, radius::M, palette.board);
+    ui.vertical_centered(|ui| {
+        ui.add_space((rect.height() / 2.0 - 2.0 * space::L).max(space::S));
+        ui.add(Label::new(RichText::new(reason).heading().color(palette.weak)).wrap());
+        ui.add_space(space::S);
+        let icon = if window.power { Icon::Play } else { Icon::Power };
+        if Button::primary(button).icon(icon).clicked(ui) {
+            outbox.send(command);
+            outbox.request(AppRequest::Reopen(node));
+        }
+    });
 }

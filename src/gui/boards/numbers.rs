@@ -1,82 +1,83 @@
 //! The window of a program without sensors: its numbers as tiles, lines about them, and the messages that it received.
 //! It knows only its [`ProgramWindow`], and no kind of program.
 
-use egui::{Button, Frame, Grid, Label, Margin, Panel, RichText, ScrollArea, Ui, vec2};
+use egui::{Grid, Label, RichText, ScrollArea, Ui, vec2};
+use lucide_icons::Icon;
 
 use super::program_window::{self, ProgramWindow};
 use super::{number_chart, number_tile};
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::text::{how_many, times};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{controls, theme};
 use crate::program::Level;
 use crate::program::state::{self, Count, Shown};
 use crate::system::Command;
 
-/// A lower window, such as the part beside the map, has no chart; in points.
-const WITH_CHART: f32 = 300.0;
+/// The least width of a number with its caption, in points.
+const MIN_TILE_WIDTH: f32 = 108.0;
 
 /// Shows the program in all of `ui`.
-pub(crate) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let name = window.program.name.as_str();
+pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let shown = &window.program.state.shown;
-    let has_room = ui.available_height() >= WITH_CHART;
-    Panel::bottom(("numbers foot", name))
-        .frame(Frame::new().inner_margin(Margin { top: 8, ..Margin::ZERO }))
-        .show_separator_line(false)
-        .resizable(false)
-        .show(ui, |ui| {
-            if window.program.setup.can("publish") {
-                buttons(ui, window, outbox);
-                ui.add_space(theme::GAP);
-            }
-            lines(ui, window, shown);
-            if has_room {
-                number_chart::show(ui, &shown.points, &window.clock);
-            }
-            program_window::foot(ui, window);
-        });
     program_window::head(ui, window, outbox);
+    let all = ui.available_rect_before_wrap();
+    let (body, totals) = all.split_top_bottom_at_y(all.bottom() - theme::sizes(ui).line());
+    controls::show_in(ui, "numbers", body, |ui| {
+        ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0).show(ui, |ui| {
+            if window.program.setup.can("publish") {
+                ui.horizontal(|ui| publish_buttons(ui, window, outbox));
+            }
+            show_numbers(ui, window, (body.height() * 0.3).min(120.0));
+            program_window::show_notes(ui, &program_window::notes(window));
+            number_chart::show(ui, &shown.points, &window.clock);
+        });
+    });
+    program_window::totals(ui, window, totals);
+}
+
+/// Shows the numbers, the lines about them, and the last messages. The first number is `height` points high.
+fn show_numbers(ui: &mut Ui, window: &ProgramWindow<'_>, height: f32) {
+    let shown = &window.program.state.shown;
     if !shown.about.is_empty() {
-        let about = RichText::new(&*shown.about).small().color(theme::palette(ui).weak);
-        ui.label(about);
+        controls::remark(ui, &*shown.about);
     }
     if shown.counts.is_empty() {
         messages(ui, window, shown);
     } else {
-        tiles(ui, &shown.counts);
+        tiles(ui, &shown.counts, height);
     }
+    lines(ui, window, shown);
 }
 
 /// The first number is large, the others are below it.
-fn tiles(ui: &mut Ui, counts: &[Count]) {
-    let (width, height) = (ui.available_width(), ui.available_height());
-    let large = (height * 0.55 - theme::GAP).max(56.0);
-    let small = (height - large - theme::GAP).max(48.0);
-    ui.spacing_mut().item_spacing = vec2(theme::GAP, theme::GAP);
-    let mut counts = counts.iter().filter(|count| !count.is_minor || count.number > 0);
-    if let Some(first) = counts.next() {
-        number_tile::show(ui, first, vec2(width, large));
+fn tiles(ui: &mut Ui, counts: &[Count], height: f32) {
+    let (width, small) = (ui.available_width(), 2.0 * space::XL);
+    let counts: Vec<_> =
+        counts.iter().filter(|count| !count.is_minor || count.number > 0).collect();
+    let Some((first, others)) = counts.split_first() else { return };
+    number_tile::show(ui, first, vec2(width, height.max(small)));
+    let rows = others.len().div_ceil(how_many(width, MIN_TILE_WIDTH)).max(1);
+    for row in others.chunks(others.len().div_ceil(rows).max(1)) {
+        ui.horizontal(|ui| {
+            ui.spacing_mut().item_spacing.x = space::XS;
+            let each = ((width + space::XS) / times(row.len()) - space::XS).floor();
+            for count in row {
+                number_tile::show(ui, count, vec2(each, small));
+            }
+        });
     }
-    let others: Vec<_> = counts.collect();
-    ui.horizontal(|ui| {
-        let columns = u8::try_from(others.len()).map_or(1.0, f32::from).max(1.0);
-        let each = (width - theme::GAP * (columns - 1.0)) / columns;
-        for count in others {
-            number_tile::show(ui, count, vec2(each, small));
-        }
-    });
 }
 
-fn buttons(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    ui.horizontal(|ui| {
-        let each = (ui.available_width() - theme::GAP) / 2.0;
-        for (text, count) in [("Publish one", 1), ("Publish 100", 100)] {
-            let button = Button::new(RichText::new(text).size(15.0));
-            if ui.add(button.min_size(vec2(each, theme::TOUCH_HEIGHT))).clicked() {
-                let program = window.program.name.clone();
-                outbox.send(Command::Publish { program, count });
-            }
+/// The buttons that let a counter publish.
+fn publish_buttons(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    for (button, count) in [(Button::primary("Publish one"), 1), (Button::new("Publish 100"), 100)]
+    {
+        if button.icon(Icon::Send).clicked(ui) {
+            outbox.send(Command::Publish { program: window.program.name.clone(), count });
         }
-    });
+    }
 }
 
 fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
@@ -97,16 +98,15 @@ fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
 
 fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     let (name, palette) = (window.program.name.as_str(), theme::palette(ui));
-    ScrollArea::vertical().id_salt(name).auto_shrink([false, false]).show(ui, |ui| {
-        Grid::new(("messages", name)).num_columns(3).striped(true).show(ui, |ui| {
-            for message in &shown.messages {
-                let time = RichText::new(window.clock.hms(message.at)).small().color(palette.weak);
-                ui.label(time);
-                let retained = if message.retain { " (retained)" } else { "" };
-                ui.label(format!("{}{retained}", message.topic));
-                ui.add(Label::new(&message.payload).wrap());
-                ui.end_row();
-            }
-        });
+    let grid = Grid::new(("messages", name)).min_row_height(theme::sizes(ui).line());
+    grid.num_columns(3).striped(true).show(ui, |ui| {
+        for message in &shown.messages {
+            let time = RichText::new(window.clock.hms(message.at)).small().color(palette.weak);
+            ui.label(time);
+            let retained = if message.retain { " (retained)" } else { "" };
+            ui.label(format!("{}{retained}", message.topic));
+            ui.add(Label::new(&message.payload).wrap());
+            ui.end_row();
+        }
     });
 }

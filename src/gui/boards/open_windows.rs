@@ -1,4 +1,4 @@
-//! Which programs' windows are open, and which of them a small window shows. Some are open from the start, the others when
+//! Which programs' windows are open. Some are open from the start, the others when
 //! the user wants them. Only the user closes a window. It opens again when its program is started again. This file does
 //! not know egui.
 
@@ -11,10 +11,9 @@ use crate::world::snapshot::RunState;
 /// The windows that are closed. All others of known programs are open.
 #[derive(Debug, Default)]
 pub(crate) struct Windows {
+    has_started: bool,
     known: BTreeSet<NodeName>,
     closed: BTreeMap<NodeName, Closed>,
-    /// The program whose monitor a small window shows; none for the Lab.
-    pub tab: Option<NodeName>,
 }
 
 /// What happened to the program since its window was closed.
@@ -62,8 +61,10 @@ impl Windows {
 
     /// Must see every snapshot, so that it misses no stop between two starts.
     pub(crate) fn update(&mut self, snapshot: &Snapshot) {
+        // The window of a program that is added later would cover another one.
+        let opens = snapshot.system.windows && !std::mem::replace(&mut self.has_started, true);
         for (_, program) in snapshot.programs() {
-            if self.known.insert(program.name.clone()) && !snapshot.system.windows {
+            if self.known.insert(program.name.clone()) && !opens {
                 self.hide(&program.name);
             }
         }
@@ -121,6 +122,16 @@ mod tests {
         assert!(!windows.is_open(&name));
         windows.update(&snapshot(true));
         assert!(windows.is_open(&name));
+    }
+
+    #[test]
+    fn a_program_that_is_added_later_opens_no_window() {
+        let (mut windows, mut first) = (Windows::default(), snapshot(true));
+        first.hosts[1].nodes.pop();
+        windows.update(&first);
+        windows.update(&snapshot(true));
+        let is_open = |name| windows.is_open(&NodeName::new(name));
+        assert!(is_open("card2_monitor") && !is_open("global_display"));
     }
 
     #[test]

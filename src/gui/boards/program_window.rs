@@ -1,27 +1,31 @@
-//! What the windows of all programs share: title and connection at the top, statistics and notes at
+//! What the windows of all programs share: title and connection at the top, totals and notes at
 //! the bottom. It knows one program, and of the world only what keeps messages from it.
 
 use std::time::Duration;
 
-use egui::{Align, Label, Layout, RichText, Ui, vec2};
+use egui::{Align2, Label, Rect, RichText, Sense, Ui, WidgetInfo, pos2, vec2};
+use lucide_icons::Icon;
 
 use super::sensor;
+use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, symbol, theme};
-use crate::program::{ConnectionState, ProgramState, SensorState};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{controls, names, text, theme};
+use crate::program::{ConnectionState, SensorState};
 use crate::system::{Action, Command, HostName, NodeName};
 use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
 
-/// From this width on, statistics and the time of the last update are in one line; in points.
-const ONE_LINE_WIDTH: f32 = 345.0;
+/// From this width on, the buttons and the state of the connection have words; in points.
+const WIDE: f32 = 440.0;
 
 /// All that a program's window may know.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ProgramWindow<'a> {
-    snapshot: &'a Snapshot,
+    pub(super) snapshot: &'a Snapshot,
     /// Converts times to wall clock times.
     pub clock: Clock,
     /// The name of the program's board, for commands.
@@ -63,7 +67,12 @@ impl<'a> ProgramWindow<'a> {
     }
 
     fn fill_in(&self, text: &str) -> String {
-        text.replace("{board}", self.board_title).replace("{name}", self.program.name.as_str())
+        names::fill_in(text, self.board_title, self.program.name.as_str())
+    }
+
+    /// Whether the program reacts to clicks.
+    pub(crate) fn runs(&self) -> bool {
+        self.power && self.program.run == RunState::Running
     }
 
     /// Why the program's broker does not run, if so. The program itself sees only that its cable closes the connection.
@@ -90,142 +99,129 @@ impl<'a> ProgramWindow<'a> {
     }
 }
 
-/// Shows [`head_line`], and below it why the program is not connected.
-pub(crate) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    head_line(ui, window, outbox);
-    if let ConnectionState::Offline { reason, .. } = &window.program.state.connection {
-        let text = RichText::new(window.broker_trouble().unwrap_or(reason));
-        ui.add(Label::new(text.small().color(theme::palette(ui).bad)).wrap());
+/// Shows the heading, the state of the connection, and the buttons that publish the states and restart the program.
+pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    let (palette, sizes, name) = (theme::palette(ui), theme::sizes(ui), window.heading());
+    let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.control));
+    let (node, is_wide) = (window.program.name.clone(), rect.width() >= WIDE);
+    let mut all = Vec::new();
+    if window.program.setup.can("republish") && !window.program.setup.facts.publishes.is_empty() {
+        let publish = Button::new("Publish").icon(Icon::Send).of(&format!("the states of {name}"));
+        let command = Command::Publish { program: node.clone(), count: 1 };
+        all.push((publish.hint("Publish the present states again"), command));
+    }
+    let restart =
+        Button::quiet("Restart").icon(Icon::RotateCcw).with_text(is_wide || all.is_empty());
+    let hint = "It forgets all states, and restores them from its broker (R)";
+    let restart = restart.of(&format!("the program {name}")).hint(hint);
+    all.push((restart, Command::Node { node, action: Action::Restart }));
+    let (buttons, commands): (Vec<_>, Vec<_>) = all.into_iter().unzip();
+    let left = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::XS);
+
+    let painter = ui.painter();
+    let heading = text::line(painter, &name, sizes.heading_font(), left.width() - space::XL);
+    let heading =
+        text::put(painter, left.left_center(), Align2::LEFT_CENTER, heading, palette.text);
+    let (state, level, details) = connection(window);
+    let colour = event_text::state_colour(palette, level);
+    let place = left.with_min_x(heading.right() + space::S);
+    controls::dot(painter, place.left_center() + vec2(space::XS, 0.0), level, colour);
+    if let Some(words) = text::fitting(painter, &[state], &sizes.font(), place.width() - space::L) {
+        text::put(
+            painter,
+            place.left_center() + vec2(space::L, 0.0),
+            Align2::LEFT_CENTER,
+            words,
+            colour,
+        );
+    }
+    label(ui, id.with("connection"), place, state).on_hover_text(details);
+    for (response, command) in button::row_at_right(ui, id, rect, buttons).iter().zip(commands) {
+        if response.clicked() {
+            outbox.send(command);
+        }
     }
 }
 
-/// Shows the heading, the state of the connection, and the button that restarts the program.
-pub(crate) fn head_line(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let palette = theme::palette(ui);
-    ui.horizontal(|ui| {
-        ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
-            let node = &window.program.name;
-            let restart = controls::labeled_button(ui, "Restart", &format!("the program {node}"));
-            if restart
-                .on_hover_text("It forgets all states, and gets back what its broker has kept")
-                .clicked()
-            {
-                outbox.send(Command::Node { node: node.clone(), action: Action::Restart });
-            }
-            let state = &window.program.state;
-            let (colour, text, details) = match &state.connection {
-                ConnectionState::Online { since, session_present } => (
-                    palette.good,
-                    "Connected",
-                    format!(
-                        "Since {}. {}",
-                        window.clock.hms(*since),
-                        if *session_present {
-                            "The broker had kept this program's session."
-                        } else {
-                            "The broker began a new session."
-                        }
-                    ),
-                ),
-                ConnectionState::Offline { since, reason } => (
-                    palette.bad,
-                    if window.broker_trouble().is_some() { "No broker" } else { "Not connected" },
-                    format!(
-                        "Since {}: {}",
-                        window.clock.hms(*since),
-                        window.broker_trouble().unwrap_or(reason)
-                    ),
-                ),
-            };
-            ui.label(RichText::new(text).color(colour)).on_hover_text(details);
-            let (dot, _) = ui.allocate_exact_size(vec2(8.0, 8.0), egui::Sense::hover());
-            match state.connection {
-                ConnectionState::Online { .. } => {
-                    ui.painter().circle_filled(dot.center(), 4.0, colour)
-                }
-                ConnectionState::Offline { .. } => {
-                    ui.painter().circle_stroke(dot.center(), 3.5, egui::Stroke::new(1.5, colour))
-                }
-            };
-            let heading = theme::fitted(
-                ui.painter(),
-                &window.heading(),
-                16.0,
-                palette.text,
-                ui.available_width(),
-            );
-            ui.with_layout(Layout::left_to_right(Align::Center), |ui| ui.label(heading));
-        });
-    });
-}
-
-/// Shows notes, statistics and the time of the last update.
-pub(crate) fn foot(ui: &mut Ui, window: &ProgramWindow<'_>) {
-    let state = &window.program.state;
-    let palette = theme::palette(ui);
-    notes(ui, window);
-    theme::strip(palette.statistics).show(ui, |ui| {
-        ui.set_min_width(ui.available_width());
-        let updated = match state.updated {
-            Some(at) => format!("Updated: {}", window.clock.hms(at)),
-            None => String::from("Not updated yet"),
-        };
-        let updated = RichText::new(updated).small().color(palette.weak);
-        // Beside the statistics if there is room for both, otherwise below.
-        let beside = ui.available_width() >= ONE_LINE_WIDTH;
-        ui.horizontal(|ui| {
-            match &state.shown.foot {
-                None => statistics(ui, state),
-                Some((text, "")) => {
-                    ui.label(text);
-                }
-                Some((text, meaning)) => {
-                    ui.label(text).on_hover_text(*meaning);
-                }
-            }
-            if beside {
-                ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
-                    ui.label(updated.clone());
-                });
-            }
-        });
-        if !beside {
-            ui.label(updated);
+/// The state of the connection in a word or two, and in a sentence.
+fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
+    match &window.program.state.connection {
+        ConnectionState::Online { since, session_present } => {
+            let session =
+                if *session_present { "resumed its session" } else { "began a new session" };
+            ("Connected", Level::Good, format!("It {session} at {}.", window.clock.hms(*since)))
         }
-    });
+        ConnectionState::Offline { since, reason } => {
+            let reason = window.broker_trouble().unwrap_or(reason);
+            ("Not connected", Level::Warn, format!("Since {}: {reason}", window.clock.hms(*since)))
+        }
+    }
 }
 
-/// "✓ OK: n | ✗ KO: n | ⚪ Unknown: n".
-fn statistics(ui: &mut Ui, state: &ProgramState) {
+/// Gives painted text its accessible name.
+pub(super) fn label(ui: &Ui, id: egui::Id, rect: Rect, text: &str) -> egui::Response {
+    let response = ui.interact(rect, id, Sense::hover());
+    response.widget_info(|| WidgetInfo::labeled(egui::Role::Label, true, text));
+    response
+}
+
+/// Shows the totals and the time of the last update in `rect`, which is one line high.
+pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
+    let (state, palette, sizes) = (&window.program.state, theme::palette(ui), theme::sizes(ui));
+    let (painter, id) = (ui.painter(), ui.scope_id().with("totals"));
     let (ok, ko, unknown) = state.counts();
-    let palette = theme::palette(ui);
-    let counts = [(Some(true), ok), (Some(false), ko), (None, unknown)];
-    ui.spacing_mut().item_spacing.x = 5.0;
-    for (index, (state, count)) in counts.into_iter().enumerate() {
-        if index > 0 {
-            ui.label(RichText::new("|").color(palette.edge));
+    let parts = match &state.shown.foot {
+        Some((text, meaning)) => vec![(text.clone(), *meaning)],
+        None => [(Some(true), ok), (Some(false), ko), (None, unknown)]
+            .map(|(state, count)| (format!("{}: {count}", sensor::state_text(state)), ""))
+            .to_vec(),
+    };
+    let mut left = rect.left();
+    for (index, (part, meaning)) in parts.into_iter().enumerate() {
+        let galley = text::line(painter, &part, sizes.font(), rect.right() - left);
+        let at = pos2(left, rect.center().y);
+        let place = text::put(painter, at, Align2::LEFT_CENTER, galley, palette.text);
+        let response = label(ui, id.with(index), place, &part);
+        if !meaning.is_empty() {
+            response.on_hover_text(meaning);
         }
-        let (rect, _) = ui.allocate_exact_size(vec2(11.0, 11.0), egui::Sense::hover());
-        symbol::state(ui.painter(), state, rect.center(), 10.0, palette.text);
-        ui.label(format!("{}: {count}", sensor::state_text(state)));
+        left = place.right() + space::M;
+    }
+    let texts = match state.updated.map(|at| window.clock.hms(at)) {
+        Some(time) => vec![format!("Updated: {time}"), time],
+        None => vec!["Not updated yet".to_owned()],
+    };
+    if let Some(updated) = text::fitting(painter, &texts, &sizes.small_font(), rect.right() - left)
+    {
+        let place =
+            text::put(painter, rect.right_center(), Align2::RIGHT_CENTER, updated, palette.weak);
+        label(ui, id.with("updated"), place, &texts[0]);
     }
 }
 
-fn notes(ui: &mut Ui, window: &ProgramWindow<'_>) {
+/// Why the program is not connected, what it waits for, and what it has ignored.
+pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
     let state = &window.program.state;
-    let palette = theme::palette(ui);
+    let mut notes = Vec::new();
+    if let ConnectionState::Offline { reason, .. } = &state.connection {
+        let reason = window.broker_trouble().unwrap_or(reason);
+        notes.push((format!("Not connected: {reason}"), Level::Warn));
+    }
     if !state.note.is_empty() {
-        ui.label(RichText::new(&state.note).small().color(palette.weak));
+        notes.push((state.note.clone(), Level::Normal));
     }
     if let Some(ignored) = &state.ignored {
-        let text = format!(
-            "{} ignored, the last at {} on {}: {}",
-            counted(state.ignored_count, "message"),
-            window.clock.hms(ignored.at),
-            ignored.topic,
-            ignored.reason
-        );
-        let text = RichText::new(text).small().color(palette.warn);
-        ui.add(Label::new(text).wrap());
+        let (count, at) = (counted(state.ignored_count, "message"), window.clock.hms(ignored.at));
+        let text =
+            format!("{count} ignored, the last at {at} on {}: {}", ignored.topic, ignored.reason);
+        notes.push((text, Level::Warn));
+    }
+    notes
+}
+
+pub(super) fn show_notes(ui: &mut Ui, notes: &[(String, Level)]) {
+    for (note, level) in notes {
+        let colour = event_text::state_colour(theme::palette(ui), *level);
+        ui.add(Label::new(RichText::new(note).small().color(colour)).wrap());
     }
 }

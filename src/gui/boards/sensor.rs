@@ -1,93 +1,264 @@
-//! One sensor: a raised button in the colour of its state, or a flat, pale tile with a lamp that cannot be clicked. It
-//! knows the state that its program knows, and the clock.
-//!
-//! Colour, symbol and text all show the state.
+//! One sensor, in a program's window and on the map: a raised button in the colour of its state, or a flat, pale tile that
+//! cannot be clicked. Colour, symbol and text all show the state.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use egui::{
-    Align, Color32, FontId, Galley, Painter, Rect, Response, Role, Sense, Stroke, StrokeKind, Ui,
-    Vec2, WidgetInfo, pos2, vec2,
+    Align2, Color32, CursorIcon, FontId, Id, Painter, Pos2, Rect, Response, Role, Sense, Ui,
+    WidgetInfo, pos2, vec2,
 };
 
 use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::symbol;
-use crate::gui::widgets::theme::{self, Palette};
+use crate::gui::widgets::tokens::{ON_STATE, Sizes, bold_family, radius, space};
+use crate::gui::widgets::{names, symbol, text, theme};
 use crate::program::sensor::{Kept, StateMessage};
 use crate::program::{Origin, SensorState};
 
-/// A narrow sensor needs this height for its name, its state and its origin; in points.
-pub(crate) const MIN_HEIGHT: f32 = 66.0;
-/// From this width on, name and origin are beside the state; in points.
-const WIDE: f32 = 260.0;
+/// How far a button stands out, in points.
+const LIFT: f32 = 3.0;
 
-/// Shows a sensor that can be clicked, `size` points large.
-pub(crate) fn button(ui: &mut Ui, clock: Clock, sensor: &SensorState, size: Vec2) -> Response {
-    let (rect, response) = ui.allocate_exact_size(size, Sense::click());
-    response.widget_info(|| WidgetInfo::labeled(Role::Button, true, label(clock, sensor, None)));
-    let pressed = response.is_pointer_button_down_on();
-    let fill = theme::hover_fill(theme::state_fill(sensor.state), response.hovered(), pressed);
-    let face = paint_button(ui.painter(), rect, fill, if pressed { 1.0 } else { 4.0 });
-    Face { painter: ui.painter(), sensor, clock, is_old: false, colour: theme::ON_STATE }
-        .paint(face.shrink(1.0));
-    if response.has_focus() {
-        let stroke = Stroke::new(3.0, theme::palette(ui).accent);
-        let radius = f32::from(theme::CORNER_RADIUS) + 3.0;
-        ui.painter().rect_stroke(rect.expand(3.0), radius, stroke, StrokeKind::Middle);
+/// A sensor, and what its look depends on.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SensorFace<'a> {
+    pub sensor: &'a SensorState,
+    pub clock: Clock,
+    /// Since when the state may be out of date. It is hatched then.
+    pub old_since: Option<Duration>,
+    /// Whether its program runs. Otherwise it is grey, and shows no state.
+    pub runs: bool,
+    pub sizes: Sizes,
+}
+
+impl SensorFace<'_> {
+    /// The height for one line with name and state, for two lines, or for a third one with the origin.
+    pub(crate) fn height(sizes: Sizes, lines: u8) -> f32 {
+        let small = (sizes.small * 1.2).ceil();
+        sizes.line() + small * f32::from(lines - 1) + if lines == 1 { radius::S } else { space::S }
     }
-    response.on_hover_cursor(egui::CursorIcon::PointingHand).on_hover_text(format!(
-        "Click or press {} to toggle",
-        sensor.name.number().map_or(sensor.place + 1, usize::from)
-    ))
-}
 
-/// Shows a sensor known from messages. With `as_of` it is hatched: the state is from that time and
-/// may be out of date.
-pub(crate) fn tile(
-    ui: &mut Ui,
-    clock: Clock,
-    sensor: &SensorState,
-    size: Vec2,
-    as_of: Option<Duration>,
-) -> Response {
-    let (rect, response) = ui.allocate_exact_size(size, Sense::hover());
-    let label = label(clock, sensor, as_of);
-    response.widget_info(|| WidgetInfo::labeled(Role::Label, true, &label));
-    let (palette, is_old) = (theme::palette(ui), as_of.is_some());
-    let border = if rect.height() > 90.0 { 7.0 } else { 3.5 };
-    paint_tile(ui.painter(), palette, rect, sensor.state, is_old.then_some(border));
-    Face { painter: ui.painter(), sensor, clock, is_old, colour: palette.text }
-        .paint(rect.shrink(border));
-    response.on_hover_text(label)
-}
+    /// The least width in which that many lines say all. A number and a symbol need less than a name and a value.
+    pub(crate) fn width(sensor: &SensorState, sizes: Sizes, lines: u8) -> f32 {
+        if sensor.name.number().is_some() && sensor.text.is_none() {
+            return (sizes.text * 2.4).max(if sensor.of.is_none() { sizes.target } else { 0.0 });
+        }
+        let name = text::times(sensor.name.as_str().chars().count()) * 0.5;
+        sizes.text * (name + if lines == 1 { 5.5 } else { 1.5 }).clamp(8.0, 16.0)
+    }
 
-/// Paints a button that stands out by `lift` points, and returns its face.
-pub(crate) fn paint_button(painter: &Painter, rect: Rect, fill: Color32, lift: f32) -> Rect {
-    let radius = (rect.height() / 5.0).min(theme::CORNER_RADIUS.into());
-    let face = rect.with_max_y(rect.bottom() - lift);
-    painter.rect_filled(
-        rect.with_min_y(face.bottom() - 2.0 * radius),
-        radius,
-        theme::outline(fill),
-    );
-    painter.rect(face, radius, fill, Stroke::new(1.0, theme::outline(fill)), StrokeKind::Inside);
-    face
-}
+    /// Shows it in `rect`. `label` is its accessible name.
+    pub(crate) fn show(&self, ui: &Ui, id: Id, rect: Rect, label: &str) -> Response {
+        let is_own = self.sensor.of.is_none();
+        let (sense, role) =
+            if is_own { (Sense::click(), Role::Button) } else { (Sense::hover(), Role::Label) };
+        let response = ui.interact(rect, id, sense);
+        response.widget_info(|| WidgetInfo::labeled(role, true, label));
+        if response.gained_focus() {
+            response.scroll_to_me(None);
+        }
+        if ui.is_rect_visible(rect) {
+            self.paint(ui, &response);
+        }
+        match (self.runs, is_own) {
+            (false, _) => response.on_hover_text("Its program does not run"),
+            (true, false) => response.on_hover_text(self.label()),
+            (true, true) => response
+                .on_hover_cursor(CursorIcon::PointingHand)
+                .on_hover_text(format!("{}. Click to change it.", self.label())),
+        }
+    }
 
-/// Paints a tile. That of an old state has no colour, and a hatched border of this width.
-pub(crate) fn paint_tile(
-    painter: &Painter,
-    palette: &Palette,
-    rect: Rect,
-    state: Option<bool>,
-    hatched: Option<f32>,
-) {
-    if let Some(border) = hatched {
-        symbol::hatch(painter, rect, palette.hatch);
-        painter.rect_filled(rect.shrink(border), 0.0, palette.card);
-    } else {
-        painter.rect_filled(rect, 0.0, palette.card.lerp_to_gamma(theme::state_fill(state), 0.28));
+    /// "Sensor 2: KO, clicked here 12:03:04, not sent yet".
+    pub(crate) fn label(&self) -> String {
+        let (name, value) = (text::capitalized(&self.sensor.name.title()), self.value());
+        let mut label = format!("{name}: {value}, {}", self.origins()[0]);
+        if self.sensor.unsent {
+            label += ", not sent yet";
+        }
+        if let Some(at) = self.old_since {
+            label += &format!(", as of {}", self.clock.hms(at));
+        }
+        label
+    }
+
+    /// The value in words, or the state of a switch.
+    fn value(&self) -> &str {
+        self.sensor.text.as_deref().unwrap_or_else(|| state_text(self.sensor.state))
+    }
+
+    /// Where the program has the state from, in ever fewer words. The first text has the time.
+    fn origins(&self) -> Vec<String> {
+        let sensor = self.sensor;
+        let (long, short) = match (sensor.origin.map(|(origin, _)| origin), &sensor.message) {
+            (_, Some(StateMessage { topic, kept: Some(Kept::Retained) })) => {
+                (format!("from the retained message on {topic}"), "retained")
+            }
+            (_, Some(StateMessage { kept: Some(Kept::Session), .. })) => {
+                ("queued in its session".to_owned(), "queued")
+            }
+            (_, Some(_)) | (Some(Origin::Live), _) => ("arrived live".to_owned(), "live"),
+            (Some(Origin::Clicked), _) => ("clicked here".to_owned(), "clicked"),
+            (Some(Origin::Measured), _) => ("measured".to_owned(), "measured"),
+            (Some(Origin::Restored), _) => ("restored".to_owned(), "restored"),
+            (Some(Origin::Assumed), _) => ("default".to_owned(), "default"),
+            (None, _) => ("nothing known yet".to_owned(), "no value"),
+        };
+        let Some((_, at)) = sensor.origin else { return vec![long, short.to_owned()] };
+        let time = self.clock.hms(at);
+        vec![format!("{long} {time}"), format!("{short} {time}"), long, short.to_owned()]
+    }
+
+    fn paint(&self, ui: &Ui, response: &Response) {
+        let (painter, palette, rect) = (ui.painter(), theme::palette(ui), response.rect);
+        let fill = theme::state_fill(self.sensor.state);
+        let (face, colour) = if !self.runs {
+            painter.rect_filled(rect, radius::S, palette.button);
+            (rect, palette.weak)
+        } else if self.sensor.of.is_none() {
+            let is_pressed = response.is_pointer_button_down_on();
+            let face = rect.with_max_y(rect.bottom() - if is_pressed { 1.0 } else { LIFT });
+            let side = rect.with_min_y(face.bottom() - 2.0 * radius::S);
+            painter.rect_filled(side, radius::S, fill.lerp_to_gamma(Color32::BLACK, 0.35));
+            let light = if response.hovered() { 0.14 } else { 0.0 };
+            painter.rect_filled(face, radius::S, fill.lerp_to_gamma(Color32::WHITE, light));
+            (face, ON_STATE)
+        } else {
+            let is_old = self.old_since.is_some();
+            let pale = palette.card.lerp_to_gamma(fill, 0.3);
+            painter.rect_filled(
+                rect,
+                radius::S,
+                if is_old { pale.lerp_to_gamma(palette.card, 0.7) } else { pale },
+            );
+            if is_old {
+                symbol::hatch(painter, rect.shrink(2.0), pale);
+            }
+            (rect, palette.text)
+        };
+        let is_narrow = rect.width() < self.sizes.text * 5.5;
+        let room = face.shrink2(vec2(if is_narrow { space::XS + 1.0 } else { space::S }, 0.0));
+        let lines = (2..=3).rfind(|lines| rect.height() >= Self::height(self.sizes, *lines));
+        match lines {
+            Some(lines) => self.paint_lines(painter, room, lines == 3, colour),
+            None => self.paint_one_line(painter, room, colour),
+        }
+    }
+
+    /// "Sensor 2" if that fits into `width` with any digit, so that a row has one kind of names; otherwise "2".
+    fn name(&self, painter: &Painter, font: &FontId, width: f32) -> String {
+        let title = names::in_words(&self.sensor.name.title());
+        let widest = title.replace(|letter: char| letter.is_ascii_digit(), "4");
+        match text::fitting(painter, &[widest], font, width) {
+            Some(_) => title,
+            None => names::in_words(self.sensor.name.as_str()),
+        }
+    }
+
+    /// The name, the state below it, and perhaps the origin.
+    fn paint_lines(&self, painter: &Painter, room: Rect, has_origin: bool, colour: Color32) {
+        let sizes = self.sizes;
+        // A large sensor is read from far away.
+        let is_large =
+            room.height() > 1.5 * Self::height(sizes, 3) && room.width() > sizes.text * 7.5;
+        let (name_font, points) = if is_large {
+            (sizes.font(), sizes.text * 2.0)
+        } else {
+            (sizes.small_font(), sizes.text + 1.0)
+        };
+        let (name, state) = ((name_font.size * 1.2).ceil(), (points * 1.3).ceil());
+        let origin = if has_origin { (sizes.small * 1.2).ceil() } else { 0.0 };
+        let top = room.left_center() - vec2(0.0, (name + state + origin) / 2.0);
+        let galley = text::line(
+            painter,
+            &self.name(painter, &name_font, room.width()),
+            name_font,
+            room.width(),
+        );
+        text::put(painter, top, Align2::LEFT_TOP, galley, colour);
+        self.paint_state(
+            painter,
+            top + vec2(0.0, name + state / 2.0),
+            (room.width(), points),
+            colour,
+        );
+        if has_origin && self.runs {
+            let (texts, font) = if self.sensor.unsent {
+                (
+                    ["not sent yet", "unsent"].map(str::to_owned).to_vec(),
+                    FontId::new(sizes.small, bold_family()),
+                )
+            } else {
+                (self.origins(), sizes.small_font())
+            };
+            if let Some(galley) = text::fitting(painter, &texts, &font, room.width()) {
+                text::put(painter, top + vec2(0.0, name + state), Align2::LEFT_TOP, galley, colour);
+            }
+        }
+    }
+
+    /// The name and the state side by side.
+    fn paint_one_line(&self, painter: &Painter, room: Rect, colour: Color32) {
+        let points = self.sizes.text;
+        let whole = text::line(painter, self.value(), self.sizes.bold_font(), f32::INFINITY);
+        let state = if self.sensor.text.is_some() { whole.size().x } else { points * 0.7 };
+        let is_number = self.sensor.name.number().is_some();
+        let for_name = room.width() - state - if is_number { points * 2.5 } else { space::XS };
+        let font = self.sizes.small_font();
+        let name = text::line(
+            painter,
+            &self.name(painter, &font, for_name),
+            font,
+            for_name.max(room.width() / 2.0),
+        );
+        let name = text::put(painter, room.left_center(), Align2::LEFT_CENTER, name, colour);
+        let left = name.right() + space::XS;
+        self.paint_state(
+            painter,
+            pos2(left, room.center().y),
+            (room.right() - left, points),
+            colour,
+        );
+    }
+
+    /// The symbol and the value, as far as they fit into `width`. `at` is the middle of their left edge.
+    fn paint_state(
+        &self,
+        painter: &Painter,
+        at: Pos2,
+        (width, points): (f32, f32),
+        colour: Color32,
+    ) {
+        if !self.runs {
+            let dash = text::line(painter, "–", self.sizes.font(), f32::INFINITY);
+            text::put(painter, at, Align2::LEFT_CENTER, dash, colour);
+            return;
+        }
+        let layout = |points: f32, width| {
+            text::fitting(painter, &[self.value()], &FontId::new(points, bold_family()), width)
+        };
+        let with_symbol = [points, self.sizes.text]
+            .into_iter()
+            .find_map(|points| Some((points, layout(points, width - points)?)));
+        let symbol = |points: f32| {
+            symbol::state(
+                painter,
+                self.sensor.state,
+                at + vec2(points * 0.35, 0.0),
+                points * 0.7,
+                colour,
+            );
+        };
+        match with_symbol {
+            Some((points, value)) => {
+                symbol(points);
+                text::put(painter, at + vec2(points, 0.0), Align2::LEFT_CENTER, value, colour);
+            }
+            // The symbol says all about a switch, and the value says more about any other sensor.
+            None if self.sensor.text.is_none() => symbol(points.min(self.sizes.heading)),
+            None => {
+                let value = text::line(painter, self.value(), self.sizes.bold_font(), width + 1.0);
+                text::put(painter, at, Align2::LEFT_CENTER, value, colour);
+            }
+        }
     }
 }
 
@@ -97,149 +268,6 @@ pub(crate) fn state_text(state: Option<bool>) -> &'static str {
         Some(true) => "OK",
         Some(false) => "KO",
         None => "Unknown",
-    }
-}
-
-/// The value in words, or the state of a switch.
-fn value_text(sensor: &SensorState) -> &str {
-    sensor.text.as_deref().unwrap_or_else(|| state_text(sensor.state))
-}
-
-/// Where the program has the state from: in full, and for a small sensor.
-pub(crate) fn origin_words(sensor: &SensorState) -> [String; 2] {
-    let both = |text: &str| [text; 2].map(str::to_owned);
-    match (sensor.origin.map(|(origin, _)| origin), &sensor.message) {
-        (_, Some(StateMessage { topic, kept: Some(Kept::Retained) })) => {
-            [format!("from the retained message on {topic}"), format!("from retained {topic}")]
-        }
-        (_, Some(StateMessage { kept: Some(Kept::Session), .. })) => {
-            both("from the waiting session")
-        }
-        (_, Some(_)) | (Some(Origin::Live), _) => both("arrived live"),
-        (Some(Origin::Clicked), _) => both("clicked here"),
-        (Some(Origin::Measured), _) => both("measured"),
-        (Some(Origin::Restored), _) => both("restored"),
-        (Some(Origin::Assumed), _) => both("default"),
-        (None, _) => both("nothing known yet"),
-    }
-}
-
-/// The words with the time of the state: "clicked here 12:03:04".
-fn with_time(words: &str, clock: Clock, sensor: &SensorState) -> String {
-    sensor.origin.map_or_else(|| words.to_owned(), |(_, at)| format!("{words} {}", clock.hms(at)))
-}
-
-/// The accessible name: "Sensor 2: KO, clicked here 12:03:04, not sent yet".
-fn label(clock: Clock, sensor: &SensorState, as_of: Option<Duration>) -> String {
-    let (name, value) = (theme::capitalized(&sensor.name.title()), value_text(sensor));
-    let mut label =
-        format!("{name}: {value}, {}", with_time(&origin_words(sensor)[0], clock, sensor));
-    if sensor.unsent {
-        label += ", not sent yet";
-    }
-    if let Some(at) = as_of {
-        label += ", as of ";
-        label += &clock.hms(at);
-    }
-    label
-}
-
-/// The symbol and the texts of a sensor.
-struct Face<'a> {
-    painter: &'a Painter,
-    sensor: &'a SensorState,
-    clock: Clock,
-    is_old: bool,
-    colour: Color32,
-}
-
-impl Face<'_> {
-    fn paint(&self, rect: Rect) {
-        let is_small = rect.width() < 150.0;
-        let rect = rect.shrink2(vec2(if is_small { 4.0 } else { 12.0 }, 0.0));
-        let is_wide = rect.width() + 26.0 >= WIDE;
-        let texts = if is_wide { rect.with_min_x(rect.left() + rect.width() * 0.36) } else { rect };
-        let points = (rect.height() * if is_wide { 0.4 } else { 0.2 }).clamp(14.0, 28.0).round();
-        let is_low = is_small || rect.height() < if is_wide { 50.0 } else { 80.0 };
-        let title = theme::capitalized(&self.sensor.name.title());
-        let name = theme::fitted(
-            self.painter,
-            &title,
-            if is_low { 12.0 } else { 16.0 },
-            self.colour,
-            texts.width(),
-        );
-        let state_height = if is_wide { 0.0 } else { points * 1.2 };
-        let room = vec2(texts.width(), rect.height() - name.size().y - state_height);
-        let origin = self.origin(room, if is_low { 11.0 } else { 12.0 }, is_wide);
-        // Neighbours have their names in one line, whatever their origins are.
-        let free =
-            room.y - if is_wide { origin.size().y } else { origin.size().y.max(room.y.min(42.0)) };
-        let top = rect.top() + (free / 2.0).max(1.0);
-        let (below_name, edge) =
-            (top + name.size().y, if is_wide { rect.right() } else { rect.left() });
-        let name_left = if is_wide { edge - name.size().x } else { edge };
-        self.painter.galley(pos2(name_left, top), name, self.colour);
-        let at = pos2(edge, below_name + state_height);
-        if self.sensor.unsent {
-            self.painter.rect_filled(
-                origin.rect.translate(at.to_vec2()).expand2(vec2(3.0, 0.0)),
-                4.0,
-                self.colour,
-            );
-        }
-        let colour =
-            if self.sensor.unsent { theme::state_fill(self.sensor.state) } else { self.colour };
-        self.painter.galley(at, origin, colour);
-        let state = if is_wide {
-            rect.with_max_x(texts.left())
-        } else {
-            rect.with_min_y(below_name).with_max_y(at.y)
-        };
-        self.paint_state(state, points);
-    }
-
-    /// The lamp with its symbol, and the value.
-    fn paint_state(&self, rect: Rect, points: f32) {
-        let Self { painter, sensor, colour, .. } = *self;
-        let centre = pos2(rect.left() + points * 0.55, rect.center().y);
-        let is_lamp = sensor.of.is_some();
-        if is_lamp {
-            painter.circle_filled(centre, points * 0.55, theme::state_fill(sensor.state));
-        }
-        symbol::state(
-            painter,
-            sensor.state,
-            centre,
-            points * if is_lamp { 0.6 } else { 0.82 },
-            theme::ON_STATE,
-        );
-        let text = format!("{}{}", value_text(sensor), if self.is_old { " (old?)" } else { "" });
-        let left = rect.left() + points * 1.3;
-        let line = |points| theme::fitted(painter, &text, points, colour, rect.right() - left);
-        let galley =
-            Some(line(points)).filter(|galley| !galley.elided).unwrap_or_else(|| line(13.0));
-        painter.galley(pos2(left, centre.y - galley.size().y / 2.0), galley, colour);
-    }
-
-    /// The longest text about the origin for which there is room.
-    fn origin(&self, room: Vec2, points: f32, is_right: bool) -> Arc<Galley> {
-        let layout = |text: &str, points: f32, max_rows: usize| {
-            let font = FontId::proportional(points);
-            let mut job =
-                egui::text::LayoutJob::simple(text.to_owned(), font, Color32::PLACEHOLDER, room.x);
-            (job.halign, job.wrap.max_rows) =
-                (if is_right { Align::Max } else { Align::Min }, max_rows);
-            self.painter.layout_job(job)
-        };
-        if self.sensor.unsent {
-            return layout("not sent yet", points, 1);
-        }
-        let [long, short] = origin_words(self.sensor);
-        let texts = [with_time(&long, self.clock, self.sensor), long, short.clone()];
-        let mut galleys = texts.iter().map(|text| layout(text, points, 4));
-        let fitting = galleys.find(|galley| galley.size().y <= room.y && !galley.elided);
-        fitting.unwrap_or_else(|| layout(&short, 8.0, 3))
     }
 }
 
@@ -255,7 +283,9 @@ mod tests {
             let origin = origin.map(|origin| (origin, Duration::from_secs(4)));
             let unknown = SensorState::unknown(2.into(), 0);
             let sensor = SensorState { state, origin, unsent, ..unknown };
-            assert_eq!(label(clock, &sensor, as_of.map(Duration::from_secs)), expected);
+            let (old_since, sizes) = (as_of.map(Duration::from_secs), Sizes::DESKTOP);
+            let face = SensorFace { sensor: &sensor, clock, old_since, runs: true, sizes };
+            assert_eq!(face.label(), expected);
         };
         let (ok, ko) = (Some(true), Some(false));
         check(

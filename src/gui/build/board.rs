@@ -1,12 +1,14 @@
 //! What can be changed of a board: its title, its sensors, and where its bridges lead.
 
-use egui::{CollapsingHeader, Key, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
+use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
+use lucide_icons::Icon;
 
 use super::{Files, program};
 use crate::edit::{SensorId, SensorText};
 use crate::folder::Folder;
+use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::{controls, names, theme};
 use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
@@ -27,8 +29,7 @@ pub(crate) struct BoardForm {
 /// A sensor, and its texts for [`KEYS`].
 type Row = (SensorText, [String; 2]);
 /// Keys of a sensor, each with its name and its hint.
-const KEYS: [(&str, &str, &str); 2] =
-    [("unit", "Unit", "unit"), ("every", "Interval", "every … s")];
+const KEYS: [(&str, &str, &str); 2] = [("unit", "Unit", "unit"), ("every", "Interval", "every")];
 
 impl BoardForm {
     /// Lets the next frame read the files again.
@@ -50,9 +51,9 @@ impl BoardForm {
         }
         let mut result = Ok(None);
         let board = host.name.as_str();
+        ui.label(theme::bold(format!("Settings of {}", host.title)));
         ui.horizontal_wrapped(|ui| {
-            ui.label("Title");
-            if field(ui, &mut self.title, 140.0, "", &format!("Title of {board}")) {
+            if field(ui, &mut self.title, 140.0, "", &format!("Title of {}", host.title)) {
                 let (what, title) =
                     (format!("Rename {} to {}", host.title, self.title), &self.title);
                 result = files
@@ -63,20 +64,18 @@ impl BoardForm {
                 bridge_menu(ui, snapshot, host, files, outbox, &mut result);
             }
             let hint = "Copy this board as text. Ctrl+V on the map adds the copy.";
-            if controls::labeled_button(ui, "Copy", board).on_hover_text(hint).clicked() {
-                match files.source.folder.copy_board(board) {
-                    Ok(text) => ui.ctx().copy_text(text),
-                    Err(why) => result = Err(why),
-                }
+            let copy = Button::quiet("Copy").of(&host.title).hint(hint);
+            if let Err(why) = copy.copies(ui, || files.source.folder.copy_board(board)) {
+                result = Err(why);
             }
-            if controls::labeled_button(ui, "Delete", board).clicked() {
+            if Button::symbol(Icon::Trash2, "Delete").of(&host.title).clicked(ui) {
                 let what = format!("Delete {}", host.title);
                 result =
                     files.change(&what, outbox, |folder| folder.remove_board(board)).map(|()| None);
             }
         });
         for (program, sensors) in &mut self.sensors {
-            if let Some(changed) = show_sensors(ui, program, sensors, files, outbox) {
+            if let Some(changed) = show_sensors(ui, snapshot, program, sensors, files, outbox) {
                 result = changed.map(|()| None);
             }
         }
@@ -184,16 +183,15 @@ fn bridge_menu(
     outbox: &Outbox,
     result: &mut Result<Option<BridgeName>, String>,
 ) {
-    let hint = "This board's broker dials the other one. On the map: drag from \"+ Bridge\" to the other board.";
-    let menu = ui.menu_button("Bridge to…", |ui| {
+    let hint = "This board's broker connects to the other one. On the map: drag from \"Bridge\" to the other board.";
+    button::menu(&Button::new("Bridge to…").hint(hint).show(ui), 220.0, |ui| {
         let others = snapshot.hosts.iter().filter(|other| other.name != host.name);
         for other in others.filter(|other| other.broker().is_some()) {
-            if ui.button(&other.title).clicked() {
+            if Button::item(&other.title).clicked(ui) {
                 *result = add_bridge(snapshot, &host.name, &other.name, files, outbox).map(Some);
             }
         }
     });
-    menu.response.on_hover_text(hint);
 }
 
 /// Adds a bridge that takes what the first board publishes to the other one. Returns its name.
@@ -217,26 +215,28 @@ pub(crate) fn add_bridge(
 /// Shows a row for each sensor. Returns the result of a change.
 fn show_sensors(
     ui: &mut Ui,
+    snapshot: &Snapshot,
     program: &str,
     sensors: &mut [Row],
     files: &mut Files,
     outbox: &Outbox,
 ) -> Option<Result<(), String>> {
     let (mut change, mut result) = (None, None);
-    ui.label(RichText::new(format!("Sensors of {program}")).strong());
+    let title = names::part(&snapshot.system, program);
+    ui.label(theme::bold(&title));
     for (at, (sensor, texts)) in sensors.iter_mut().enumerate() {
         let name = sensor.name.clone();
         ui.horizontal_wrapped(|ui| {
             let renamed =
-                field(ui, &mut sensor.name, 110.0, "name", &format!("Name of sensor {name}"));
-            let hint = "shut, open - or 10 to 40";
+                field(ui, &mut sensor.name, 84.0, "name", &format!("Name of sensor {name}"));
+            let hint = "OK or KO";
             let label = format!("Values of sensor {name}");
-            if field(ui, &mut sensor.values, 160.0, hint, &label) || renamed {
+            if field(ui, &mut sensor.values, 124.0, hint, &label) || renamed {
                 change =
                     Some((format!("Change the sensor {}", sensor.name), at, Some(sensor.clone())));
             }
             for ((key, label, hint), text) in KEYS.into_iter().zip(texts) {
-                if field(ui, text, 64.0, hint, &format!("{label} of sensor {name}")) {
+                if field(ui, text, 56.0, hint, &format!("{label} of sensor {name}")) {
                     result = Some(files.change(
                         &format!("Change the sensor {name}"),
                         outbox,
@@ -244,18 +244,18 @@ fn show_sensors(
                     ));
                 }
             }
-            if controls::labeled_button(ui, "Remove", &format!("sensor {name}")).clicked() {
+            if Button::symbol(Icon::X, "Remove").of(&format!("sensor {name}")).clicked(ui) {
                 change = Some((format!("Remove the sensor {name}"), at, None));
             }
         });
     }
-    ui.horizontal(|ui| {
-        if controls::labeled_button(ui, "+ Sensor", program).clicked() {
-            change = Some(("Add a sensor".to_owned(), sensors.len(), Some(SensorText::default())));
-        }
-        let hint = "Without values, a sensor is OK or KO.";
-        ui.add(Label::new(RichText::new(hint).color(theme::palette(ui).weak)).truncate());
-    });
+    if Button::new("Add sensor").icon(Icon::Plus).of(&format!("to {title}")).clicked(ui) {
+        change = Some(("Add a sensor".to_owned(), sensors.len(), Some(SensorText::default())));
+    }
+    controls::remark(
+        ui,
+        "Values can be a list (shut, open) or a range (10 to 40), with a unit and an interval in seconds.",
+    );
     let Some((what, at, new)) = change else { return result };
     Some(files.change(&what, outbox, |folder| match &new {
         Some(new) => folder.edit_sensor(program, at, new),
@@ -266,8 +266,7 @@ fn show_sensors(
 /// A field of one line. Returns whether the user has changed it and left it, with Enter or otherwise.
 pub(crate) fn field(ui: &mut Ui, text: &mut String, width: f32, hint: &str, label: &str) -> bool {
     let shown = text.clone();
-    let edit = ui.add(TextEdit::singleline(text).desired_width(width).hint_text(hint));
-    edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, label));
+    let edit = controls::field(ui, text, width, hint, label);
     let before = edit.id.with("text before");
     if edit.changed() {
         ui.data_mut(|data| {

@@ -1,20 +1,22 @@
 //! What a bridge passes: a box for each topic, in both directions.
 
-use egui::{ComboBox, Label, RichText, Role, Ui, WidgetInfo};
+use egui::{Label, Ui};
+use lucide_icons::Icon;
 
 use super::Files;
 use super::board::field;
-use crate::gui::widgets::controls;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::theme;
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS, TopicSet};
 use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
 const QOS: [(QoS, &str); 3] = [
-    (QoS::ExactlyOnce, "once"),
-    (QoS::AtLeastOnce, "may come twice"),
-    (QoS::AtMostOnce, "may get lost"),
+    (QoS::AtMostOnce, "at most once"),
+    (QoS::AtLeastOnce, "at least once"),
+    (QoS::ExactlyOnce, "exactly once"),
 ];
 
 /// For one direction, the old rule and the new one; without one of them, a rule is added or removed.
@@ -50,59 +52,61 @@ impl BridgeForm {
         let to = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
         let title = to.map_or("the other broker", |host| &host.title);
         let mut changes: Vec<Result<Change, String>> = Vec::new();
-        ui.columns(2, |columns| {
-            for (at, direction) in [Direction::Out, Direction::In].into_iter().enumerate() {
-                let (source, target) = match direction {
-                    Direction::In => (to.map(|host| &host.name), &*from.title),
-                    Direction::Out | Direction::Both => (Some(&from.name), title),
-                };
-                let ui = &mut columns[at];
-                ui.add(Label::new(RichText::new(format!("To {target}")).strong()).truncate());
-                for rule in rules.iter().filter(|rule| rule.goes(direction)) {
-                    changes.extend(show_rule(ui, rule, direction, target).map(Ok));
-                }
-                let is_listed = |topic: &String| {
-                    rules.iter().any(|rule| {
-                        rule.goes(direction)
-                            && Filter::parse(topic).is_ok_and(|own| {
-                                *rule.filter(direction) == own
-                                    || (rule.pattern() != "#"
-                                        && TopicSet::of(rule.filter(direction))
-                                            .is_superset(&TopicSet::of(&own)))
-                            })
-                    })
-                };
-                let mut new = None;
-                for topic in topics(snapshot, source).into_iter().filter(|topic| !is_listed(topic))
-                {
-                    let mut passes = false;
-                    ui.checkbox(&mut passes, topic_text(&topic))
-                        .on_hover_text(format!("Let it pass to {target}"));
-                    new = passes.then_some(topic).or(new);
-                }
-                let other = &mut self.other[at];
-                let label = format!("Another topic to {target}");
+        for (at, direction) in [Direction::Out, Direction::In].into_iter().enumerate() {
+            let (source, target) = match direction {
+                Direction::In => (to.map(|host| &host.name), &*from.title),
+                Direction::Out | Direction::Both => (Some(&from.name), title),
+            };
+            ui.add(Label::new(theme::bold(format!("{direction}: to {target}"))).wrap());
+            for rule in rules.iter().filter(|rule| rule.goes(direction)) {
+                changes.extend(show_rule(ui, rule, direction, target).map(Ok));
+            }
+            let is_listed = |topic: &String| {
+                rules.iter().any(|rule| {
+                    rule.goes(direction)
+                        && Filter::parse(topic).is_ok_and(|own| {
+                            *rule.filter(direction) == own
+                                || (rule.pattern() != "#"
+                                    && TopicSet::of(rule.filter(direction))
+                                        .is_superset(&TopicSet::of(&own)))
+                        })
+                })
+            };
+            let mut new = None;
+            for topic in topics(snapshot, source).into_iter().filter(|topic| !is_listed(topic)) {
+                let mut passes = false;
+                ui.checkbox(&mut passes, topic_text(&topic))
+                    .on_hover_text(format!("Let it pass to {target}"));
+                new = passes.then_some(topic).or(new);
+            }
+            let own = rules
+                .iter()
+                .copied()
+                .filter(|rule| rule.goes(direction) && !rule.pattern().is_empty());
+            ui.horizontal_wrapped(|ui| {
+                let (other, label) = (&mut self.other[at], format!("Another topic to {target}"));
                 if field(ui, other, 150.0, "another topic", &label) && !other.trim().is_empty() {
                     new = Some(std::mem::take(other));
                 }
-                let own: Vec<_> = rules
-                    .iter()
-                    .copied()
-                    .filter(|rule| rule.goes(direction) && !rule.pattern().is_empty())
-                    .collect();
-                changes.extend(show_prefix(ui, &mut self.prefixes[at], &own, direction, target));
-                let new = new.map(|topic| {
-                    rule(topic.trim(), direction, QoS::ExactlyOnce, ["", &self.prefixes[at].0])
-                });
-                changes.extend(new.map(|new| Ok((direction, None, Some(new?)))));
-            }
-        });
+                changes.extend(show_prefix(
+                    ui,
+                    &mut self.prefixes[at],
+                    &own.collect::<Vec<_>>(),
+                    direction,
+                    target,
+                ));
+            });
+            let new = new.map(|topic| {
+                rule(topic.trim(), direction, QoS::ExactlyOnce, ["", &self.prefixes[at].0])
+            });
+            changes.extend(new.map(|new| Ok((direction, None, Some(new?)))));
+        }
         let changes = changes.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let mut removes = false;
-        ui.horizontal(|ui| {
-            removes = controls::labeled_button(ui, "Delete", name.as_str()).clicked();
-        });
-        if removes {
+        if Button::new("Delete bridge")
+            .icon(Icon::Trash2)
+            .named(format!("Delete {name}"))
+            .clicked(ui)
+        {
             return files.change(&format!("Delete {name}"), outbox, |folder| {
                 folder.remove_bridge(name.as_str())
             });
@@ -172,20 +176,17 @@ fn show_prefix(
 /// A rule with its box and its QoS. Returns what a click changes.
 fn show_rule(ui: &mut Ui, rule: &BridgeRule, direction: Direction, target: &str) -> Option<Change> {
     let mut change = None;
-    ui.horizontal(|ui| {
+    ui.horizontal_wrapped(|ui| {
         let (mut passes, mut qos) = (true, rule.qos());
         let text = rule.filter(direction).to_string();
         ui.checkbox(&mut passes, topic_text(&text))
             .on_hover_text(format!("Let it pass to {target}"));
-        let shown = QOS.iter().find(|(known, _)| *known == qos).map_or("", |(_, text)| text);
-        let choice = ComboBox::from_id_salt((rule.to_string(), direction)).selected_text(shown);
-        let choice = choice.show_ui(ui, |ui| {
-            for (known, text) in QOS {
-                ui.selectable_value(&mut qos, known, text).on_hover_text(known.to_string());
+        for (known, meaning) in QOS {
+            let choice = Button::choice(known.to_string(), known == qos).hint(meaning);
+            if choice.of(&format!("for {text} to {target}")).clicked(ui) {
+                qos = known;
             }
-        });
-        let label = format!("QoS of {text} to {target}");
-        choice.response.widget_info(|| WidgetInfo::labeled(Role::ComboBox, true, &label));
+        }
         if !passes || qos != rule.qos() {
             let new = self::rule(rule.pattern(), direction, qos, prefixes(rule, direction));
             change = Some((direction, Some(rule.clone()), new.ok().filter(|_| passes)));

@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::origin::Origin;
 use crate::conf::EngineOverride;
+use crate::copies::originals::Originals;
 use crate::folder::Folder;
+use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::lint;
 use crate::run::spec::RunSpec;
-use crate::system::{Command, Role, System};
+use crate::system::{Command, System};
 
 /// How many changes can be undone.
 const MAX_UNDO: usize = 100;
@@ -88,6 +91,7 @@ impl Source {
 pub(crate) struct Files {
     /// Its folder has the texts that the user edits.
     pub source: Source,
+    pub(super) origin: Option<Origin>,
     /// The texts that run now.
     running: Texts,
     /// Their system; none before the first change.
@@ -95,11 +99,24 @@ pub(crate) struct Files {
     undo: Vec<Change>,
     redo: Vec<Change>,
     /// What the last change did, until that is shown.
-    pub message: String,
+    pub message: Option<Message>,
     /// Why the files are not on the disk, until that is shown.
     pub error: Option<String>,
     /// How often other files were run.
     pub changes: u64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Message {
+    pub text: String,
+    pub can_undo: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Did {
+    Change,
+    Undo,
+    Redo,
 }
 
 /// A change, and the texts on the other side of it.
@@ -107,13 +124,20 @@ pub(crate) struct Files {
 struct Change {
     what: String,
     texts: Texts,
+    /// The real files of the brokers there. A pasted broker brings its own, with its passwords.
+    originals: Originals,
     /// Whether the texts were only typed, and have never run.
     is_typed: bool,
 }
 
 impl Change {
-    fn new(what: &str, texts: Texts) -> Self {
-        Self { what: what.to_owned(), texts, is_typed: false }
+    fn new(what: &str, texts: Texts, folder: &Folder) -> Self {
+        Self {
+            what: what.to_owned(),
+            texts,
+            originals: folder.home.originals.clone(),
+            is_typed: false,
+        }
     }
 }
 
@@ -125,27 +149,33 @@ impl Files {
         }
     }
 
-    /// Keeps the texts, so that they are there after a crash, or after another system was opened.
+    /// Keeps the texts, so that they are there after a crash, or after another system was opened. Without a change, there
+    /// is nothing to keep.
     pub(crate) fn keep_draft(&mut self) {
-        let kept = self
-            .source
-            .draft
-            .as_ref()
-            .map(|draft| (self.source.disk.keep)(&self.source.folder, draft));
+        let Source { folder, draft, disk, .. } = &self.source;
+        let kept = match &self.origin {
+            Some(origin) if origin.has_files_of(folder) => return self.forget_draft(),
+            Some(origin) => draft.as_ref().map(|path| (disk.keep)(&origin.draft(folder), path)),
+            None => draft.as_ref().map(|path| (disk.keep)(folder, path)),
+        };
         self.error = kept
             .and_then(Result::err)
             .map(|why| format!("This change is only in this window: {why}"));
     }
 
-    pub(crate) fn new(source: Source) -> Self {
-        let running = source.folder.files.clone();
+    pub(crate) fn new(mut source: Source) -> Self {
+        let (running, origin) = (source.folder.files.clone(), Origin::of(&source.folder));
+        if let Some(origin) = origin.as_ref().filter(|_| source.folder.is_draft()) {
+            source.folder.originals.clone_from(&origin.originals);
+        }
         Self {
+            origin,
             source,
             running,
             running_system: None,
             undo: Vec::new(),
             redo: Vec::new(),
-            message: String::new(),
+            message: None,
             error: None,
             changes: 0,
         }
@@ -159,7 +189,7 @@ impl Files {
     /// Goes back to the texts that run.
     pub(crate) fn revert(&mut self) {
         let texts = std::mem::replace(&mut self.source.folder.files, self.running.clone());
-        self.redo.push(Change { is_typed: true, ..Change::new(TYPED, texts) });
+        self.redo.push(Change { is_typed: true, ..Change::new(TYPED, texts, &self.source.folder) });
     }
 
     /// The system of the edited texts.
@@ -195,15 +225,21 @@ impl Files {
         let changed = edit(&mut self.source.folder).and_then(|result| {
             self.source.folder.forget_removed_bridges();
             self.source.folder.refresh_displays()?;
+            self.source.folder.forget_removed_brokers();
             Ok((result, self.system()?))
         });
         match changed {
             Ok((result, system)) => {
                 let was_typed = before.files != self.running;
-                self.run(if was_typed { TEXT } else { what }, &system, outbox);
+                self.remember(Change::new(
+                    if was_typed { TEXT } else { what },
+                    self.running.clone(),
+                    &before,
+                ));
                 if was_typed {
-                    self.undo.push(Change::new(what, before.files));
+                    self.remember(Change::new(what, before.files.clone(), &before));
                 }
+                self.send(Did::Change, what, &system, outbox);
                 Ok(result)
             }
             Err(why) => {
@@ -215,12 +251,37 @@ impl Files {
 
     /// Runs `system`, which is that of the edited texts.
     pub(crate) fn run(&mut self, what: &str, system: &Arc<System>, outbox: &Outbox) {
-        self.undo.push(Change::new(what, self.running.clone()));
+        self.remember(Change::new(what, self.running.clone(), &self.source.folder));
+        self.send(Did::Change, what, system, outbox);
+    }
+
+    fn remember(&mut self, change: Change) {
+        self.undo.push(change);
         if self.undo.len() > MAX_UNDO {
             self.undo.remove(0);
         }
         self.redo.clear();
-        self.send(what, system, outbox);
+    }
+
+    /// Returns to the original files, as one change. Returns false if there is no difference.
+    ///
+    /// # Errors
+    /// When these files cannot run.
+    pub(crate) fn reset(&mut self, outbox: &Outbox) -> Result<bool, String> {
+        let original = self.origin.as_ref().and_then(Origin::original);
+        let Some(original) =
+            original.filter(|own| own.files != self.source.folder.files || self.is_edited())
+        else {
+            return Ok(false);
+        };
+        self.change("Reset", outbox, |folder| {
+            (folder.files, folder.home) = (original.files, original.home);
+            Ok(true)
+        })
+    }
+
+    pub(crate) fn undo_depth(&self) -> usize {
+        self.undo.len()
     }
 
     /// The last change that can be undone, or done again.
@@ -247,26 +308,25 @@ impl Files {
             return Ok(());
         }
         let changes = if is_undo { &mut self.undo } else { &mut self.redo };
-        let Some(Change { what, texts, .. }) = changes.pop() else { return Ok(()) };
+        let Some(change) = changes.pop() else { return Ok(()) };
         let mut source = self.source.clone();
-        source.folder.files.clone_from(&texts);
+        source.folder.files.clone_from(&change.texts);
+        Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.originals);
         let system = match source.system() {
             Ok(system) => Arc::new(system),
             Err(why) => {
-                changes.push(Change::new(&what, texts));
+                changes.push(change);
                 return Err(why);
             }
         };
-        let now = self.running.clone();
-        self.source = source;
-        let title = if is_undo { "Undone" } else { "Done again" };
-        self.send(&format!("{title}: {what}"), &system, outbox);
         let others = if is_undo { &mut self.redo } else { &mut self.undo };
-        others.push(Change::new(&what, now));
+        others.push(Change::new(&change.what, self.running.clone(), &self.source.folder));
+        self.source = source;
+        self.send(if is_undo { Did::Undo } else { Did::Redo }, &change.what, &system, outbox);
         Ok(())
     }
 
-    fn send(&mut self, what: &str, system: &Arc<System>, outbox: &Outbox) {
+    fn send(&mut self, did: Did, what: &str, system: &Arc<System>, outbox: &Outbox) {
         let new = self.source.folder.files.clone();
         let texts = std::mem::replace(&mut self.running, new);
         let old = self.running_system.replace(Arc::clone(system)).or_else(|| {
@@ -275,7 +335,13 @@ impl Files {
             old.system().ok().map(Arc::new)
         });
         let restarted = old.map(|old| restarted(&old, system)).unwrap_or_default();
-        self.message = format!("{what}. {restarted}");
+        let title = match did {
+            Did::Change => "Done",
+            Did::Undo => "Undone",
+            Did::Redo => "Done again",
+        };
+        let text = format!("{title}: {what}. {restarted}");
+        self.message = Some(Message { text, can_undo: did != Did::Undo });
         self.changes += 1;
         self.keep_draft();
         let files = Arc::new(self.source.folder.clone());
@@ -285,12 +351,8 @@ impl Files {
 
 /// Which nodes restart because they have other settings.
 fn restarted(old: &System, new: &System) -> String {
-    let nodes = old.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
-    let nodes = nodes.filter(|(_, node)| new.find(&node.name).is_some() && !new.has_same(node));
-    let names = nodes.map(|(host, node)| match node.role {
-        Role::Broker(_) => format!("the broker of {}", host.title),
-        Role::Program(_) | Role::Balancer(_) => node.name.to_string(),
-    });
-    let names: Vec<_> = names.collect();
+    let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
+    let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));
+    let names: Vec<_> = nodes.map(|node| names::part(new, node.name.as_str())).collect();
     if names.is_empty() { String::new() } else { format!("Restarted: {}.", names.join(", ")) }
 }

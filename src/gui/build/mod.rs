@@ -1,7 +1,7 @@
 //! Builds a system by hand: boards, sensors and bridges. All of it changes files, and nothing else.
 //!
 //! ```text
-//! "+ Board", the forms, a bridge drawn on the map ---> Files ---> Command::ChangeSystem
+//! "Add board", the forms, a bridge drawn on the map ---> Files ---> Command::ChangeSystem
 //! ```
 //!
 //! It owns the edited files and their undo. It may use `widgets`.
@@ -10,7 +10,9 @@ mod board;
 mod bridge;
 mod files;
 mod new_board;
+mod origin;
 pub(crate) mod program;
+mod save_check;
 mod save_dialog;
 mod saving;
 #[cfg(test)]
@@ -19,6 +21,6 @@ mod tests;
 pub(crate) use board::{BoardForm, add_bridge};
 pub(crate) use bridge::BridgeForm;
 pub use files::{Disk, Source};
-pub(crate) use files::{Files, TEXT};
+pub(crate) use files::{Files, Message, TEXT};
 pub(crate) use new_board::NewBoard;
 pub(crate) use saving::{SaveAction, Saving};

@@ -1,15 +1,18 @@
 //! The dialog that adds a board.
 
-use egui::{
-    Frame, Id, Key, Label, Margin, Modal, RichText, Role, TextEdit, Ui, ViewportCommand, WidgetInfo,
-};
+use egui::{Key, Ui, ViewportCommand};
+use lucide_icons::Icon;
 
 use super::Files;
 use crate::broker::service;
 use crate::edit::Template;
+use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{IN_BROWSER, controls, theme};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::system::HostName;
+
+/// In points.
+const BUTTON_WIDTH: f32 = 124.0;
 
 const TEMPLATES: [(Template, &str, &str); 3] = [
     (Template::Sensors, "Sensor board", "a broker, a sensor that you can click, and what arrives"),
@@ -32,15 +35,12 @@ impl NewBoard {
     /// Shows the dialog while it is open. Returns the board that was added.
     pub(crate) fn show(&mut self, ui: &Ui, files: &mut Files, outbox: &Outbox) -> Option<HostName> {
         let mut name = self.name.take()?;
-        let frame = Frame::popup(ui.style()).inner_margin(Margin::same(18));
-        let modal = Modal::new(Id::unique("new board")).frame(frame).show(ui.ctx(), |ui| {
-            ui.set_width(440.0_f32.min(ui.ctx().content_rect().width() - 48.0));
-            ui.heading("New board");
+        let shown = dialog::show(ui, "Add a board", dialog::SMALL, |ui| {
             let mut chosen = None;
             ui.horizontal(|ui| {
                 ui.label("Name");
-                let edit = ui.add(TextEdit::singleline(&mut name).hint_text("Garden"));
-                edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Name of the board"));
+                let width = ui.available_width();
+                let edit = controls::field(ui, &mut name, width, "Garden", "Name of the board");
                 if ui.memory(|memory| memory.focused().is_none()) && !edit.lost_focus() {
                     edit.request_focus();
                 }
@@ -48,39 +48,45 @@ impl NewBoard {
                     chosen = Some(Template::Sensors);
                 }
             });
-            let weak = theme::palette(ui).weak;
             for (template, title, about) in TEMPLATES {
                 ui.horizontal(|ui| {
-                    if controls::fixed_button(ui, 110.0, title, "", true).clicked() {
+                    let button = if template == Template::Sensors {
+                        Button::primary(title)
+                    } else {
+                        Button::new(title)
+                    };
+                    if button.min_width(BUTTON_WIDTH).clicked(ui) {
                         chosen = Some(template);
                     }
-                    ui.add(Label::new(RichText::new(about).color(weak)).wrap());
+                    controls::remark(ui, about);
                 });
             }
-            ui.menu_button("Cloud broker…", |ui| {
-                for service in service::all() {
-                    if ui.button(&service.name).clicked() {
-                        chosen = Some(Template::Service(&service.id));
-                    }
-                }
-            })
-            .response
-            .on_hover_text("A broker of this machine that has the limits of a public service");
-            if let Some(error) = &self.error {
-                ui.add(Label::new(RichText::new(error).color(theme::palette(ui).bad)).wrap());
-            }
-            let mut closes = false;
             ui.horizontal(|ui| {
-                let hint = "A board that you have copied, or the text of a mosquitto.conf (Ctrl+V on the map)";
-                if !IN_BROWSER && ui.button("Paste").on_hover_text(hint).clicked() {
-                    ui.ctx().send_viewport_cmd(ViewportCommand::RequestPaste);
-                    closes = true;
-                }
-                closes |= ui.button("Cancel").clicked();
+                button::menu(
+                    &Button::new("Cloud broker…").min_width(BUTTON_WIDTH).show(ui),
+                    260.0,
+                    |ui| {
+                        for service in service::all() {
+                            if Button::item(&service.name).clicked(ui) {
+                                chosen = Some(Template::Service(&service.id));
+                            }
+                        }
+                    },
+                );
+                controls::remark(ui, "a local broker with the limits of a public service");
             });
-            (chosen, closes)
+            if let Some(error) = &self.error {
+                dialog::error(ui, error);
+            }
+            let paste =
+                Button::quiet("Paste a board or a mosquitto.conf").icon(Icon::ClipboardPaste);
+            let pastes = !IN_BROWSER && paste.hint("Ctrl+V on the map does the same").clicked(ui);
+            if pastes {
+                ui.ctx().send_viewport_cmd(ViewportCommand::RequestPaste);
+            }
+            (chosen, pastes)
         });
-        let (chosen, closes) = modal.inner;
+        let (chosen, closes) = shown.inner;
         if let Some(template) = chosen {
             let title = if name.trim().is_empty() { "Board" } else { name.trim() };
             let added = files.change(&format!("Add {title}"), outbox, |folder| {
@@ -91,7 +97,7 @@ impl NewBoard {
                 Err(why) => self.error = Some(why),
             }
         }
-        if !closes && !modal.should_close() {
+        if !closes && !shown.is_closed {
             self.name = Some(name);
         }
         None

@@ -1,9 +1,10 @@
 //! The fields of a program: its topics, its QoS, its session. They change nothing themselves.
 
-use egui::{RichText, Ui};
+use egui::Ui;
 use toml::{Table, Value};
 
 use super::board::field;
+use crate::gui::widgets::{button, names, theme};
 use crate::program;
 
 #[derive(Clone, Copy)]
@@ -67,9 +68,10 @@ pub(crate) fn can_change(old: &Table, new: &Table) -> bool {
 
 /// Returns the keys that the user has changed, with their new values.
 pub(crate) fn show(ui: &mut Ui, keys: &Table) -> Vec<(&'static str, toml_edit::Value)> {
-    let (name, mut changes) = (name(keys), Vec::new());
+    let (name, mut changes) = (names::in_words(name(keys)), Vec::new());
+    let name = name.as_str();
     if fields(keys).next().is_some() {
-        ui.label(RichText::new(name).strong());
+        ui.label(theme::bold(name));
     }
     for (key, label, kind) in fields(keys) {
         let value =
@@ -80,12 +82,13 @@ pub(crate) fn show(ui: &mut Ui, keys: &Table) -> Vec<(&'static str, toml_edit::V
                 ui.checkbox(&mut is_set, label).changed().then(|| is_set.into())
             }
             Field::Qos => {
-                let old = value.and_then(Value::as_integer).unwrap_or(2);
-                let mut qos = old;
-                for level in 0..=2 {
-                    ui.radio_value(&mut qos, level, format!("{label} {level}"));
-                }
-                (qos != old).then(|| qos.into())
+                let mut qos = value.and_then(Value::as_integer).unwrap_or(2);
+                button::choices(
+                    ui,
+                    &mut qos,
+                    (0..=2).map(|level| (level, format!("{label} {level}"))),
+                )
+                .then(|| qos.into())
             }
             Field::Text => {
                 text(ui, (label, name), value.and_then(Value::as_str).unwrap_or_default())

@@ -1,14 +1,18 @@
 //! The dialog that asks for a new folder, and for the addresses, passwords and TLS of the real machines. It writes nothing.
 
-use egui::{Button, Label, RichText, Role, ScrollArea, TextEdit, Ui, WidgetInfo};
+use egui::{Label, Ui};
+use lucide_icons::Icon;
 
-use crate::conf::error::is_about_unreadable;
+use super::files::Texts;
+use super::save_check::{self, Checked};
 use crate::folder::Folder;
 use crate::folder::security::{BOARD, Security, Tls};
-use crate::gui::widgets::findings::show_findings;
-use crate::gui::widgets::{IN_BROWSER, theme};
-use crate::lint;
-use crate::lint::{Finding, Severity};
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::findings::{show_findings, show_with_fix};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog};
+use crate::lint::Severity;
+use crate::project::listed;
 
 #[derive(Debug)]
 pub(crate) struct Dialog {
@@ -19,7 +23,9 @@ pub(crate) struct Dialog {
     pub security: Security,
     can_secure: bool,
     /// What a check finds in the files of the machines.
-    pub findings: Vec<Finding>,
+    pub(super) findings: Vec<Checked>,
+    /// The files to which the user has applied fixes.
+    fixed: Texts,
     pub error: Option<String>,
 }
 
@@ -37,6 +43,7 @@ impl Dialog {
             security,
             can_secure,
             findings: Vec::new(),
+            fixed: Texts::new(),
             error: None,
         };
         dialog.check(folder);
@@ -46,6 +53,7 @@ impl Dialog {
     /// The folder with what the user has chosen.
     pub(crate) fn apply(&mut self, folder: &Folder) -> Result<Folder, String> {
         let mut folder = folder.clone();
+        folder.files.extend(self.fixed.clone());
         for (board, title, address) in &self.machines {
             folder.set_machine(board, address).map_err(|why| format!("{title}: {why}"))?;
         }
@@ -55,60 +63,70 @@ impl Dialog {
     }
 
     fn check(&mut self, folder: &Folder) {
-        let project = self.apply(folder).map(|folder| folder.machine_project());
-        self.error = project.as_ref().err().cloned();
-        let project = project.unwrap_or_default();
-        self.findings = lint::check(&lint::System::of_project(&project));
-        // The user's own files are on the machines.
-        self.findings.retain(|finding| !is_about_unreadable(&finding.message));
-        for finding in self.findings.iter_mut().filter(|finding| finding.stops_old_mosquitto()) {
-            finding.severity = Severity::Warning;
-        }
-        self.findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        let chosen = self.apply(folder);
+        self.error = chosen.as_ref().err().cloned();
+        self.findings = chosen.map(|folder| save_check::check(&folder)).unwrap_or_default();
     }
 
-    /// Returns whether the user saves, and whether the dialog closes.
-    pub(crate) fn show(&mut self, ui: &mut Ui, folder: &Folder) -> (bool, bool) {
-        let (screen, palette) = (ui.ctx().content_rect().size(), theme::palette(ui));
-        ui.set_width(520.0_f32.min(screen.x - 48.0));
-        ui.heading(if self.path.is_some() { "Save this system" } else { "The real machines" });
+    /// Applies the fix of a finding to the files that will be saved.
+    pub(super) fn fix(&mut self, index: usize, folder: &Folder) {
+        self.fixed.extend(self.findings[index].fixed.take().into_iter().flatten());
+        self.check(folder);
+    }
+
+    pub(crate) fn title(&self) -> &'static str {
+        if self.path.is_some() { "Save this system" } else { "The real machines" }
+    }
+
+    /// Returns whether the user saves.
+    pub(crate) fn show(&mut self, ui: &mut Ui, folder: &Folder) -> bool {
         if let Some(path) = &mut self.path {
             row(ui, "New folder", "New folder", path)
                 .on_hover_text("A path, or a name in the folder where Twinboard was started");
         }
-        let mut is_changed = false;
-        let height = (screen.y - 220.0).max(80.0);
-        ScrollArea::vertical().max_height(height).min_scrolled_height(height).show(ui, |ui| {
-            let (serious, notes): (Vec<_>, Vec<_>) = self
-                .findings
-                .iter()
-                .cloned()
-                .partition(|finding| finding.severity > Severity::Note);
+        let (mut is_changed, mut fix) = (false, None);
+        dialog::scrolled(ui, if self.error.is_some() { 2.0 } else { 1.0 }, |ui| {
             is_changed = self.can_secure && self.show_security(ui);
-            ui.push_id("serious", |ui| show_findings(ui, serious.iter()));
+            if !self.fixed.is_empty() {
+                let files = listed(self.fixed.keys().cloned());
+                controls::status(ui, Level::Good, &format!("The fixes will be saved in {files}."));
+            }
+            fix = self.show_findings(ui, true);
             if !self.machines.is_empty() {
-                let text = "Each broker gets a mosquitto.conf for its real machine, at:";
-                ui.add(Label::new(RichText::new(text).color(palette.weak)).wrap());
+                controls::remark(ui, "Each broker gets a mosquitto.conf for its real machine, at:");
             }
             for (board, title, address) in &mut self.machines {
-                is_changed |= ui
-                    .push_id(&*board, |ui| row(ui, title, &format!("Machine of {title}"), address))
-                    .inner
-                    .lost_focus();
+                let label = format!("Machine of {title}");
+                is_changed |=
+                    ui.push_id(&*board, |ui| row(ui, title, &label, address)).inner.lost_focus();
             }
-            show_findings(ui, notes.iter());
+            fix = self.show_findings(ui, false).or(fix);
         });
-        if is_changed {
-            self.check(folder);
+        match fix {
+            Some(index) => self.fix(index, folder),
+            None if is_changed => self.check(folder),
+            None => {}
         }
         if let Some(error) = &self.error {
-            ui.add(Label::new(RichText::new(error).color(palette.bad)).wrap());
+            dialog::error(ui, error);
         }
         let can_save = self.path.as_ref().is_none_or(|path| !path.trim().is_empty());
-        ui.horizontal(|ui| {
-            (ui.add_enabled(can_save, Button::new("Save")).clicked(), ui.button("Cancel").clicked())
-        })
-        .inner
+        Button::primary("Save").icon(Icon::Save).enabled(can_save).clicked(ui)
+    }
+
+    /// Shows the warnings and errors, or else the notes. Returns the index of the one whose fix the user applies.
+    fn show_findings(&self, ui: &mut Ui, are_serious: bool) -> Option<usize> {
+        let all = self.findings.iter().enumerate();
+        let shown = all.filter(|(_, own)| (own.finding.severity > Severity::Note) == are_serious);
+        let clicked = ui.push_id(are_serious, |ui| {
+            shown.fold(None, |clicked, (index, Checked { finding, fixed })| {
+                if fixed.is_none() {
+                    show_findings(ui, [finding].into_iter());
+                }
+                (fixed.is_some() && show_with_fix(ui, finding)).then_some(index).or(clicked)
+            })
+        });
+        clicked.inner
     }
 
     /// Returns whether the user has chosen something else.
@@ -120,17 +138,22 @@ impl Dialog {
             "A user with a password for each bridge and device",
         );
         ui.horizontal_wrapped(|ui| {
-            ui.radio_value(&mut security.tls, Tls::None, "No TLS");
-            if !IN_BROWSER {
-                ui.radio_value(&mut security.tls, Tls::New, "TLS, new certificates");
-            }
-            ui.radio_value(&mut security.tls, Tls::Own, "TLS, my certificates");
+            let all = [
+                (Tls::None, "No TLS"),
+                (Tls::New, "TLS, new certificates"),
+                (Tls::Own, "TLS, my certificates"),
+            ];
+            button::choices(
+                ui,
+                &mut security.tls,
+                all.into_iter().filter(|(tls, _)| *tls != Tls::New || !IN_BROWSER),
+            );
         });
         if security.has_passwords || security.tls != Tls::None {
             let text = format!(
                 "Paths on each machine; {BOARD} stands for its board. machines/README.md will say which file goes where."
             );
-            ui.add(Label::new(RichText::new(text).color(theme::palette(ui).weak)).wrap());
+            controls::remark(ui, text);
             row(ui, "Its files", "Folder on the machines", &mut security.folder);
         }
         for (name, path) in ["Authority", "Certificate", "Key"]
@@ -151,8 +174,8 @@ fn row(ui: &mut Ui, title: &str, label: &str, text: &mut String) -> egui::Respon
             ui.set_width(110.0);
             ui.add(Label::new(title).truncate());
         });
-        ui.add(TextEdit::singleline(text).id_salt(label).desired_width(f32::INFINITY))
+        let width = ui.available_width();
+        ui.push_id(label, |ui| controls::field(ui, text, width, "", label)).inner
     });
-    row.inner.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, label));
     row.inner
 }

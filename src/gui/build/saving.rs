@@ -2,16 +2,18 @@
 
 use std::path::PathBuf;
 
-use egui::{Button, Frame, Id, Label, Margin, Modal, Role, Ui, WidgetInfo};
+use egui::{Label, Ui};
+use lucide_icons::Icon;
 
-use super::files::Files;
+use super::files::{Files, Message};
+use super::origin::Origin;
 use super::save_dialog::Dialog;
-use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::folder::Folder;
 use crate::folder::transaction::Transaction;
-use crate::gui::widgets::IN_BROWSER;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::{IN_BROWSER, dialog};
 use crate::project::listed;
 use crate::saving::save::contents;
 
@@ -19,7 +21,7 @@ use crate::saving::save::contents;
 pub(crate) struct Saving {
     /// The system as it was opened, or last saved.
     saved: Folder,
-    /// Its folder; none for a built-in scenario, a lesson, a draft, or copies of conf files.
+    /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.
     place: Option<PathBuf>,
     pub(super) dialog: Option<Dialog>,
     /// It waits for the user's answer, because another program has changed these files.
@@ -35,13 +37,12 @@ pub(crate) enum SaveAction {
 }
 
 impl Saving {
-    pub(crate) fn new(folder: &Folder) -> Self {
-        // A lesson stays as it is for the next learner, and a draft has no place yet.
-        let place =
-            folder.path().filter(|_| !folder.files.contains_key(LESSON_FILE) && !folder.is_draft());
+    pub(crate) fn new(files: &Files) -> Self {
+        let (folder, origin) = (&files.source.folder, files.origin.as_ref());
+        let before_draft = origin.filter(|_| folder.is_draft()).and_then(Origin::folder);
         Self {
-            saved: folder.clone(),
-            place: place.map(PathBuf::from),
+            saved: before_draft.unwrap_or_else(|| folder.clone()),
+            place: origin.and_then(|origin| origin.place.clone()),
             dialog: None,
             conflict: None,
         }
@@ -55,14 +56,13 @@ impl Saving {
     pub(crate) fn show_button(&mut self, ui: &mut Ui, files: &mut Files) {
         let has_place = self.place.is_some() || self.saved.originals.is_some();
         let can_save = !has_place || self.is_changed(files);
-        let button =
-            ui.add_enabled(can_save, Button::new(if has_place { "Save" } else { "Save…" }));
-        button.widget_info(|| WidgetInfo::labeled(Role::Button, can_save, "Save rules"));
-        if button
-            .on_hover_text("Write the files to the disk")
-            .on_disabled_hover_text("The files on the disk have these texts")
-            .clicked()
-        {
+        let hint = if can_save {
+            "Write the files to the disk"
+        } else {
+            "The files on the disk have these texts"
+        };
+        let button = Button::new(if has_place { "Save" } else { "Save…" }).icon(Icon::Save);
+        if button.named("Save rules").hint(hint).enabled(can_save).clicked(ui) {
             self.begin(SaveAction::Save, files);
         }
     }
@@ -160,45 +160,43 @@ impl Saving {
     }
 
     fn done(&mut self, message: String, files: &mut Files) {
-        (self.saved, files.message) = (files.source.folder.clone(), message);
+        self.saved = files.source.folder.clone();
+        files.message = Some(Message { text: message, can_undo: false });
+        files.origin = Some(Origin::at(self.place.clone(), &self.saved));
         files.forget_draft();
     }
 
     /// Shows the dialog or the question while it is open.
     pub(crate) fn show(&mut self, ui: &Ui, files: &mut Files, outbox: &Outbox) {
-        let modal = || {
-            Modal::new(Id::unique("save system"))
-                .frame(Frame::popup(ui.style()).inner_margin(Margin::same(18)))
-        };
         if let Some((changes, conflicts)) = self.conflict.take() {
-            let modal = modal().show(ui.ctx(), |ui| {
-                ui.set_width(460.0_f32.min(ui.ctx().content_rect().width() - 48.0));
-                ui.heading("Overwrite these changes?");
-                ui.add(
-                    Label::new(format!(
-                        "Another program has changed {}. Nothing is saved yet.",
-                        listed(conflicts.clone())
-                    ))
-                    .wrap(),
+            let modal = dialog::show(ui, "Overwrite these changes?", dialog::SMALL, |ui| {
+                let text = format!(
+                    "Another program has changed {}. Nothing is saved yet.",
+                    listed(conflicts.clone())
                 );
-                ui.horizontal(|ui| {
-                    ["Overwrite", "Save as…", "Cancel"].map(|text| ui.button(text).clicked())
-                })
-                .inner
+                ui.add(Label::new(text).wrap());
+                let buttons = [
+                    Button::new("Overwrite"),
+                    Button::primary("Save as…"),
+                    Button::quiet("Cancel"),
+                ];
+                ui.horizontal(|ui| buttons.map(|button| button.clicked(ui))).inner
             });
             match modal.inner {
                 [true, ..] => self.write(&changes, files),
                 [_, true, _] => self.begin(SaveAction::SaveAs, files),
-                [.., false] if !modal.should_close() => self.conflict = Some((changes, conflicts)),
+                [.., false] if !modal.is_closed => self.conflict = Some((changes, conflicts)),
                 _ => {}
             }
         } else if let Some(mut dialog) = self.dialog.take() {
-            let modal = modal().show(ui.ctx(), |ui| dialog.show(ui, &files.source.folder));
-            let (saves, closes) = modal.inner;
+            let width = dialog::SMALL + 100.0;
+            let modal =
+                dialog::show(ui, dialog.title(), width, |ui| dialog.show(ui, &files.source.folder));
+            let saves = modal.inner;
             if saves {
                 dialog.error = self.finish(&mut dialog, files, outbox).err();
             }
-            if !((saves && dialog.error.is_none()) || closes || modal.should_close()) {
+            if !(saves && dialog.error.is_none() || modal.is_closed) {
                 self.dialog = Some(dialog);
             }
         }
@@ -225,13 +223,14 @@ impl Saving {
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {
-            files.change("Name the real machines", outbox, |folder| {
+            files.change("Prepare the files for the real machines", outbox, |folder| {
                 folder.files = chosen.files;
                 Ok(())
             })?;
         }
         match (path, self.changes(&files.source.folder)) {
             (Some(path), _) => {
+                self.place = (!IN_BROWSER).then(|| path.clone());
                 self.done(
                     format!(
                         "{} {}",
@@ -240,7 +239,6 @@ impl Saving {
                     ),
                     files,
                 );
-                self.place = (!IN_BROWSER).then_some(path);
             }
             (None, Some(changes)) => self.write_or_ask(changes, files),
             (None, None) => {}

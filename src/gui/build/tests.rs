@@ -1,6 +1,6 @@
 //! Building and saving: what gets to the disk, and what never does.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::*;
 use crate::conf::builtin;
@@ -22,14 +22,19 @@ struct Builder {
 
 impl Builder {
     fn new(folder: Folder) -> Self {
+        Self::with_draft(folder, None)
+    }
+
+    fn with_draft(folder: Folder, draft: Option<PathBuf>) -> Self {
         let (outbox, _) = Outbox::new(&egui::Context::default(), crossbeam_channel::unbounded().0);
-        let disk =
-            Disk { save_as: Folder::save_as, replace_text: save::replace_text, ..Disk::default() };
-        Self {
-            saving: Saving::new(&folder),
-            files: Files::new(Source { disk, ..Source::new(folder, "lab") }),
-            outbox,
-        }
+        let disk = Disk {
+            save_as: Folder::save_as,
+            replace_text: save::replace_text,
+            keep: Folder::keep,
+            forget: save::forget,
+        };
+        let files = Files::new(Source { disk, draft, ..Source::new(folder, "lab") });
+        Self { saving: Saving::new(&files), files, outbox }
     }
 
     fn open(path: &Path) -> Self {
@@ -261,8 +266,128 @@ fn a_display_follows_copies_prefixes_and_new_names() {
     ));
     let dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
     assert!(
-        dialog.findings[0].message.contains("2.0 takes no topic with a blank"),
+        dialog.findings[0].finding.message.contains("2.0 takes no topic with a blank"),
         "{:?}",
         dialog.findings
     );
+}
+
+#[test]
+fn unsaved_work_is_saved_into_the_folder_that_it_came_from() {
+    let root = site(UP);
+    Builder::garden().save_with(Some(&root.path().join("built")), |_| {});
+    let draft = root.path().join(crate::folder::DRAFT);
+    for (folder, file, (old, new), saved) in [
+        ("site", "mosquitto.conf", ("out 1", "out 2"), "site/conf.d/up.conf"),
+        ("built", "garden.conf", ("out 2", "out 1"), "built/machines/garden/mosquitto.conf"),
+    ] {
+        let mut crashed = Builder::with_draft(
+            Folder::read(&root.path().join(folder)).expect("a folder"),
+            Some(draft.clone()),
+        );
+        crashed.type_in(file, old, new);
+        crashed.files.keep_draft();
+        let mut next =
+            Builder::with_draft(Folder::read(&draft).expect("a draft"), Some(draft.clone()));
+        next.save();
+        assert!(read(&root, saved).contains(new), "{folder}: {:?}", next.files.error);
+        assert!(!draft.exists(), "{folder} is offered again");
+    }
+}
+
+#[test]
+fn an_undone_or_deleted_paste_leaves_no_password() {
+    for is_undone in [true, false] {
+        let (root, mut builder) = (site(""), Builder::garden());
+        let draft = root.path().join(crate::folder::DRAFT);
+        builder.files.source.draft = Some(draft.clone());
+        builder.change(|folder| folder.paste(UP));
+        if is_undone {
+            builder.files.step(true, &builder.outbox).expect("a step");
+        } else {
+            builder.change(|folder| folder.remove_board("pasted"));
+        }
+        let kept = Folder::read(&draft).expect("a draft").all_files();
+        builder.save_with(Some(&root.path().join("new")), |_| {});
+        for text in kept.into_values().chain([read(&root, "new/machines.json")]) {
+            assert!(!text.contains("hidden"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_new_system_needs_no_fix() {
+    let mut ring = Builder::garden();
+    ring.change(|folder| folder.add_board(Template::Broker, "Hub"));
+    ring.change(|folder| folder.add_bridge("hub", "house", None));
+    for builder in [Builder::garden(), ring] {
+        let dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
+        let serious = |own: &&save_check::Checked| {
+            own.fixed.is_some() || own.finding.severity > crate::lint::Severity::Note
+        };
+        let found: Vec<_> =
+            dialog.findings.iter().filter(serious).map(|own| &own.finding).collect();
+        assert!(found.is_empty(), "{found:#?}");
+    }
+}
+
+#[test]
+fn the_save_dialog_names_the_users_line_and_fixes_it() {
+    let root = site("");
+    let mut builder = Builder::garden();
+    builder.type_in("garden.conf", "out 2", "out");
+    let line = builder
+        .text("garden.conf")
+        .lines()
+        .position(|line| line.ends_with(" out"))
+        .expect("a rule")
+        + 1;
+    let folder = builder.files.source.folder.clone();
+    builder.save_with(Some(&root.path().join("new")), |dialog| {
+        let find = |dialog: &save_dialog::Dialog| {
+            dialog.findings.iter().position(|own| own.finding.id == "default-qos")
+        };
+        let index = find(dialog).expect("a finding");
+        let finding = &dialog.findings[index].finding;
+        assert_eq!((&*finding.file, finding.line), ("garden.conf", Some(line)));
+        assert!(!finding.fix.contains("machines/"), "{}", finding.fix);
+        dialog.fix(index, &folder);
+        assert_eq!(find(dialog), None);
+    });
+    for file in ["new/garden.conf", "new/machines/garden/mosquitto.conf"] {
+        assert!(read(&root, file).contains(" out 1\n"), "{file}");
+    }
+}
+
+#[test]
+fn a_sensor_with_other_values_does_not_show_its_old_one() {
+    let mut builder = Builder::garden();
+    builder.change(|folder| {
+        folder.show_sensors(
+            "house",
+            &folder.shown_sensors("house").into_iter().map(|(id, _)| id).collect(),
+        )
+    });
+    let mut lab = crate::gui::fixtures::SimLab::of(&builder.files.source.folder);
+    let all: [(&str, &[&str]); 5] = [
+        ("10 to 12", &["10", "11", "12"]),
+        ("50 to 52", &["50", "51", "52"]),
+        ("open, shut", &["open", "shut"]),
+        ("low, high", &["low", "high"]),
+        ("", &["OK"]),
+    ];
+    for (values, possible) in all {
+        let sensor = SensorText { name: "sensor1".to_owned(), values: values.to_owned() };
+        builder.change(|folder| folder.edit_sensor("garden_sensors", 0, &sensor));
+        let (system, files) =
+            (builder.files.system().expect("a system"), builder.files.source.folder.clone());
+        let snapshot =
+            lab.execute(crate::system::Command::ChangeSystem(system, files.into())).snapshot();
+        let shown = snapshot.programs().flat_map(|(_, program)| program.state.sensors());
+        let shown: Vec<_> = shown.map(crate::program::SensorState::words).collect();
+        assert!(
+            shown.len() == 2 && shown.iter().all(|own| possible.contains(own)),
+            "{values}: {shown:?}"
+        );
+    }
 }

@@ -1,10 +1,12 @@
-//! The dialog before a fresh start: which data is removed, and which earlier data can be restored.
+//! The dialog about the brokers' stored data: what a fresh start removes, and which earlier data can be restored.
 //! It removes nothing itself.
 
-use egui::{Button, Frame, Id, Margin, Modal, RichText, ScrollArea, Ui};
+use egui::Ui;
+use lucide_icons::Icon;
 
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::{dialog, theme};
 use crate::system::Command;
 use crate::text::counted;
 use crate::world::Snapshot;
@@ -27,40 +29,19 @@ impl FreshStart {
         if !self.open {
             return;
         }
-        let frame = Frame::popup(ui.style()).inner_margin(Margin::same(18));
-        let modal = Modal::new(Id::unique("fresh start")).frame(frame).show(ui.ctx(), |ui| {
-            ui.set_width(440.0_f32.min(ui.ctx().content_rect().width() - 48.0));
-            ui.spacing_mut().item_spacing.y = 8.0;
-            ui.heading("Start fresh?");
-            ui.label("All brokers and programs start again without data. This data is removed:");
-            show_removed_state(ui, snapshot);
-            ui.label("The removed data is saved and can be restored.");
-            let answered = show_buttons(ui, outbox);
-            show_old_states(ui, snapshot, outbox) || answered
+        let shown = dialog::show(ui, "Stored data", dialog::SMALL, |ui| {
+            dialog::scrolled(ui, 0.0, |ui| {
+                show_removed_state(ui, snapshot);
+                ui.label("All brokers and programs can start again without this data. It is archived, and can be restored here.");
+                let starts = Button::new("Start without data").icon(Icon::Eraser).clicked(ui);
+                if starts {
+                    outbox.send(Command::FreshStart);
+                }
+                show_old_states(ui, snapshot, outbox) || starts
+            })
         });
-        // Esc, or a click outside the dialog, cancels.
-        if modal.should_close() || modal.inner {
-            self.open = false;
-        }
+        self.open = !shown.is_closed && !shown.inner;
     }
-}
-
-/// The buttons of the dialog; true if one was clicked.
-fn show_buttons(ui: &mut Ui, outbox: &Outbox) -> bool {
-    ui.horizontal(|ui| {
-        let text = RichText::new("Start fresh").color(theme::ON_STATE);
-        let confirmed = ui.add(Button::new(text).fill(theme::KO)).clicked();
-        if confirmed {
-            outbox.send(Command::FreshStart);
-        }
-        let cancel = ui.button("Cancel");
-        // Cancel has the focus, so that Enter removes nothing by accident.
-        if ui.memory(|memory| memory.focused().is_none()) {
-            cancel.request_focus();
-        }
-        confirmed || cancel.clicked()
-    })
-    .inner
 }
 
 /// "3 retained messages, 2 sessions, 4 queued".
@@ -74,7 +55,7 @@ pub(crate) fn holdings_text(counts: BrokerCounts) -> String {
 }
 
 fn show_removed_state(ui: &mut Ui, snapshot: &Snapshot) {
-    theme::strip(theme::palette(ui).statistics).show(ui, |ui| {
+    theme::strip(theme::palette(ui).window).show(ui, |ui| {
         ui.set_min_width(ui.available_width());
         for (board, broker) in snapshot.brokers() {
             let unknown = !broker.run.is_alive() && broker.counts == BrokerCounts::default();
@@ -97,26 +78,16 @@ fn show_old_states(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) -> bool {
     }
     let mut restored = false;
     ui.separator();
-    ui.label("Saved data:");
-    ScrollArea::vertical().id_salt("aside").max_height(140.0).show(ui, |ui| {
-        for archived in &snapshot.archived_states {
-            ui.horizontal(|ui| {
-                let name = archived.file_name().map_or_else(
-                    || archived.display().to_string(),
-                    |name| name.to_string_lossy().into_owned(),
-                );
-                let button = ui.button("Restore");
-                button.widget_info(|| {
-                    egui::WidgetInfo::labeled(egui::Role::Button, true, format!("Restore {name}"))
-                });
-                if button.clicked() {
-                    outbox.send(Command::RestoreState { aside: archived.clone() });
-                    restored = true;
-                }
-                ui.label(name).on_hover_text(archived.display().to_string());
-            });
+    ui.label(theme::bold("Archived data"));
+    for archived in &snapshot.archived_states {
+        let name = archived.file_name().unwrap_or(archived.as_os_str()).to_string_lossy();
+        let button = Button::item(&*name).icon(Icon::ArchiveRestore).remark("Restore");
+        if button.named(format!("Restore {name}")).hint(archived.display().to_string()).clicked(ui)
+        {
+            outbox.send(Command::RestoreState { aside: archived.clone() });
+            restored = true;
         }
-    });
+    }
     restored
 }
 

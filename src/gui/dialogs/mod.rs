@@ -2,8 +2,11 @@
 
 pub(super) mod chooser;
 pub(super) mod drafts;
+mod folder_picker;
 pub(super) mod fresh_start;
+mod lessons;
 pub(super) mod save_run;
+mod systems;
 pub(super) mod unclear_files;
 pub(super) mod what_if;
 pub(super) mod why_restore;

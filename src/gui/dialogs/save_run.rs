@@ -3,10 +3,11 @@
 
 use std::path::PathBuf;
 
-use egui::{Button, Frame, Id, Label, Margin, Modal, RichText, Role, TextEdit, Ui, WidgetInfo};
+use egui::{Label, RichText, Ui};
 
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{IN_BROWSER, theme};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog, theme};
 use crate::system::Command;
 use crate::system::run_control::{RunControl, RunStatus, Shared};
 
@@ -30,11 +31,7 @@ impl SaveRun {
         if !self.open {
             return;
         }
-        let frame = Frame::popup(ui.style()).inner_margin(Margin::same(18));
-        let modal = Modal::new(Id::unique("save run")).frame(frame).show(ui.ctx(), |ui| {
-            ui.set_width(460.0_f32.min(ui.ctx().content_rect().width() - 48.0));
-            ui.spacing_mut().item_spacing.y = 8.0;
-            ui.heading("Save this run");
+        let shown = dialog::show(ui, "Save this run", dialog::SMALL, |ui| {
             ui.label(format!(
                 "This saves the scenario, the seed {} and all commands. A replay gives exactly the \
                  same run.",
@@ -51,13 +48,8 @@ impl SaveRun {
                     show_link(ui, shared);
                 }
             }
-            ui.add_space(4.0);
-            ui.button("Close").clicked()
         });
-        // Esc, or a click outside the dialog, closes it too.
-        if modal.should_close() || modal.inner {
-            self.open = false;
-        }
+        self.open = !shown.is_closed;
     }
 
     fn show_file(&mut self, ui: &mut Ui, shared: &Shared, outbox: &Outbox) {
@@ -65,13 +57,13 @@ impl SaveRun {
         ui.horizontal(|ui| {
             ui.label("File");
             let mut file = self.file.clone().unwrap_or_else(|| shared.proposed.clone());
-            let width = ui.available_width() - 70.0;
-            let edit = ui.add(TextEdit::singleline(&mut file).desired_width(width));
-            edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "File of the run"));
+            let save = Button::new("Save").enabled(!file.trim().is_empty());
+            let width = ui.available_width() - save.size(ui).x - ui.spacing().item_spacing.x;
+            let edit = controls::field(ui, &mut file, width, "", "File of the run");
             if edit.changed() {
                 self.file = Some(file.clone());
             }
-            if ui.add_enabled(!file.trim().is_empty(), Button::new("Save")).clicked() {
+            if save.clicked(ui) {
                 let path = PathBuf::from(file.trim());
                 // Keeps the name of the saved file until the user enters another.
                 self.file = Some(file);
@@ -100,20 +92,16 @@ fn show_link(ui: &mut Ui, shared: &Shared) {
     ui.label(if IN_BROWSER {
         "This link opens the run at this moment. It is also the address of this page now."
     } else {
-        "This link opens the run at this moment, with `twinboard replay LINK`, or in a browser while \
-         `twinboard web` runs."
+        "This link opens the run at this moment, with \"twinboard replay LINK\", or in a browser while \
+         \"twinboard web\" runs."
     });
     match &shared.link {
         Err(reason) => {
             ui.add(Label::new(RichText::new(reason).color(palette.bad)).wrap());
         }
         Ok(link) => {
-            ui.horizontal(|ui| {
-                if ui.button("Copy link").clicked() {
-                    ui.ctx().copy_text(link.clone());
-                }
-                ui.add(Label::new(RichText::new(link).monospace()).truncate().selectable(true));
-            });
+            // There is a link, so this cannot fail.
+            let _ = Button::primary("Copy link").copies(ui, || Ok(link.clone()));
         }
     }
 }

@@ -1,9 +1,11 @@
 //! Asks what the files of a folder leave open: which variant of a broker runs, and where bridges lead.
 
-use egui::{ScrollArea, Ui};
+use egui::Ui;
 
 use crate::folder::Folder;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::dialog;
+use crate::gui::widgets::tokens::space;
 use crate::project::{Choices, KnownAddress, UnclearAddress};
 
 /// One question for each address.
@@ -46,14 +48,16 @@ impl Question {
         })
     }
 
-    pub(crate) fn show(&mut self, ui: &mut Ui) {
-        ui.heading(if self.variants.is_empty() {
+    pub(crate) fn title(&self) -> &'static str {
+        if self.variants.is_empty() {
             "Where do these bridges lead?"
         } else {
             "With which file does the broker run?"
-        });
-        let height = ui.available_height() - 40.0;
-        ScrollArea::vertical().max_height(height).show(ui, |ui| {
+        }
+    }
+
+    pub(crate) fn show(&mut self, ui: &mut Ui) {
+        dialog::scrolled(ui, 1.0, |ui| {
             for (files, answer) in self.variants.iter().zip(&mut self.answers.variants) {
                 for file in files {
                     ui.radio_value(answer, file.clone(), file);
@@ -67,16 +71,15 @@ impl Question {
                     ui.radio_value(&mut answer.broker, Some(broker.clone()), broker);
                 }
                 ui.radio_value(&mut answer.broker, None, "another broker (simulated)");
-                ui.add_space(theme::GAP);
+                ui.add_space(space::S);
             }
         });
-        self.is_answered |= ui.button("Open").clicked();
+        self.is_answered |= Button::primary("Open").clicked(ui);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use egui_kittest::Harness;
     use egui_kittest::kittest::Queryable as _;
 
     use super::*;
@@ -90,8 +93,8 @@ mod tests {
             brokers: vec![format!("{host}-b"), format!("{host}-c")],
         };
         let question = Question::new(&[unclear("one"), unclear("two")]);
-        let mut harness =
-            Harness::new_ui_state(|ui, question: &mut Question| question.show(ui), question);
+        let mut harness = crate::gui::fixtures::harness(egui::vec2(800.0, 600.0))
+            .build_ui_state(|ui, question: &mut Question| question.show(ui), question);
         harness.get_by_label("two-c").click();
         harness.run();
         assert!(!harness.state().is_answered);

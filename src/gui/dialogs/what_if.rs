@@ -1,13 +1,14 @@
 //! The dialog that says what each failure would lose at this moment of a simulated run, and in general. The first comes
 //! with the run's status, and the second from `experiment`.
 
-use egui::{Frame, Id, Label, Margin, Modal, RichText, ScrollArea, Ui};
+use egui::{Label, RichText, Ui};
 
 use crate::experiment::Failure;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::{dialog, names, theme};
 use crate::system::command::to_command;
-use crate::system::run_control::{RunControl, RunStatus};
+use crate::system::run_control::{FailureOutcome, RunControl, RunStatus};
 use crate::system::{Command, System};
 
 #[derive(Debug, Default)]
@@ -27,48 +28,50 @@ impl WhatIf {
         if !self.is_open {
             return;
         }
-        let frame = Frame::popup(ui.style()).inner_margin(Margin::same(18));
-        let modal = Modal::new(Id::unique("what if")).frame(frame).show(ui.ctx(), |ui| {
-            let palette = theme::palette(ui);
-            ui.set_width(480.0_f32.min(ui.ctx().content_rect().width() - 48.0));
-            ui.heading(format!("What if this happened at {:.3} s?", status.at.as_secs_f64()));
+        let title = format!("What if this happened at {:.3} s?", status.at.as_secs_f64());
+        let shown = dialog::show(ui, &title, dialog::SMALL + 120.0, |ui| {
+            let Some(outcomes) = &status.what_if else {
+                ui.label("Simulating…");
+                return None;
+            };
             ui.label("Each failure was simulated for three seconds, in a copy of this run.");
             let failures = Failure::all(system);
-            let mut is_done = false;
-            match &status.what_if {
-                None => {
-                    ui.label("Simulating…");
-                }
-                Some(outcomes) => {
-                    ScrollArea::vertical().max_height(300.0).show(ui, |ui| {
-                        for outcome in outcomes.iter() {
-                            ui.horizontal(|ui| {
-                                let hint = "Let it happen in this run, until you repair it. What was simulated after this moment is forgotten";
-                                let button =
-                                    controls::labeled_button(ui, "Do it", &outcome.failure);
-                                if button.on_hover_text(hint).clicked() {
-                                    outbox.send(outcome.command.clone());
-                                    is_done = true;
-                                }
-                                let is_good = outcome.lost + outcome.doubled == 0;
-                                let colour = if is_good { palette.good } else { palette.bad };
-                                let text = RichText::new(outcome.to_string()).color(colour);
-                                ui.add(Label::new(text).wrap());
-                            });
-                            let same = failures.iter().find(|own| to_command(&own.steps()[0]) == outcome.command);
-                            if let Some(general) = same.and_then(|failure| failure.outcome(system)) {
-                                let colour = if general.is_loss() { palette.bad } else { palette.weak };
-                                let text = RichText::new(format!("With test messages: {general}"));
-                                ui.add(Label::new(text.color(colour)).wrap());
-                            }
-                        }
-                    });
-                }
-            }
-            ui.button("Close").clicked() || is_done
+            dialog::scrolled(ui, 0.0, |ui| {
+                let chosen =
+                    outcomes.iter().filter(|outcome| show_outcome(ui, system, &failures, outcome));
+                chosen.fold(None, |_, outcome| Some(outcome.command.clone()))
+            })
         });
-        if modal.should_close() || modal.inner {
-            self.is_open = false;
-        }
+        self.is_open = !shown.is_closed && shown.inner.is_none();
+        shown.inner.into_iter().for_each(|command| outbox.send(command));
     }
+}
+
+/// Returns whether the user lets this failure happen.
+fn show_outcome(
+    ui: &mut Ui,
+    system: &System,
+    failures: &[Failure],
+    outcome: &FailureOutcome,
+) -> bool {
+    let palette = theme::palette(ui);
+    let line = |ui: &mut Ui, text: String, colour| {
+        ui.add(Label::new(RichText::new(text).color(colour)).wrap());
+    };
+    let same = failures.iter().find(|own| to_command(&own.steps()[0]) == outcome.command);
+    let failure = same.map_or_else(|| outcome.failure.clone(), |own| names::failure(system, own));
+    let outcome = &FailureOutcome { failure, ..outcome.clone() };
+    let row = ui.horizontal_top(|ui| {
+        let hint = "Let it happen in this run, until you repair it. What was simulated after this moment is forgotten.";
+        let is_clicked = Button::new("Do it").of(&outcome.failure).hint(hint).clicked(ui);
+        ui.vertical(|ui| {
+            ui.spacing_mut().item_spacing.y = 0.0;
+            line(ui, outcome.to_string(), if outcome.lost + outcome.doubled == 0 { palette.text } else { palette.bad });
+            if let Some(general) = same.and_then(|failure| failure.outcome(system)) {
+                line(ui, format!("With test messages: {general}"), if general.is_loss() { palette.bad } else { palette.weak });
+            }
+        });
+        is_clicked
+    });
+    row.inner
 }

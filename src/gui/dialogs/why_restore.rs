@@ -2,8 +2,8 @@
 
 use egui::{Label, RichText, Ui};
 
-use crate::gui::widgets::comparison::{self, Comparison};
-use crate::gui::widgets::{event_text, theme};
+use crate::gui::widgets::comparison::Comparison;
+use crate::gui::widgets::{button, dialog, names, theme};
 use crate::run::take_away::{Restart, Support, origins};
 use crate::system::System;
 use crate::trace::{Entry, Event};
@@ -31,13 +31,14 @@ impl WhyRestore {
     /// It begins with the part that `start` has started.
     pub(crate) fn new(snapshot: &Snapshot, start: Option<&Entry>) -> Self {
         let title = start.and_then(|start| match &start.event {
-            Event::Node { node, .. } => {
-                snapshot.node(node).map(|(host, node)| event_text::node_title(host, node))
-            }
-            Event::Power { board, .. } => Some(event_text::title(snapshot, board)),
+            Event::Node { node, .. } => Some(names::part(&snapshot.system, node.as_str())),
+            Event::Power { board, .. } => Some(names::board(&snapshot.system, board.as_str())),
             _ => None,
         });
-        let restarts = Restart::all(&snapshot.system);
+        let mut restarts = Restart::all(&snapshot.system);
+        for restart in &mut restarts {
+            restart.title = names::part(&snapshot.system, &restart.title);
+        }
         let first =
             restarts.iter().position(|own| Some(&own.title) == title.as_ref()).unwrap_or_default();
         Self {
@@ -50,7 +51,8 @@ impl WhyRestore {
 
     /// Returns whether it stays open.
     pub(crate) fn show(&mut self, ui: &Ui) -> bool {
-        comparison::dialog(ui, TITLE, |ui| self.content(ui), |_| {})
+        let content = |ui: &mut Ui| dialog::scrolled(ui, 0.0, |ui| self.content(ui));
+        !dialog::show(ui, TITLE, dialog::LARGE, content).is_closed
     }
 
     fn content(&mut self, ui: &mut Ui) {
@@ -59,15 +61,12 @@ sets its third sensor to KO, and the part starts again. Your system and its stat
         let before = self.chosen;
         ui.horizontal_wrapped(|ui| {
             ui.label("Restart:");
-            for (at, restart) in self.restarts.iter().enumerate() {
-                ui.selectable_value(&mut self.chosen.0, at, &restart.title);
-            }
+            let all = self.restarts.iter().map(|restart| restart.title.clone()).enumerate();
+            button::choices(ui, &mut self.chosen.0, all);
         });
         ui.horizontal_wrapped(|ui| {
             ui.label("Take away:");
-            for support in Support::ALL {
-                ui.selectable_value(&mut self.chosen.1, support, support.words().0);
-            }
+            button::choices(ui, &mut self.chosen.1, Support::ALL.map(|own| (own, own.words().0)));
         });
         self.result.take_if(|_| before != self.chosen);
         let (restart, support) = (&self.restarts[self.chosen.0], self.chosen.1);

@@ -1,50 +1,46 @@
 //! What the edited rules do: findings in other places, where messages go, and what a failure would
 //! lose. It only shows results.
 
-use egui::{Grid, Label, RichText, Role, TextEdit, TextStyle, Ui, WidgetInfo};
+use egui::{Grid, Label, RichText, TextStyle, Ui};
 
 use super::reading::Loss;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{controls, dialog, findings, names, theme};
 use crate::lint::{Finding, Route};
 use crate::mqtt::Topic;
+use crate::system::System;
 
-/// Shows a button for each tried cure. Returns the index of the one that was clicked.
+/// Shows a button for each verified fix. Returns the index of the one that was clicked.
 pub(crate) fn show_cures<'a>(
     ui: &mut Ui,
     findings: impl Iterator<Item = &'a Finding>,
 ) -> Option<usize> {
     let mut clicked = None;
     for (at, finding) in findings.enumerate() {
-        ui.horizontal_wrapped(|ui| {
-            if ui.button(format!("Cure {}", finding.id)).clicked() {
-                clicked = Some(at);
-            }
-            ui.label(format!("{}: {}. Cure: {}", finding.file, finding.message, finding.fix));
-        });
+        clicked = findings::show_with_fix(ui, finding).then_some(at).or(clicked);
     }
     clicked
 }
 
-pub(crate) fn show_error(ui: &mut Ui, text: &str) {
-    let colour = theme::palette(ui).bad;
-    ui.add(Label::new(RichText::new(text).color(colour)).wrap());
-}
-
 /// Shows a row for each board that a message reaches, and a field for a topic of the user's choice.
 /// Returns whether that topic was changed.
-pub(crate) fn show_routes(ui: &mut Ui, routes: &[Route], topic: &mut String) -> bool {
+pub(crate) fn show_routes(
+    ui: &mut Ui,
+    system: &System,
+    routes: &[Route],
+    topic: &mut String,
+) -> bool {
     let palette = theme::palette(ui);
     let edit = ui.horizontal(|ui| {
-        ui.label(RichText::new("Where messages go").strong());
-        let edit = TextEdit::singleline(topic).hint_text("Any topic: a/b");
-        ui.add(edit.desired_width(f32::INFINITY))
+        ui.label(theme::bold("Where messages go"));
+        let width = ui.available_width() - space::M;
+        controls::field(ui, topic, width, "Any topic: a/b", "Topic to follow")
     });
     let edit = edit.inner.on_hover_text("See where a message on this topic would go");
-    edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Topic to follow"));
     if !topic.is_empty()
         && let Err(error) = Topic::parse(topic)
     {
-        show_error(ui, &format!("This is no topic: {error}"));
+        dialog::error(ui, &format!("Not a valid topic: {error}"));
     }
     let row = ui.text_style_height(&TextStyle::Body);
     // The last column wraps its text.
@@ -56,11 +52,16 @@ pub(crate) fn show_routes(ui: &mut Ui, routes: &[Route], topic: &mut String) -> 
             ui.end_row();
         };
         for Route { broker, topic, arrivals, loops, .. } in routes {
+            let broker = names::board(system, broker);
             if arrivals.is_empty() {
                 show(topic, format!("stays at {broker}"), false);
             }
             for arrival in arrivals {
-                let mut text = format!("{broker} to {}, {}", arrival.broker, arrival.qos);
+                let mut text = format!(
+                    "{broker} to {}, {}",
+                    names::board(system, &arrival.broker),
+                    arrival.qos
+                );
                 if arrival.topic != *topic {
                     text = format!("{text}, as {}", arrival.topic);
                 }
@@ -75,10 +76,9 @@ pub(crate) fn show_routes(ui: &mut Ui, routes: &[Route], topic: &mut String) -> 
 }
 
 /// Shows what each failure loses. A row is green only if the saved files lose nothing either.
-pub(crate) fn show_losses(ui: &mut Ui, losses: &[&Loss]) {
+pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
     let palette = theme::palette(ui);
-    ui.add_space(theme::GAP);
-    ui.label(RichText::new("What a failure loses").strong())
+    ui.label(theme::bold("What a failure loses"))
         .on_hover_text("Simulated with test messages, as `twinboard check` does it");
     if losses.is_empty() {
         ui.label(RichText::new("Known when the text has no errors.").color(palette.weak));
@@ -86,7 +86,8 @@ pub(crate) fn show_losses(ui: &mut Ui, losses: &[&Loss]) {
     for Loss { row, advice, on_mosquitto } in losses {
         let rules = row.rules.as_ref().map(|rules| format!(" ({rules})")).unwrap_or_default();
         let outcome = row.outcome.map_or("it forwards nothing".to_owned(), |own| own.to_string());
-        let text = RichText::new(format!("{}{rules}: {outcome}", row.failure));
+        let text =
+            RichText::new(format!("{}{rules}: {outcome}", names::failure(system, &row.failure)));
         let text = match (row.outcome, on_mosquitto) {
             (Some(outcome), _) if outcome.is_loss() => text.color(palette.bad),
             (Some(_), None) => text.color(palette.good),
@@ -98,10 +99,13 @@ pub(crate) fn show_losses(ui: &mut Ui, losses: &[&Loss]) {
         }
         ui.indent("below a loss", |ui| {
             for words in advice {
-                ui.add(Label::new(RichText::new(words).color(palette.weak)).wrap());
+                ui.add(
+                    Label::new(RichText::new(names::unquoted(system, words)).color(palette.weak))
+                        .wrap(),
+                );
             }
             if let Some(outcome) = on_mosquitto {
-                show_error(ui, &format!("With the files for mosquitto: {outcome}"));
+                dialog::error(ui, &format!("With the files for mosquitto: {outcome}"));
             }
         });
     }

@@ -7,8 +7,10 @@
 //! Apply          ---> Command::ChangeSystem
 //! ```
 //!
-//! This folder owns the tab *Set up*. It may use `build`, `map` and `widgets`.
+//! This folder owns the tab *Files*, and the settings in the tab *Details*. It may use `build`, `panels`, `map` and
+//! `widgets`.
 
+mod details;
 mod effects;
 mod reading;
 #[cfg(test)]
@@ -19,19 +21,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use egui::{
-    Align, Button, CentralPanel, ComboBox, Frame, Label, Margin, Panel, RichText, Role, ScrollArea,
-    Ui, WidgetInfo,
+    Align, CentralPanel, ComboBox, Frame, Label, Margin, Panel, RichText, Role, ScrollArea, Ui,
+    WidgetInfo,
 };
 
 use self::reading::Reading;
 use super::build;
-use super::build::{BoardForm, BridgeForm, Files, NewBoard, SaveAction, Saving, Source};
+use super::build::{BoardForm, BridgeForm, Files, Message, NewBoard, SaveAction, Saving, Source};
 use super::map::Selection;
+use super::widgets::button::Button;
 use super::widgets::findings::show_findings;
 use super::widgets::outbox::Outbox;
-use super::widgets::theme;
+use super::widgets::tokens::NARROW;
+use super::widgets::{dialog, theme};
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::folder::Folder;
+use crate::lint::Finding;
 use crate::mqtt::Topic;
 use crate::system::{BridgeName, HostName, System};
 use crate::world::Snapshot;
@@ -42,7 +47,7 @@ const PAUSE: f64 = 0.3;
 /// If the width is more than this times the height, the effects are beside the text, not below it.
 const WIDE: f32 = 1.6;
 /// The part of the width or height for the effects.
-const EFFECTS_PART: f32 = 0.52;
+const EFFECTS_PART: f32 = 0.45;
 /// How many frames scroll to a bridge: in the first one, the text may not have its final width.
 const SCROLL_FRAMES: u8 = 3;
 
@@ -58,14 +63,14 @@ struct Editor {
     new_board: NewBoard,
     board_form: BoardForm,
     bridge_form: BridgeForm,
-    /// Whether the text of a file is shown, and not the form of the selected part.
-    shows_text: bool,
     saving: Saving,
     reading: Reading,
     /// The index of the file that is shown, and of the bridge in that file.
     chosen: (usize, usize),
-    /// The bridge that was last selected on the map.
-    bridge_on_map: Option<BridgeName>,
+    /// What was last selected on the map.
+    selected: Option<Selection>,
+    /// How often the user has typed.
+    keystrokes: u64,
     /// The line that a lesson is about.
     place: Option<usize>,
     /// In how many more frames the text scrolls to the bridge, or to that line.
@@ -159,10 +164,30 @@ impl RuleEditor {
         Ok(())
     }
 
+    /// Returns to the files of the built-in system, or to those that were last saved. Returns whether that changes any.
+    ///
+    /// # Errors
+    /// In words, when that system cannot run.
+    pub(crate) fn reset(&mut self, outbox: &Outbox) -> Result<bool, String> {
+        let Some(editor) = &mut self.editor else { return Ok(false) };
+        let has_changed = editor.files.reset(outbox)?;
+        editor.files_changed();
+        Ok(has_changed)
+    }
+
+    /// How many changes can be undone.
+    pub(crate) fn undo_depth(&self) -> usize {
+        self.editor.as_ref().map_or(0, |editor| editor.files.undo_depth())
+    }
+
+    /// A number that grows with each change of the files, also while the user types.
+    pub(crate) fn edits(&self) -> u64 {
+        self.editor.as_ref().map_or(0, |editor| editor.files.changes + editor.keystrokes)
+    }
+
     /// What a change has just done.
-    pub(crate) fn take_message(&mut self) -> Option<String> {
-        let message = std::mem::take(&mut self.editor.as_mut()?.files.message);
-        (!message.is_empty()).then_some(message)
+    pub(crate) fn take_message(&mut self) -> Option<Message> {
+        self.editor.as_mut()?.files.message.take()
     }
 
     /// Why files have just not been written.
@@ -212,7 +237,6 @@ impl RuleEditor {
         let Some(editor) = &mut self.editor else { return };
         editor.files_changed();
         let file = editor.reading.files.iter().position(|file| file.name == name);
-        editor.shows_text = true;
         if let Some(file) = file.filter(|file| *file != editor.chosen.0) {
             editor.choose((file, 0));
         }
@@ -226,22 +250,21 @@ impl RuleEditor {
         Some(&mut self.editor.as_mut()?.files.source.folder)
     }
 
-    /// Shows the editor in all of `ui`: the form of the selected part, or the text of a file. Returns a bridge that was added.
-    ///
-    /// # Errors
-    /// Why a change is not possible.
-    pub(crate) fn show(
+    /// Shows the text of a file in all of `ui`, with what it does.
+    pub(crate) fn show_files(
         &mut self,
         ui: &mut Ui,
         snapshot: &Snapshot,
         selected: Option<&Selection>,
         outbox: &Outbox,
-    ) -> Result<Option<BridgeName>, String> {
-        let Some(editor) = &mut self.editor else {
-            ui.label("This run has no files that can be changed.");
-            return Ok(None);
-        };
-        editor.show(ui, snapshot, selected, outbox)
+    ) {
+        match &mut self.editor {
+            Some(editor) => {
+                editor.follow(ui, snapshot, selected);
+                editor.show_files(ui, &snapshot.system, outbox);
+            }
+            None => drop(ui.label("This run has no files that can be changed.")),
+        }
     }
 }
 
@@ -250,16 +273,17 @@ impl Editor {
         let mut reading = Reading::default();
         reading.update(&source, None, true);
         let first = reading.files.iter().position(|file| !file.bridges.is_empty());
+        let files = Files::new(source);
         Self {
-            saving: Saving::new(&source.folder),
+            saving: Saving::new(&files),
             chosen: (first.unwrap_or_default(), 0),
-            files: Files::new(source),
+            files,
             new_board: NewBoard::default(),
             board_form: BoardForm::default(),
             bridge_form: BridgeForm::default(),
-            shows_text: false,
             reading,
-            bridge_on_map: None,
+            selected: None,
+            keystrokes: 0,
             place: None,
             scroll_frames: SCROLL_FRAMES,
             changed_line: None,
@@ -269,40 +293,41 @@ impl Editor {
         }
     }
 
-    fn show(
-        &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        selected: Option<&Selection>,
-        outbox: &Outbox,
-    ) -> Result<Option<BridgeName>, String> {
-        let bridge = match selected {
-            Some(Selection::Cable(name)) => Some(BridgeName::new(name.as_str())),
-            _ => None,
-        };
-        if self.bridge_on_map != bridge {
-            self.bridge_on_map = bridge;
-            if let Some(found) =
-                self.bridge_on_map.as_ref().and_then(|name| self.reading.find(name))
-            {
+    fn is_of_lesson(&self) -> bool {
+        self.files.source.folder.files.contains_key(LESSON_FILE)
+    }
+
+    /// Chooses the file of a part that the user has just selected, and checks the files when that is due.
+    fn follow(&mut self, ui: &Ui, snapshot: &Snapshot, selected: Option<&Selection>) {
+        if self.selected.as_ref() != selected {
+            self.selected = selected.cloned();
+            let found = match selected {
+                Some(Selection::Cable(name)) => self.reading.find(&BridgeName::new(name.as_str())),
+                _ => details::board_of(snapshot, selected).and_then(|host| {
+                    Some((
+                        self.reading
+                            .files
+                            .iter()
+                            .position(|file| file.board == host.name.as_str())?,
+                        0,
+                    ))
+                }),
+            };
+            if let Some(found) = found.filter(|_| !self.is_of_lesson() || self.place.is_none()) {
                 self.choose(found);
             }
         }
         self.build_when_due(ui);
-        let is_lesson = self.files.source.folder.files.contains_key(LESSON_FILE);
-        self.shows_text |= is_lesson;
+    }
+
+    fn show_files(&mut self, ui: &mut Ui, system: &System, outbox: &Outbox) {
+        let is_lesson = self.is_of_lesson();
         ui.horizontal_wrapped(|ui| {
-            if is_lesson {
-                // *Try it* runs the files.
-                return self.show_bridges(ui);
-            }
-            ui.selectable_value(&mut self.shows_text, false, "Form");
-            ui.selectable_value(&mut self.shows_text, true, "Text");
-            if self.shows_text {
-                self.show_bridges(ui);
+            self.show_bridges(ui);
+            // In a lesson, *Try it* runs the files.
+            if !is_lesson {
                 self.show_buttons(ui, outbox);
             }
-            self.saving.show_button(ui, &mut self.files);
         });
         let size = ui.available_size();
         let (effects, margin, size) = if size.x > WIDE * size.y {
@@ -312,7 +337,7 @@ impl Editor {
         };
         let effects = effects.frame(Frame::new().inner_margin(margin)).show_separator_line(false);
         // On a phone and in a lesson, the text needs all the room.
-        if self.shows_text && (is_lesson || ui.ctx().content_rect().width() < theme::NARROW) {
+        if is_lesson || ui.ctx().content_rect().width() < NARROW {
             let mistake =
                 self.reading.findings.iter().filter(|_| self.reading.has_mistakes).take(1);
             Panel::bottom("first mistake")
@@ -321,51 +346,13 @@ impl Editor {
                 .resizable(false)
                 .show(ui, |ui| show_findings(ui, mistake));
         } else {
-            effects.resizable(true).default_size(size * EFFECTS_PART).show(ui, |ui| {
+            effects.resizable(false).exact_size((size * EFFECTS_PART).round()).show(ui, |ui| {
                 // With a wide table, a panel without a horizontal scroll bar would grow.
                 let area = ScrollArea::both().id_salt("effects").auto_shrink([false, false]);
-                area.show(ui, |ui| self.show_effects(ui, outbox));
+                area.show(ui, |ui| self.show_effects(ui, system, true, outbox));
             });
         }
-        let content = CentralPanel::default().frame(Frame::new()).show(ui, |ui| {
-            if self.shows_text {
-                self.show_text(ui, is_lesson);
-                return Ok(None);
-            }
-            let area = ScrollArea::vertical().id_salt("form").auto_shrink([false, false]);
-            area.show(ui, |ui| self.show_form(ui, snapshot, selected, outbox)).inner
-        });
-        content.inner
-    }
-
-    /// What can be changed of the selected part.
-    fn show_form(
-        &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        selected: Option<&Selection>,
-        outbox: &Outbox,
-    ) -> Result<Option<BridgeName>, String> {
-        let before = self.files.changes;
-        let bridge = self.bridge_on_map.clone().filter(|name| snapshot.bridge(name).is_some());
-        let host = match selected {
-            Some(Selection::Host(name)) => snapshot.hosts.iter().find(|host| host.name == *name),
-            Some(Selection::Node(name)) => snapshot.node(name).map(|(host, _)| host),
-            Some(Selection::Cable(_)) | None => None,
-        };
-        let result = if let Some(bridge) = bridge {
-            self.bridge_form.show(ui, snapshot, &bridge, &mut self.files, outbox).map(|()| None)
-        } else if let Some(host) = host {
-            self.board_form.show(ui, snapshot, host, &mut self.files, outbox)
-        } else {
-            let hint = "Click a board or a bridge on the map: here it can be changed.";
-            ui.label(RichText::new(hint).color(theme::palette(ui).weak));
-            Ok(None)
-        };
-        if self.files.changes != before {
-            self.files_changed();
-        }
-        result
+        CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui, is_lesson));
     }
 
     fn change(
@@ -398,7 +385,7 @@ impl Editor {
 
     fn text_changed(&mut self, ui: &Ui) {
         self.read(true);
-        self.system = None;
+        (self.system, self.keystrokes) = (None, self.keystrokes + 1);
         self.build_at = Some(ui.input(|input| input.time) + PAUSE);
     }
 
@@ -416,10 +403,7 @@ impl Editor {
         }
         self.build_at = None;
         self.read(false);
-        if self.system.insert(self.files.system()).is_ok()
-            && self.files.is_edited()
-            && self.saving.is_changed(&self.files)
-        {
+        if self.system.insert(self.files.system()).is_ok() && self.files.is_edited() {
             self.files.keep_draft();
         }
     }
@@ -463,24 +447,23 @@ impl Editor {
             Some(Err(_)) => (None, "Has errors."),
             Some(Ok(system)) => (Some(system), "Not applied."),
         };
-        let apply = ui.add_enabled(system.is_some(), Button::new("Apply"));
-        let apply = apply
-            .on_hover_text("Run this. Brokers and programs with other settings restart.")
-            .on_disabled_hover_text(status);
-        if apply.clicked()
+        let apply = Button::primary("Apply")
+            .hint("Run this. Brokers and programs with other settings restart.");
+        if apply.enabled(system.is_some()).clicked(ui)
             && let Some(system) = system
         {
             self.files.run(build::TEXT, system, outbox);
             self.board_form.forget();
         }
-        let revert = ui.add_enabled(is_changed, Button::new("Revert"));
-        let revert = revert
-            .on_hover_text("Go back to the rules that run now")
-            .on_disabled_hover_text(status);
-        if revert.clicked() {
+        if Button::new("Revert")
+            .hint("Go back to the text that runs now")
+            .enabled(is_changed)
+            .clicked(ui)
+        {
             self.files.revert();
             self.text_changed(ui);
         }
+        self.saving.show_button(ui, &mut self.files);
         let status = RichText::new(status).color(theme::palette(ui).weak);
         ui.add(Label::new(status).extend());
     }
@@ -512,7 +495,7 @@ impl Editor {
 
     fn cure(&mut self, at: usize, outbox: &Outbox) {
         let ((finding, fix), files) = (self.reading.cures[at].clone(), self.reading.files.clone());
-        let cured = self.change(&format!("Cure {}", finding.id), outbox, |folder| {
+        let cured = self.change(&format!("Fix {}", finding.id), outbox, |folder| {
             for edit in fix.edits.iter().rev() {
                 let file = files.iter().find(|file| file.shown_name == edit.file);
                 let text = file
@@ -525,29 +508,42 @@ impl Editor {
         self.files.error = cured.err().or(self.files.error.take());
     }
 
-    fn show_effects(&mut self, ui: &mut Ui, outbox: &Outbox) {
+    /// Beside the text, the findings at its lines are left out, because it has them.
+    fn show_effects(
+        &mut self,
+        ui: &mut Ui,
+        system: &System,
+        is_beside_text: bool,
+        outbox: &Outbox,
+    ) {
         if let Some(at) =
             effects::show_cures(ui, self.reading.cures.iter().map(|(finding, _)| finding))
         {
             self.cure(at, outbox);
         }
-        let shown_file = self.reading.files.get(self.chosen.0).map(|file| &file.shown_name);
-        let elsewhere = self.reading.findings.iter();
+        let shown_file = self
+            .reading
+            .files
+            .get(self.chosen.0)
+            .map(|file| &file.shown_name)
+            .filter(|_| is_beside_text);
+        let has_fix = |found: &&Finding| self.reading.cures.iter().any(|(own, _)| own == *found);
+        let elsewhere = self.reading.findings.iter().filter(|found| !has_fix(found));
         let elsewhere =
             elsewhere.filter(|found| found.line.is_none() || Some(&found.file) != shown_file);
         show_findings(ui, elsewhere);
         if let Some(Err(why)) = &self.system
             && !self.reading.has_mistakes
         {
-            effects::show_error(ui, why);
+            dialog::error(ui, why);
         }
-        if effects::show_routes(ui, &self.reading.routes, &mut self.topic) {
+        if effects::show_routes(ui, system, &self.reading.routes, &mut self.topic) {
             self.read(false);
         }
         if let Some(file) =
             self.reading.files.get(self.chosen.0).filter(|file| !file.board.is_empty())
         {
-            effects::show_losses(ui, &self.reading.losses_around(file, self.chosen.1));
+            effects::show_losses(ui, system, &self.reading.losses_around(file, self.chosen.1));
         }
     }
 }

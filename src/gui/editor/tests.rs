@@ -24,12 +24,10 @@ impl TestEditor {
         let (sender, commands) = crossbeam_channel::unbounded();
         let (outbox, _) = Outbox::new(&egui::Context::default(), sender);
         let show = move |ui: &mut Ui, editor: &mut RuleEditor| {
-            theme::install(ui.ctx());
-            let shown = editor.show(ui, &fixtures::dual_board(), None, &outbox);
-            shown.expect("nothing is refused");
+            editor.show_files(ui, &fixtures::dual_board(), None, &outbox);
             editor.show_dialogs(ui, &outbox);
         };
-        let harness = Harness::builder().with_size(vec2(640.0, 250.0));
+        let harness = fixtures::harness(vec2(840.0, 450.0));
         let mut rules = RuleEditor::new(source);
         rules.show_file("board2.conf", "");
         let harness = harness.build_ui_state(show, rules);
@@ -83,8 +81,8 @@ impl TestEditor {
 fn an_edited_rule_shows_its_effects_and_is_applied() {
     let mut editor = TestEditor::new();
     editor.expect("Running now.");
-    editor.expect("bridge `bridge_to_broker1` is cut: nothing lost");
-    editor.expect("broker `board1` is killed: nothing lost");
+    editor.expect("bridge_to_broker1 is cut: nothing lost");
+    editor.expect("Board 1's broker is killed: nothing lost");
     editor.replace("topic sensors/card1 in 2", "topic sensors/card1 in 0 copy/ \"\"");
     editor.expect("Board 1 to Board 2, QoS 0, as copy/sensors/card1");
     editor.expect("is cut (in 0): 50 of 50 queued messages lost");
@@ -102,7 +100,7 @@ fn a_loss_that_only_the_saved_files_have_is_shown() {
     let mut editor = TestEditor::new();
     assert_eq!(editor.harness.query_all_by_label_contains("files for mosquitto").count(), 0);
     editor.replace("autosave_on_changes true", "");
-    editor.expect("broker `board2` is killed: nothing lost");
+    editor.expect("Board 2's broker is killed: nothing lost");
     editor.expect("With the files for mosquitto: retained messages lost, 50 of 50 queued");
 }
 
@@ -167,6 +165,6 @@ fn one_click_applies_a_cure() {
     let before = editor.harness.state().folder().expect("files").0.files.clone();
     editor.replace("topic sensors/card1 in 2", "topic sensors/card1 in");
     editor.wait();
-    editor.click("Cure default-qos");
+    editor.click("Fix default-qos");
     assert_eq!(editor.harness.state().folder().expect("files").0.files, before);
 }

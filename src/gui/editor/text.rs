@@ -16,7 +16,7 @@ use crate::lint::Finding;
 /// The width of the line numbers, in points.
 const NUMBERS_WIDTH: i8 = 36;
 /// The height of the findings below a line, in points.
-const FINDINGS_HEIGHT: f32 = 17.0;
+const FINDINGS_HEIGHT: f32 = 18.0;
 
 /// The findings of each line.
 type Findings<'a> = BTreeMap<usize, Vec<&'a Finding>>;

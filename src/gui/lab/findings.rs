@@ -3,47 +3,50 @@
 
 use std::collections::BTreeSet;
 
-use egui::{Label, RichText, ScrollArea, Ui};
+use egui::{Align2, Label, Rect, RichText, Ui};
 
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::findings::colour;
 use crate::gui::widgets::theme;
-use crate::gui::widgets::theme::Palette;
+use crate::gui::widgets::tokens::{Palette, space};
 use crate::lint::{Finding, Severity};
 use crate::text::counted;
 
-/// The greatest height of the list, in points.
-const MAX_LIST_HEIGHT: f32 = 360.0;
-
-/// Shows the findings, if there are any.
-pub(crate) fn show(ui: &mut Ui, findings: &[Finding]) {
-    if findings.is_empty() {
-        return;
-    }
-    let palette = theme::palette(ui);
-    let worst = findings.iter().map(|finding| finding.severity).max().unwrap_or(Severity::Note);
-    let title = RichText::new(title(findings)).color(colour(palette, worst));
-    ui.menu_button(title, |ui| {
-        ui.set_width(460.0_f32.min(ui.ctx().content_rect().width() - 48.0));
-        ScrollArea::vertical().max_height(MAX_LIST_HEIGHT).show(ui, |ui| {
-            for finding in findings {
-                show_finding(ui, palette, finding);
-            }
-        });
+/// Shows the button at the left edge of `room`, if there are findings.
+pub(super) fn show(ui: &Ui, room: Rect, findings: &[Finding]) {
+    let level = match findings.iter().map(|finding| finding.severity).max() {
+        None => return,
+        Some(Severity::Note) => Level::Normal,
+        Some(Severity::Warning) => Level::Warn,
+        Some(Severity::Error) => Level::Bad,
+    };
+    let badge = |text: String| Button::badge(text, level).named(title(findings));
+    let short = badge(counted(findings.len(), "finding"));
+    let mut all = [badge(title(findings)), short.clone()].into_iter();
+    let badge =
+        all.find(|badge| badge.size(ui).x <= room.width()).unwrap_or_else(|| short.compact());
+    let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
+    button::menu(&badge.show_at(ui, ui.scope_id().with("findings"), place), 460.0, |ui| {
+        ui.spacing_mut().item_spacing.y = space::XS;
+        for finding in findings {
+            show_finding(ui, theme::palette(ui), finding);
+        }
     });
 }
 
-/// "4 findings in the conf files: loop". Only errors are named.
+/// "4 findings in the config files: loop". Only errors are named.
 fn title(findings: &[Finding]) -> String {
     let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
     let names: BTreeSet<_> = errors.map(|finding| finding.id).collect();
     let colon = if names.is_empty() { "" } else { ": " };
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
-    format!("{} in the conf files{colon}{names}", counted(findings.len(), "finding"))
+    format!("{} in the config files{colon}{names}", counted(findings.len(), "finding"))
 }
 
 fn show_finding(ui: &mut Ui, palette: &Palette, finding: &Finding) {
     ui.horizontal_wrapped(|ui| {
-        let id = RichText::new(finding.id).strong().color(colour(palette, finding.severity));
+        let id = theme::bold(finding.id).color(colour(palette, finding.severity));
         ui.label(id).on_hover_text(format!("twinboard check --explain {}", finding.id));
         let place = match finding.line {
             Some(line) => format!("{}:{line}", finding.file),

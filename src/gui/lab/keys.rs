@@ -1,46 +1,65 @@
-//! The keys that save and change the system: undo, copy and paste.
+//! The keys of the Lab. Those that work in every window are in `boards/keys.rs`.
 
 use egui::{Event, Key, Modifiers, Ui};
 
-use super::Lab;
+use super::notice_line::Action;
+use super::{Lab, Now};
+use crate::gui::boards::keys::{self, is_pressed};
 use crate::gui::build::SaveAction;
 use crate::gui::map::Selection;
-use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::{IN_BROWSER, names, theme};
 
 impl Lab {
-    /// Undo, copy and paste, unless the user is typing.
-    pub(super) fn keys(&mut self, ui: &Ui, outbox: &Outbox) {
-        if !self.is_teaching()
-            && ui.input_mut(|input| input.consume_key(Modifiers::COMMAND, Key::S))
-        {
-            self.rules.save(SaveAction::Save);
+    pub(super) fn keys(&mut self, ui: &Ui, now: Now<'_>) {
+        // A browser reloads the page with this key.
+        if !IN_BROWSER && ui.input(|input| input.key_pressed(Key::F5)) {
+            theme::toggle_enlarged(ui.ctx());
         }
-        if ui.ctx().text_edit_focused() || self.is_teaching() || !self.rules.can_build() {
+        self.shows_help |= is_pressed(ui, Key::Questionmark);
+        if self.is_teaching() {
             return;
         }
+        if is_pressed(ui, Key::S) {
+            self.act(ui, Action::Replay, now);
+        }
+        let part = match &self.map.selected {
+            Some(Selection::Node(node)) => (Some(node), None),
+            Some(Selection::Cable(cable)) => (None, Some(cable)),
+            Some(Selection::Host(_)) | None => (None, None),
+        };
+        if !keys::handle(ui, now.snapshot, part, now.outbox) {
+            self.line.failure =
+                Some("Select a broker or a program on the map, and then press R.".to_owned());
+        }
+        if ui.input_mut(|input| input.consume_key(Modifiers::COMMAND, Key::S)) {
+            self.rules.save(SaveAction::Save);
+        }
+        if !ui.ctx().text_edit_focused() && self.rules.can_build() {
+            self.editing_keys(ui, now);
+        }
+    }
+
+    /// Undo, copy and paste.
+    fn editing_keys(&mut self, ui: &Ui, now: Now<'_>) {
         let (redo, undo) = ui.input_mut(|input| {
             let shift_z = input.consume_key(Modifiers::COMMAND | Modifiers::SHIFT, Key::Z);
             let redo = shift_z || input.consume_key(Modifiers::COMMAND, Key::Y);
             (redo, input.consume_key(Modifiers::COMMAND, Key::Z))
         });
         if undo || redo {
-            self.step(undo, outbox);
+            self.step(ui, undo, now);
         }
-        let events = ui.input(|input| input.events.clone());
-        for event in events {
+        for event in ui.input(|input| input.events.clone()) {
             let result = match (event, &self.map.selected) {
-                (Event::Paste(text), _) => self.rules.paste(&text, outbox),
-                (Event::Copy, Some(Selection::Host(host))) => {
-                    self.rules.copy(host).map(|text| ui.ctx().copy_text(text))
-                }
+                (Event::Paste(text), _) => self.rules.paste(&text, now.outbox),
+                (Event::Copy, Some(Selection::Host(host))) => self.rules.copy(host).map(|text| {
+                    ui.ctx().copy_text(text);
+                    let name = names::board(&now.snapshot.system, host.as_str());
+                    self.line.confirm(ui, format!("Copied {name}. Ctrl+V adds the copy."));
+                }),
                 _ => continue,
             };
-            self.send_error = result.err();
+            self.line.failure = result.err();
         }
-    }
-
-    /// Undoes the last change of the system, or does it again.
-    pub(super) fn step(&mut self, is_undo: bool, outbox: &Outbox) {
-        self.send_error = self.rules.step(is_undo, outbox).err();
     }
 }

@@ -9,7 +9,7 @@ use crate::program::count::CountMessage;
 use crate::trace::{EntryLog, Event, PacketEvent};
 
 /// The number of the entry with the last packet of the newest such message; none if the log does not have it any more.
-pub(crate) fn last_packet(log: &EntryLog, has_repeats: bool) -> Option<u64> {
+pub(super) fn last_packet(log: &EntryLog, has_repeats: bool) -> Option<u64> {
     let publish_before = |end: u64, fits: &dyn Fn(&PacketEvent, &Publish) -> bool| {
         let mut earlier = log.iter().rev().filter(|entry| entry.number < end);
         let found = earlier.find(|entry| {

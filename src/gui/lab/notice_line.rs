@@ -1,162 +1,269 @@
-//! The line below the map: errors, notes, sentences of a demo, and hints.
+//! Decides what the line at the bottom of the Lab says, and carries out its buttons. The first of these is shown: an error,
+//! what the user has just done, a sentence of the demo, what a start brought back, a hint, the last hop of a message.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use egui::{Align, Color32, Label, Layout, Margin, RichText, TextStyle, Ui, vec2};
+use egui::Ui;
+use lucide_icons::Icon;
 
-use super::guide::Notice;
-use super::{CHANGE_TIME, Lab};
+use super::demo::DemoAction;
+use super::hints::Hint;
+use super::notice::Notice;
+use super::{Lab, Now};
 use crate::gui::dialogs::why_restore::WhyRestore;
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, event_text, theme};
+use crate::gui::map::Map;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::event_text::{EventText, Level};
+use crate::gui::widgets::names;
+use crate::gui::widgets::outbox::AppRequest;
+use crate::gui::widgets::restore_text::Restore;
+use crate::system::{self, Command, NodeName};
+use crate::trace::Entry;
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;
 
-/// The line below the map has room for two rows of text; in points.
-const LINE_HEIGHT: f32 = 34.0;
+/// How long the line confirms what the user has done, in seconds.
+const CONFIRMATION_TIME: f64 = 10.0;
 
-impl Lab {
-    /// The line below the map: an error, a sentence of the demo, what a start brought back, a hint, or the last hop of a
-    /// message. It has room for the usual texts, so nothing above it moves; for a longer one it grows.
-    pub(super) fn line(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
-        let is_narrow = ui.available_width() < theme::NARROW;
-        let mut strip =
-            theme::strip(Color32::TRANSPARENT).inner_margin(Margin::symmetric(6, 2)).begin(ui);
-        let inner = &mut strip.content_ui;
-        let row = vec2(inner.available_width(), if is_narrow { 28.0 } else { LINE_HEIGHT });
-        inner.set_min_size(row + vec2(0.0, if is_narrow { LINE_HEIGHT + 6.0 } else { 0.0 }));
-        let mut notice = Notice::default();
-        inner.horizontal_top(|ui| {
-            let buttons = Layout::left_to_right(Align::Center);
-            ui.allocate_ui_with_layout(row, buttons, |ui| {
-                notice = self.notice(ui, snapshot, clock, outbox);
-            });
-            if !is_narrow {
-                ui.vertical(|ui| notice_text(ui, &notice.0));
-            }
-        });
-        if is_narrow {
-            notice_text(inner, &notice.0);
-        }
-        strip.frame.fill = notice.1;
-        strip.end(ui);
+/// What the line remembers between frames.
+#[derive(Debug, Default)]
+pub(super) struct Line {
+    /// Why the last thing that the user wanted was not possible.
+    pub failure: Option<String>,
+    /// The texts of errors that the user dismissed.
+    dismissed: BTreeSet<String>,
+    /// What the user has just done.
+    confirmation: Option<Confirmation>,
+    /// The last command in the trace, and until when it is named, in the time of egui.
+    command: Option<(Arc<Entry>, f64)>,
+    /// The program whose window the user has closed, and whether it has stopped since.
+    pub closed: Option<(NodeName, bool)>,
+    restore: Restore,
+    /// The last start, while the line can tell what it brought back.
+    start: Option<Arc<Entry>>,
+}
+
+#[derive(Debug)]
+struct Confirmation {
+    text: String,
+    can_undo: bool,
+    /// In the time of egui.
+    until: f64,
+}
+
+/// What a button of the line does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Action {
+    /// Hides the error or the note with this text.
+    Dismiss(String),
+    Undo,
+    CloseConfirmation,
+    Start(NodeName),
+    CloseStopped,
+    Replay,
+    Why,
+    CloseRestore,
+    PlayDemo,
+    Demo(DemoAction),
+    Help,
+    OpenDraft,
+    Close(Hint),
+}
+
+impl Line {
+    /// Says for a while that something was done.
+    pub(super) fn confirm(&mut self, ui: &Ui, text: impl Into<String>) {
+        let until = ui.input(|input| input.time) + CONFIRMATION_TIME;
+        self.confirmation = Some(Confirmation { text: text.into(), can_undo: false, until });
+        ui.ctx().request_repaint();
     }
 
-    /// Shows the buttons of the line below the map, and returns its text.
-    fn notice(
-        &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
-        outbox: &Outbox,
-    ) -> Notice {
-        let (start, restored) =
-            self.restore.update(snapshot).filter(|_| !self.is_teaching()).unzip();
-        if !self.is_teaching() && self.map.show_again_button(ui, snapshot, start.as_deref()) {
-            (self.details_in_front, self.is_large) = (false, false);
-        }
-        let not_sent = self.send_error.iter().map(|text| (Kind::NotPossible, text.clone()));
-        let all: Vec<_> = not_sent.chain(errors(snapshot)).collect();
-        // If an error goes away and comes again, it is shown again.
-        self.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
-        let (ports, errors): (Vec<_>, Vec<_>) =
-            all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
-        // A script has sentences of its own for what it starts.
-        self.restore.is_dismissed |= self.guide.follow_script(snapshot);
-        let restored = restored.filter(|_| !self.restore.is_dismissed);
-        self.error(ui, &errors)
-            .or_else(|| self.change(ui, outbox))
-            .or_else(|| self.guide.demo(ui, clock))
-            .or_else(|| {
-                let ports = ports.iter().filter(|(_, text)| !self.dismissed.contains(text));
-                let text = ports.fold(restored?, |text, (_, port)| format!("{text} {port}"));
-                self.restore.is_dismissed =
-                    controls::labeled_button(ui, "Close", "what came back").clicked();
-                if WhyRestore::fits(&snapshot.system) && ui.button("Why?").clicked() {
-                    self.why_restore = Some(WhyRestore::new(snapshot, start.as_deref()));
-                }
-                Some((text, ui.visuals().selection.bg_fill))
-            })
-            .or_else(|| self.error(ui, &ports))
-            .or_else(|| self.guide.script_sentence(ui, snapshot))
-            .or_else(|| self.one_window_note(ui, snapshot))
-            .or_else(|| self.guide.hint(ui, snapshot, clock))
-            .unwrap_or_else(|| (self.map.last_hop().to_owned(), Color32::TRANSPARENT))
+    /// The same for a change that can be undone.
+    pub(super) fn confirm_change(&mut self, ui: &Ui, text: impl Into<String>, can_undo: bool) {
+        self.confirm(ui, text);
+        self.confirmation.iter_mut().for_each(|own| own.can_undo = can_undo);
     }
 
-    /// Says that the programs start in the Lab's window, until the user closes the note or does something.
-    fn one_window_note(&mut self, ui: &mut Ui, snapshot: &Snapshot) -> Option<Notice> {
-        self.tells_of_one_window &= snapshot.commands_done == 0;
-        if !self.tells_of_one_window {
-            return None;
-        }
-        self.tells_of_one_window = !controls::labeled_button(ui, "Close", "the note").clicked();
-        let text = "Separate windows would cover each other here, so all are in this one. F9 separates them.";
-        Some((text.to_owned(), theme::palette(ui).statistics))
-    }
-
-    /// What the last change of the system did, for a while, with a button to undo it.
-    fn change(&mut self, ui: &mut Ui, outbox: &Outbox) -> Option<Notice> {
-        if self.is_teaching() {
-            return None;
-        }
-        let (now, fill) = (ui.input(|input| input.time), theme::palette(ui).statistics);
-        if self.map.new_bridge.is_open() {
-            return Some((
-                "Click the board to which the bridge leads, or press Esc.".to_owned(),
-                fill,
-            ));
-        }
-        if let Some(message) = self.rules.take_message() {
-            self.last_change = (message, now + CHANGE_TIME);
-        }
-        let (text, until) = self.last_change.clone();
-        if text.is_empty() || until < now {
-            return None;
-        }
-        ui.ctx().request_repaint_after(Duration::from_secs_f64((until - now).max(0.1)));
-        if self.rules.next_step(true).is_some()
-            && controls::labeled_button(ui, "Undo", "the last change").clicked()
-        {
-            self.step(true, outbox);
-        }
-        Some((text, fill))
-    }
-
-    /// The first of these errors or notes that the user has not dismissed, with a button for that.
-    fn error(&mut self, ui: &mut Ui, all: &[(Kind, String)]) -> Option<Notice> {
+    /// The first of these errors or notes that the user has not dismissed.
+    fn error(&self, snapshot: &Snapshot, all: &[(Kind, String)]) -> Option<Notice> {
         let mut left = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
         let ((kind, text), more) = (left.next()?, left.count());
-        let title = kind.title();
-        let palette = theme::palette(ui);
-        let (fill, colour) = match kind {
-            Kind::Note | Kind::Loop | Kind::Port => (palette.warn_fill, palette.warn),
-            Kind::Error | Kind::NotPossible | Kind::Failed(_) => (palette.bad_fill, palette.bad),
+        let level = match kind {
+            Kind::Note | Kind::Loop | Kind::Port => Level::Warn,
+            Kind::Error | Kind::NotPossible | Kind::Failed(_) => Level::Bad,
         };
-        if controls::labeled_button(ui, "Dismiss", &title).clicked()
-            && self.send_error.take_if(|own| own == text).is_none()
-        {
-            self.dismissed.insert(text.clone());
-        }
         let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };
-        ui.add(Label::new(RichText::new(format!("{title}{more}")).strong().color(colour)).wrap());
-        Some((text.clone(), fill))
+        let notice = Notice::new(level, names::in_text(&snapshot.system, text));
+        let notice = notice.titled(format!("{}{more}:", kind.title()));
+        Some(notice.closable(format!("Dismiss {}", kind.title()), Action::Dismiss(text.clone())))
+    }
+
+    fn confirmation(&mut self, ui: &Ui) -> Option<Notice> {
+        self.confirmation.take_if(|own| !is_before(ui, own.until));
+        let Confirmation { text, can_undo, .. } = self.confirmation.as_ref()?;
+        let mut notice = Notice::new(Level::Good, text.trim_end());
+        if *can_undo {
+            notice = notice
+                .with(Button::new("Undo").icon(Icon::Undo2).of("the last change"), Action::Undo);
+        }
+        Some(notice.closable("Close the confirmation", Action::CloseConfirmation))
+    }
+
+    /// Says that closing a window has stopped its program, until the program runs again.
+    fn stopped(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+        let (program, has_stopped) = self.closed.as_mut()?;
+        let runs = snapshot.program(program).is_none_or(|(_, view)| view.run.is_alive());
+        *has_stopped |= !runs;
+        if runs && *has_stopped {
+            self.closed = None;
+            return None;
+        }
+        let name = names::part(&snapshot.system, program.as_str());
+        let start = Button::primary("Start").icon(Icon::Play).of(&format!("{name} again"));
+        let notice = Notice::new(Level::Normal, "Closing a window stops its program.");
+        let notice = notice
+            .titled(format!("{name} is stopped."))
+            .with(start, Action::Start(program.clone()));
+        Some(notice.closable("Close the note", Action::CloseStopped))
+    }
+
+    /// The command that was just carried out, in words: "Board 1: power off."
+    fn command(&mut self, ui: &Ui, snapshot: &Snapshot) -> Option<String> {
+        let last = snapshot.trace.iter().rev().find(|entry| entry.event.is_command())?;
+        if self.command.as_ref().is_none_or(|(known, _)| known != last) {
+            self.command =
+                Some((Arc::clone(last), ui.input(|input| input.time) + CONFIRMATION_TIME));
+        }
+        self.command.as_ref().filter(|(_, until)| is_before(ui, *until))?;
+        let EventText { subject, text, .. } = EventText::of(snapshot, &last.event);
+        Some(format!("{subject}: {text}."))
     }
 }
 
-/// The whole text of the line below the map.
-fn notice_text(ui: &mut Ui, text: &str) {
-    let font = TextStyle::Body.resolve(ui.style());
-    let text =
-        ui.painter().layout(text.to_owned(), font, theme::palette(ui).text, ui.available_width());
-    ui.add_space(((LINE_HEIGHT - text.size().y) / 2.0).max(0.0));
-    ui.label(text);
+/// Whether this time of egui has not come yet. There will be a frame when it comes.
+fn is_before(ui: &Ui, time: f64) -> bool {
+    let left = time - ui.input(|input| input.time);
+    if left > 0.0 {
+        ui.ctx().request_repaint_after(Duration::from_secs_f64(left.max(0.1)));
+    }
+    left > 0.0
+}
+
+impl Lab {
+    /// What the line shows now. A lesson has the line only for errors.
+    pub(super) fn notice(&mut self, ui: &Ui, now: Now<'_>) -> Option<Notice> {
+        let snapshot = now.snapshot;
+        let failure = self.line.failure.iter().map(|text| (Kind::NotPossible, text.clone()));
+        let mut all: Vec<_> = failure.chain(errors(snapshot)).collect();
+        // If an error goes away and comes again, it is shown again.
+        self.line.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
+        if self.is_teaching() {
+            // It tells of a loop itself.
+            all.retain(|(kind, _)| *kind != Kind::Loop);
+            return self.line.error(snapshot, &all);
+        }
+        let (ports, errors): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
+        if let Some(message) = self.rules.take_message() {
+            let text = names::in_text(&snapshot.system, &message.text);
+            self.line.confirm_change(ui, text, message.can_undo);
+        }
+        let (restored, command) =
+            (self.restored(snapshot, &ports), self.line.command(ui, snapshot));
+        let drawing = self.map.new_bridge.is_open().then(|| {
+            Notice::new(Level::Normal, "Click the board to which the bridge leads, or press Esc.")
+        });
+        let urgent = (self.line.error(snapshot, &errors).or(drawing))
+            .or_else(|| self.line.confirmation(ui))
+            .or_else(|| self.line.stopped(snapshot))
+            .or_else(|| self.demos.notice(snapshot))
+            .or_else(|| self.hints.offer());
+        if urgent.is_some() {
+            return urgent;
+        }
+        let mut notice =
+            restored.or_else(|| self.line.error(snapshot, &ports)).unwrap_or_else(|| {
+                let last_hop =
+                    || Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
+                self.demos.script_notice(snapshot).unwrap_or_else(|| {
+                    let hint = self.hints.notice(snapshot).unwrap_or_else(last_hop);
+                    hint.titled(command.unwrap_or_default())
+                })
+            });
+        if Map::can_replay(snapshot, self.line.start.as_deref()) {
+            let hint = "Show the packets of the last start, click or message again (S)";
+            let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
+            notice.buttons.insert(0, (replay, Action::Replay));
+        }
+        Some(notice)
+    }
+
+    /// What the last start brought back, with the notes about `ports`.
+    fn restored(&mut self, snapshot: &Snapshot, ports: &[(Kind, String)]) -> Option<Notice> {
+        let line = &mut self.line;
+        let (start, text) = line.restore.update(snapshot).unzip();
+        line.start = start;
+        // A script has sentences of its own for what it starts.
+        line.restore.is_dismissed |= self.demos.follow_script(snapshot);
+        let text = text.filter(|_| !line.restore.is_dismissed)?;
+        let ports = ports.iter().filter(|(_, text)| !line.dismissed.contains(text));
+        let mut notice = Notice::new(
+            Level::Normal,
+            ports.fold(text, |text, (_, port)| format!("{text} {port}")),
+        );
+        if WhyRestore::fits(&snapshot.system) {
+            notice = notice.with(Button::quiet("Why?").icon(Icon::Lightbulb), Action::Why);
+        }
+        Some(notice.closable("Close what came back", Action::CloseRestore))
+    }
+
+    pub(super) fn act(&mut self, ui: &Ui, action: Action, now: Now<'_>) {
+        let Now { snapshot, outbox, .. } = now;
+        match action {
+            Action::Dismiss(text) => {
+                if self.line.failure.take_if(|own| *own == text).is_none() {
+                    self.line.dismissed.insert(text);
+                }
+            }
+            Action::Undo => self.step(ui, true, now),
+            Action::CloseConfirmation => self.line.confirmation = None,
+            Action::Start(node) => {
+                outbox.send(Command::Node { node: node.clone(), action: system::Action::Start });
+                outbox.request(AppRequest::Reopen(node));
+            }
+            Action::CloseStopped => self.line.closed = None,
+            Action::Replay => {
+                self.map.replay(ui, snapshot, self.line.start.as_deref());
+                (self.covers_map, self.split.is_large) = (false, false);
+            }
+            Action::Why => {
+                self.why_restore = Some(WhyRestore::new(snapshot, self.line.start.as_deref()));
+            }
+            Action::CloseRestore => self.line.restore.is_dismissed = true,
+            Action::PlayDemo => self.play_demo(now),
+            Action::Demo(action) => self.demos.act(action, now.clock),
+            Action::Help => self.shows_help = true,
+            Action::OpenDraft => {
+                if let Some((path, _)) = self.hints.draft.take() {
+                    self.chooser.open_folder(&path, snapshot.run_status.is_some());
+                }
+            }
+            Action::Close(hint) => self.hints.close(hint),
+        }
+        ui.ctx().request_repaint();
+    }
+
+    pub(super) fn play_demo(&mut self, now: Now<'_>) {
+        self.demos.play(now);
+        (self.hints.are_done, self.line.confirmation, self.covers_map) = (true, None, false);
+    }
 }
 
 /// What an error or a note is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Kind {
+enum Kind {
     Error,
     /// What the user wanted could not be done.
     NotPossible,
@@ -183,12 +290,12 @@ impl Kind {
 }
 
 /// All errors and notes with their texts, without a last error that repeats the reason of a failed part.
-pub(super) fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
+fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
     let mut all = Vec::new();
     for board in snapshot.hosts.iter().filter(|board| board.power) {
         for node in &board.nodes {
             if let RunState::Failed(reason) = node.run() {
-                let title = event_text::node_title(board, node);
+                let title = names::part(&snapshot.system, node.name().as_str());
                 all.push((Kind::Failed(title), reason.clone()));
             }
         }

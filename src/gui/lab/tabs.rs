@@ -1,77 +1,125 @@
 //! The tabs beside or below the map.
 
-use egui::{Align, Layout, Ui};
+use egui::{CursorIcon, Rect, Sense, Ui, pos2, vec2};
+use lucide_icons::Icon;
 
-use super::Lab;
+use super::regions::paint_bar;
+use super::{Lab, Now};
 use crate::gui::map::Selection;
-use crate::gui::panels::inspector;
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::outbox::Outbox;
+use crate::gui::panels::inspector::{self, Section};
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{controls, theme};
 use crate::system::CableName;
-use crate::world::Snapshot;
 
-/// What the part beside or below the map shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Tab {
-    /// The part that is selected on the map.
-    Selected,
+    Details,
     #[default]
     Topics,
     Events,
     Packets,
-    Rules,
+    Files,
 }
 
+const TABS: [(Tab, &str, &str); 5] = [
+    (
+        Tab::Details,
+        "Details",
+        "The state, the buttons and the settings of the part that is selected on the map",
+    ),
+    (Tab::Topics, "Topics", "What each broker has, and what is queued in its sessions"),
+    (Tab::Events, "Events", "What happened, without single packets"),
+    (Tab::Packets, "Packets", "Every packet, as an arrow between its ends"),
+    (Tab::Files, "Files", "The text of the config files and of the scenario"),
+];
+
 impl Lab {
-    /// The selected part, the topics, the events, the packets, or the rules of a bridge.
-    pub(super) fn details(
+    /// Shows the names of the tabs in `rect`. If the bar can be dragged along an `axis`, this returns how far that was.
+    pub(super) fn tab_names(
         &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
-        outbox: &Outbox,
-        can_grow: bool,
-    ) {
-        ui.horizontal(|ui| {
-            ui.spacing_mut().item_spacing.x = 2.0;
-            for (tab, text, hint) in [
-                (Tab::Selected, "Selected", "State and buttons of the part selected on the map"),
-                (Tab::Topics, "Topics", "What each broker has, and what waits in its sessions"),
-                (Tab::Events, "Events", "What happened, without single packets"),
-                (Tab::Packets, "Packets", "Every packet, as an arrow between its ends"),
-                (Tab::Rules, "Set up", "Change the selected board or bridge"),
-            ] {
-                ui.selectable_value(&mut self.tab, tab, text).on_hover_text(hint);
+        ui: &Ui,
+        rect: Rect,
+        has_map: bool,
+        axis: Option<usize>,
+    ) -> f32 {
+        paint_bar(ui, rect, theme::palette(ui).card, rect.bottom() - 0.5);
+        let id = ui.scope_id().with("tabs");
+        let dragged = axis.map_or(0.0, |axis| {
+            let cursor = [CursorIcon::ResizeHorizontal, CursorIcon::ResizeVertical][axis];
+            ui.interact(rect, id, Sense::DRAG).on_hover_cursor(cursor).drag_delta()[axis]
+        });
+        let shown = (self.covers_map || !has_map).then_some(self.tab);
+        let map = has_map.then(|| (None, Button::tab("Map", shown.is_none())));
+        let tabs = TABS
+            .map(|(tab, text, hint)| (Some(tab), Button::tab(text, shown == Some(tab)).hint(hint)));
+        let all: Vec<_> = map.into_iter().chain(tabs).collect();
+        let needed: f32 = all.iter().map(|(_, button)| button.size(ui).x).sum();
+        let gap = ((rect.width() - needed) / 7.0).min(space::S);
+        let mut left = rect.left() + gap.max(0.0);
+        for (index, (tab, button)) in all.into_iter().enumerate() {
+            let place =
+                Rect::from_min_size(pos2(left, rect.top()), vec2(button.size(ui).x, rect.height()));
+            left = place.right() + gap;
+            if button.show_at(ui, id.with(index), place).clicked() {
+                (self.tab, self.covers_map) = (tab.unwrap_or(self.tab), tab.is_some());
             }
-            if can_grow {
-                ui.with_layout(Layout::right_to_left(Align::Center), |ui| {
-                    let button = ui.button(if self.is_large { "Smaller" } else { "Larger" });
-                    self.is_large ^=
-                        button.on_hover_text("You can also drag the edge to the map").clicked();
-                });
+        }
+        if axis.is_some() {
+            let button = if self.split.is_large {
+                Button::symbol(Icon::Minimize2, "Show the map again")
+            } else {
+                Button::symbol(Icon::Maximize2, "Give the tabs the whole window")
+            };
+            let room = rect.with_max_x(rect.right() - space::M);
+            self.split.is_large ^=
+                button::row_at_right(ui, id.with("size"), room, vec![button])[0].clicked();
+        }
+        dragged
+    }
+
+    /// Shows the chosen tab in `rect`.
+    pub(super) fn tab_content(&mut self, ui: &mut Ui, rect: Rect, now: Now<'_>) {
+        let Now { snapshot, clock, outbox, .. } = now;
+        ui.painter().rect_filled(rect, 0.0, theme::palette(ui).card);
+        let side = if rect.width() < NARROW { space::M } else { space::L };
+        let inner = rect.shrink2(vec2(side, 0.0)).with_min_y(rect.top() + space::S);
+        controls::show_in(ui, "tab", inner, |ui| {
+            ui.set_clip_rect(rect);
+            match self.tab {
+                Tab::Details => self.details(ui, now),
+                Tab::Topics => {
+                    if let Some(hops) = self.topics.show(ui, snapshot, clock, outbox) {
+                        self.map.show_hops(ui, snapshot, &hops);
+                    }
+                }
+                Tab::Events => self.events.show(ui, snapshot, clock),
+                Tab::Packets => self.ladder.show(ui, snapshot, clock),
+                Tab::Files => {
+                    self.rules.show_files(ui, snapshot, self.map.selected.as_ref(), outbox);
+                }
             }
         });
-        match self.tab {
-            Tab::Selected => {
-                inspector::show(ui, snapshot, clock, &mut self.map.selected, outbox);
+    }
+
+    /// The state and the buttons of the selected part, with its settings.
+    fn details(&mut self, ui: &mut Ui, Now { snapshot, clock, outbox, .. }: Now<'_>) {
+        let selected = self.map.selected.clone().filter(|part| inspector::exists(snapshot, part));
+        let next = &mut self.map.selected;
+        let state = |ui: &mut Ui, section| match &selected {
+            Some(part) => {
+                *next =
+                    inspector::show(ui, (snapshot, clock), (part, section), outbox).or(next.take());
             }
-            Tab::Topics => {
-                if let Some(hops) = self.topics.show(ui, snapshot, clock, outbox) {
-                    self.map.show_hops(ui, snapshot, &hops);
-                }
+            None if section == Section::Main => {
+                controls::remark(ui, "Click a board, a broker, a program or a bridge on the map.");
             }
-            Tab::Events => self.events.show(ui, snapshot, clock),
-            Tab::Packets => self.ladder.show(ui, snapshot, clock),
-            Tab::Rules => {
-                let selected = self.map.selected.clone();
-                match self.rules.show(ui, snapshot, selected.as_ref(), outbox) {
-                    Ok(None) => {}
-                    Ok(Some(bridge)) => {
-                        self.set_up(Selection::Cable(CableName::new(bridge.as_str())));
-                    }
-                    Err(why) => self.send_error = Some(why),
-                }
-            }
+            None => {}
+        };
+        match self.rules.show_details(ui, snapshot, selected.as_ref(), outbox, state) {
+            Ok(None) => {}
+            Ok(Some(bridge)) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
+            Err(why) => self.line.failure = Some(why),
         }
     }
 }

@@ -1,18 +1,20 @@
 //! The place of a lesson in the Lab, and the answers that the Lab keeps for it.
 
-use egui::{Frame, Margin, Panel, Ui};
+use egui::{Ui, vec2};
 
+use super::regions::{Bars, MIN_MAP};
 use super::tabs::Tab;
-use super::{Lab, MIN_MAP_HEIGHT, WIDE};
+use super::{Lab, Now};
 use crate::conf::scenario::lesson::Lesson;
 use crate::folder::Folder;
-use crate::gui::dialogs::chooser::Mode;
 use crate::gui::lesson::{Answers, LessonPage, PageRequest, Surroundings};
 use crate::gui::map::Selection;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{controls, theme};
 use crate::run::course::Course;
-use crate::world::Snapshot;
+
+/// From this width on, the lesson stays beside the map while its messages move; in points.
+const WIDE: f32 = 1150.0;
 
 impl Lab {
     /// Shows a lesson about the files of [`Self::edit_rules`] beside the map. It replaces the hints.
@@ -33,10 +35,9 @@ impl Lab {
                     answers,
                 ));
             }
-            Err(why) => self.send_error = Some(why),
+            Err(why) => self.line.failure = Some(why),
         }
-        (self.tab, self.guide.is_done, self.chooser.mode, self.map.fills) =
-            (Tab::Packets, true, Mode::Lesson, true);
+        (self.tab, self.map.is_of_lesson) = (Tab::Packets, true);
     }
 
     pub(crate) fn is_teaching(&self) -> bool {
@@ -66,48 +67,59 @@ impl Lab {
         *page = LessonPage::new(Course::clone(&page.course), Answers::default());
     }
 
-    pub(super) fn show_lesson(&mut self, ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
+    /// Shows the lesson in a part of the body, and leaves the rest to the map.
+    pub(super) fn show_lesson(
+        &mut self,
+        ui: &mut Ui,
+        bars: &mut Bars,
+        Now { snapshot, outbox, .. }: Now<'_>,
+    ) {
         let Some((lesson, files)) = self.lesson.as_mut().zip(self.rules.folder_mut()) else {
             return;
         };
         let clicked =
             self.map.selected.as_ref().map(Selection::name).filter(|_| self.is_selection_new);
-        let size = ui.available_size();
-        // While the messages move, the map gets the room.
-        let panel = if size.x < theme::NARROW || lesson.is_playing() && size.x < WIDE.0 {
+        let (body, palette) = (bars.body, theme::palette(ui));
+        // While the messages move, the map of a small window gets the room.
+        let (page, edge) = if body.width() < NARROW || lesson.is_playing() && body.width() < WIDE {
             let height = if lesson.is_playing() {
-                if size.x < theme::NARROW { 104.0 } else { 72.0 }
+                theme::sizes(ui).control + if body.width() < NARROW { 96.0 } else { 64.0 }
             } else {
-                (size.y * 0.52).min(size.y - MIN_MAP_HEIGHT).max(110.0)
+                (body.height() * 0.5).min(body.height() - MIN_MAP.y).max(110.0).round()
             };
-            Panel::bottom("lesson below")
-                .frame(Frame::new().inner_margin(Margin { top: 8, ..Margin::ZERO }))
-                .exact_size(height)
+            let page;
+            (bars.body, page) = body.split_top_bottom_at_y(body.bottom() - height);
+            (page, [page.left_top(), page.right_top()])
         } else {
-            Panel::left("lesson")
-                .frame(Frame::new().inner_margin(Margin { right: 12, ..Margin::ZERO }))
-                .exact_size((size.x * 0.36).clamp(350.0, 560.0))
+            let page;
+            (page, bars.body) = body.split_left_right_at_x(
+                body.left() + (body.width() * 0.33).clamp(330.0, 560.0).round(),
+            );
+            (page, [page.right_top(), page.right_bottom()].map(|end| end - vec2(0.5, 0.0)))
+        };
+        ui.painter().rect_filled(page, 0.0, palette.card);
+        ui.painter().line_segment(edge, (1.0, palette.edge));
+        let margin = if page.width() < body.width() {
+            vec2(space::XL, space::L)
+        } else {
+            vec2(space::M, space::S)
         };
         let mut lab = Surroundings { snapshot, clicked, files, outbox };
-        let requests = panel
-            .resizable(false)
-            .show_separator_line(false)
-            .show(ui, |ui| lesson.show(ui, &mut lab))
-            .inner;
+        let requests =
+            controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
         (self.map.hides_arrows, self.map.scene, self.is_selection_new) =
             (lesson.is_asking(), lesson.scene(snapshot), false);
         for request in requests {
             match request {
                 PageRequest::ShowMap(packet) => {
-                    (self.tab, self.details_in_front, self.map.selected) =
-                        (Tab::Packets, false, None);
+                    (self.tab, self.covers_map, self.map.selected) = (Tab::Packets, false, None);
                     match packet {
                         Some(number) => self.ladder.show_entry(number),
                         None => self.ladder.hide_entry(),
                     }
                 }
                 PageRequest::ShowEditor(solution) => {
-                    (self.tab, self.details_in_front) = (Tab::Rules, true);
+                    (self.tab, self.covers_map) = (Tab::Files, true);
                     self.rules.show_file(&solution.file, &solution.old);
                 }
                 PageRequest::Finished => {

@@ -3,19 +3,22 @@
 
 use std::time::Duration;
 
-use egui::{Button, Rangef, Rect, Response, RichText, Role, Slider, Stroke, Ui, WidgetInfo};
+use egui::{
+    Align, Layout, Rangef, Rect, RichText, Slider, Stroke, Ui, UiBuilder, WidgetInfo, vec2,
+};
+use lucide_icons::Icon;
 
+use super::regions::paint_bar;
+use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::space;
 use crate::system::Command;
 use crate::system::run_control::{MarkKind, RunControl, RunStatus, Speed};
 
-/// From this width on, everything is in one row; in points.
-const ONE_ROW: f32 = 1080.0;
-/// The least length of the slider, in points.
-const MIN_SLIDER_WIDTH: f32 = 80.0;
-/// Width of the time text, in points. It is fixed, so that the slider does not move.
-const TIME_TEXT_WIDTH: f32 = 215.0;
+/// From the first width on, the bar has the steps and the dialogs, and from the second one on the speeds and all words.
+/// The rest is in a menu. In points.
+const WIDE: (f32, f32) = (640.0, 1100.0);
 
 /// The warning on everything that goes back in time.
 const BRANCH_HINT: &str = "After you go back, the next command starts a new run from there, and \
@@ -23,109 +26,127 @@ const BRANCH_HINT: &str = "After you go back, the next command starts a new run 
 
 /// A dialog that the bar opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dialog {
+pub(super) enum Dialog {
     SaveRun,
     WhatIf,
 }
 
-/// Shows the bar. Returns the dialog that the user wants to see.
-pub(crate) fn show(ui: &mut Ui, status: &RunStatus, outbox: &Outbox) -> Option<Dialog> {
+/// The buttons that step, with their hints and whether they go back.
+const STEPS: [(Icon, &str, RunControl, &str, bool); 4] = [
+    (
+        Icon::SkipBack,
+        "Previous event",
+        RunControl::PreviousEntry,
+        "Go back to the previous event in the list",
+        true,
+    ),
+    (
+        Icon::StepBack,
+        "One step back",
+        RunControl::Back,
+        "Go back by one packet, commit or command",
+        true,
+    ),
+    (
+        Icon::StepForward,
+        "One step forward",
+        RunControl::Forward,
+        "Run to the next packet, commit or command",
+        false,
+    ),
+    (
+        Icon::SkipForward,
+        "Next event",
+        RunControl::NextEntry,
+        "Run to the next event in the list, at most one minute",
+        false,
+    ),
+];
+
+const DIALOGS: [(Icon, &str, Dialog, &str); 2] = [
+    (
+        Icon::FlaskConical,
+        "What if…",
+        Dialog::WhatIf,
+        "See what a killed broker or a cut bridge would lose at this moment",
+    ),
+    (Icon::Link, "Save run…", Dialog::SaveRun, "Save this run, to replay or to share it"),
+];
+
+/// Shows the bar in `rect`. Returns the dialog that the user wants to see.
+pub(super) fn show(ui: &mut Ui, rect: Rect, status: &RunStatus, outbox: &Outbox) -> Option<Dialog> {
     let send = |control| outbox.send(Command::RunControl(control));
-    theme::card(theme::palette(ui))
-        .show(ui, |ui| {
-            ui.set_min_width(ui.available_width());
-            let one_row = ui.available_width() >= ONE_ROW;
-            let separator = |ui: &mut Ui| {
-                if ui.max_rect().width() >= theme::NARROW {
-                    ui.separator();
-                }
-            };
-            let buttons = |ui: &mut Ui| {
-                show_step_buttons(ui, status, send);
-                separator(ui);
-                show_speed_buttons(ui, status, send);
-                separator(ui);
-                let hint = "Save this run, to replay or to share it";
-                let save = button(ui, "Save run…", "Save run").on_hover_text(hint).clicked();
-                let hint = "See what a killed broker or a cut bridge would lose at this moment";
-                let what_if = button(ui, "What if…", "What if").on_hover_text(hint).clicked();
-                if one_row {
-                    ui.separator();
-                    show_time_slider(ui, status, send);
-                }
-                if save { Some(Dialog::SaveRun) } else { what_if.then_some(Dialog::WhatIf) }
-            };
-            // The slider takes the rest of its row, so that row must not wrap.
-            let row = if one_row { ui.horizontal(buttons) } else { ui.horizontal_wrapped(buttons) };
-            if !one_row {
-                ui.horizontal(|ui| show_time_slider(ui, status, send));
-            }
-            row.inner
-        })
-        .inner
-}
-
-/// A button whose accessible name differs from its text.
-fn button(ui: &mut Ui, text: &str, name: &str) -> Response {
-    let response = ui.add(Button::new(text));
-    response.widget_info(|| WidgetInfo::labeled(Role::Button, true, name));
-    response
-}
-
-fn show_step_buttons(ui: &mut Ui, status: &RunStatus, send: impl Fn(RunControl)) {
-    let (text, control, hint) = if status.playing {
-        ("Pause", RunControl::Pause, "Stop the simulated time")
+    paint_bar(ui, rect, theme::palette(ui).card, rect.top() + 0.5);
+    let (has_steps, has_all) = (rect.width() >= WIDE.0, rect.width() >= WIDE.1);
+    let (room, id) = (rect.shrink2(vec2(space::S, 0.0)), ui.scope_id().with("time bar"));
+    let dialogs = DIALOGS.map(|(icon, text, _, hint)| {
+        Button::quiet(text).of("").icon(icon).hint(hint).with_text(has_all)
+    });
+    let more = Button::symbol(Icon::Ellipsis, "More about the time");
+    let right: Vec<_> = dialogs.into_iter().chain((!has_all).then_some(more)).collect();
+    let left = room.with_max_x(room.right() - button::row_width(ui, &right) - space::S);
+    let mut row =
+        ui.new_child(UiBuilder::new().max_rect(left).layout(Layout::left_to_right(Align::Center)));
+    row.spacing_mut().item_spacing.x = space::XS;
+    let (button, control) = if status.playing {
+        (Button::new("Pause").icon(Icon::Pause), RunControl::Pause)
     } else {
-        ("Play", RunControl::Play, "Start the simulated time")
+        (Button::primary("Play").icon(Icon::Play), RunControl::Play)
     };
-    if button(ui, text, &format!("{text} the run")).on_hover_text(hint).clicked() {
+    if button.with_text(false).of("the run").clicked(&mut row) {
         send(control);
     }
-    for (text, name, control, hint) in [
-        (
-            "« Event",
-            "Previous event",
-            RunControl::PreviousEntry,
-            "Go back to the previous event in the list",
-        ),
-        ("‹ Step", "One step back", RunControl::Back, "Go back by one packet, commit or command"),
-        (
-            "Step ›",
-            "One step forward",
-            RunControl::Forward,
-            "Run to the next packet, commit or command",
-        ),
-        (
-            "Event »",
-            "Next event",
-            RunControl::NextEntry,
-            "Run to the next event in the list, at most one minute",
-        ),
-    ] {
-        let goes_back = matches!(control, RunControl::PreviousEntry | RunControl::Back);
+    if has_steps {
+        show_steps(&mut row, Button::symbol, send);
+    }
+    if has_all {
+        show_speeds(&mut row, status, send);
+    }
+    row.add_space(space::S);
+    show_time_slider(&mut row, status, has_steps, send);
+    let responses = button::row_at_right(ui, id, room, right);
+    if let Some(more) = responses.get(DIALOGS.len()) {
+        button::menu(more, 330.0, |ui| {
+            show_steps(ui, |icon, text| Button::item(text).icon(icon), send);
+            ui.horizontal_wrapped(|ui| show_speeds(ui, status, send));
+        });
+    }
+    DIALOGS
+        .iter()
+        .zip(responses)
+        .find(|(_, response)| response.clicked())
+        .map(|((.., dialog, _), _)| *dialog)
+}
+
+fn show_steps(
+    ui: &mut Ui,
+    button: fn(Icon, &'static str) -> Button<'static>,
+    send: impl Fn(RunControl),
+) {
+    for (icon, text, control, hint, goes_back) in STEPS {
         let hint = if goes_back { format!("{hint}.\n{BRANCH_HINT}.") } else { hint.to_owned() };
-        if button(ui, text, name).on_hover_text(hint).clicked() {
+        if button(icon, text).hint(hint).clicked(ui) {
             send(control);
         }
     }
 }
 
-fn show_speed_buttons(ui: &mut Ui, status: &RunStatus, send: impl Fn(RunControl)) {
-    for speed in Speed::ALL {
-        let selected = speed == status.speed;
-        let choice = ui.selectable_label(selected, speed.name());
-        let hint = format!("{} of real time", speed.name());
-        if choice.on_hover_text(hint).clicked() && !selected {
-            send(RunControl::Speed(speed));
-        }
+fn show_speeds(ui: &mut Ui, status: &RunStatus, send: impl Fn(RunControl)) {
+    let mut speed = status.speed;
+    if button::choices(ui, &mut speed, Speed::ALL.map(|speed| (speed, speed.name()))) {
+        send(RunControl::Speed(speed));
     }
 }
 
 /// The slider, and the time as text.
-fn show_time_slider(ui: &mut Ui, status: &RunStatus, send: impl Fn(RunControl)) {
+fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl Fn(RunControl)) {
     let known = status.known_until.as_secs_f64();
     let mut at = status.at.as_secs_f64();
-    ui.spacing_mut().slider_width = (ui.available_width() - TIME_TEXT_WIDTH).max(MIN_SLIDER_WIDTH);
+    // The text has a fixed width, so that the slider does not move.
+    let text_width = theme::sizes(ui).text * if is_exact { 15.0 } else { 4.5 };
+    ui.spacing_mut().slider_width = (ui.available_width() - text_width).max(space::XL);
+    let palette = theme::palette(ui);
+    ui.visuals_mut().widgets.inactive.bg_fill = palette.button;
     let slider = Slider::new(&mut at, 0.0..=known).show_value(false).smart_aim(false);
     let slider = ui.add(slider.trailing_fill(true)).on_hover_text(format!(
         "Go to any time in the {known:.3} s that are simulated so far.\n{BRANCH_HINT}."
@@ -138,10 +159,17 @@ fn show_time_slider(ui: &mut Ui, status: &RunStatus, send: impl Fn(RunControl)) 
     {
         send(RunControl::Jump(at.min(status.known_until)));
     }
-    let palette = theme::palette(ui);
     let behind = status.is_behind();
     let colour = if behind { palette.warn } else { palette.text };
-    let time = ui.label(RichText::new(time_text(status)).monospace().color(colour));
+    let time = ui.label(
+        RichText::new(if is_exact {
+            time_text(status)
+        } else {
+            format!("{:.1} s", status.at.as_secs_f64())
+        })
+        .monospace()
+        .color(colour),
+    );
     let mut hint =
         format!("Step {} of {}, seed {}", status.position, status.known_position, status.seed);
     if let Some((done, all)) = status.script {

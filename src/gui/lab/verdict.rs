@@ -1,40 +1,44 @@
-//! The verdict in the title row: what became of all messages so far.
+//! The verdict in the header: what became of all messages so far.
 
-use egui::{Button, Label, RichText, Ui};
+use egui::{Align2, Rect, Ui};
 
 use super::tabs::Tab;
 use super::{Lab, missing};
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::{event_text, theme};
 use crate::world::Snapshot;
 
 impl Lab {
-    /// The verdict on all messages so far. A click shows the packets of the first breach, or of a missing message.
-    pub(super) fn verdict(&mut self, ui: &mut Ui, snapshot: &Snapshot) {
-        let palette = theme::palette(ui);
+    /// Shows the verdict at the left edge of `room`, and returns its place. A click shows the packets of the first
+    /// violation or of a missing message, or else the events.
+    pub(super) fn verdict(&mut self, ui: &Ui, room: Rect, snapshot: &Snapshot) -> Rect {
         let summary = Summary::of(snapshot);
         let (text, level) = summary.text();
-        let has_missing = matches!(summary, Summary::Allowed { .. });
-        let text = RichText::new(text).color(event_text::colour(palette, level)).strong();
         let breach = snapshot.verdict.breaches.first();
-        if breach.is_none() && !has_missing {
-            ui.add(Label::new(text).wrap());
-            return;
-        }
-        let hint = breach.map_or("Show the last such message", |breach| &breach.description);
-        if !ui.add(Button::new(text).wrap()).on_hover_text(hint).clicked() {
-            return;
+        let has_missing = matches!(summary, Summary::Allowed { .. });
+        let hint = if has_missing { "Show the last such message" } else { "Show what happened" };
+        let hint = breach.map_or(hint, |breach| &breach.description);
+        let badge = |shown: &str| Button::badge(shown.to_owned(), level).named(&text).hint(hint);
+        let badge = Some(badge(&text))
+            .filter(|long| long.size(ui).x <= room.width())
+            .unwrap_or_else(|| badge(&summary.short_text()));
+        let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
+        if !badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
+            return place;
         }
         let entry = match breach {
             Some(breach) => breach.entries.first().map(|entry| entry.number),
-            None => missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0),
+            None if has_missing => {
+                missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0)
+            }
+            None => None,
         };
+        (self.tab, self.covers_map) =
+            (if entry.is_some() { Tab::Packets } else { Tab::Events }, true);
         if let Some(number) = entry {
-            (self.tab, self.details_in_front) = (Tab::Packets, true);
             self.ladder.show_entry(number);
-        } else {
-            self.send_error = Some("The trace has no packet of that message.".to_owned());
         }
+        place
     }
 }
 
@@ -93,6 +97,17 @@ impl Summary {
             Self::NoneOwed
         } else {
             Self::NoMessages
+        }
+    }
+
+    /// For a narrow header.
+    fn short_text(self) -> String {
+        match self {
+            Self::Incomplete(_) => "Incomplete".to_owned(),
+            Self::Allowed { missing: 0, doubled, .. } => format!("{doubled} doubled"),
+            Self::Allowed { missing, .. } => format!("{missing} missing"),
+            Self::Delivered { .. } | Self::NoneOwed => "None lost".to_owned(),
+            _ => self.text().0,
         }
     }
 

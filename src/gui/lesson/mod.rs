@@ -16,19 +16,17 @@ mod text;
 
 use std::sync::Arc;
 
-use egui::style::ScrollStyle;
-use egui::{
-    Align, Button, FontId, Key, Label, RichText, Role, ScrollArea, TextEdit, TextStyle, Ui,
-    WidgetInfo,
-};
+use egui::{Align, FontId, Label, RichText, ScrollArea, TextStyle, Ui};
+use lucide_icons::Icon;
 
 use self::answers::Tries;
 use self::playback::Playback;
 use self::text::{plain, show_text};
+use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
-use super::widgets::controls::labeled_button;
 use super::widgets::outbox::Outbox;
-use super::widgets::{comparison, theme};
+use super::widgets::tokens::{bold_family, space};
+use super::widgets::{controls, dialog, names, theme};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::folder::Folder;
 use crate::run::course::Course;
@@ -40,8 +38,8 @@ use crate::world::Snapshot;
 
 pub(crate) use self::answers::Answers;
 
-/// The zoom for a projector.
-const LARGE: f32 = 1.5;
+/// In points.
+const ROOM_FOR_QUESTION: f32 = 250.0;
 
 /// A lesson, and how far the learner has come.
 #[derive(Debug)]
@@ -128,21 +126,15 @@ impl LessonPage {
 
     /// Shows the page in all of `ui`.
     pub(crate) fn show(&mut self, ui: &mut Ui, lab: &mut Surroundings<'_>) -> Vec<PageRequest> {
-        if ui.input(|input| input.key_pressed(Key::F5)) {
-            toggle_zoom(ui);
-        }
-        let points = if ui.ctx().content_rect().width() < 1200.0 { 15.0 } else { 18.0 };
-        let style = ui.style_mut();
-        style.text_styles.extend(
-            [
-                (TextStyle::Body, points),
-                (TextStyle::Button, points),
-                (TextStyle::Heading, points + 3.0),
-            ]
-            .map(|(text, points)| (text, FontId::proportional(points))),
-        );
-        style.spacing.interact_size.y = 2.0 * points;
-        style.spacing.scroll = ScrollStyle { foreground_color: true, ..ScrollStyle::solid() };
+        // A lesson is read, not only operated, so its text is larger.
+        let sizes = theme::sizes(ui);
+        let points =
+            if ui.ctx().content_rect().width() < 1200.0 { sizes.text + 1.0 } else { sizes.heading };
+        ui.style_mut().text_styles.extend([
+            (TextStyle::Body, FontId::proportional(points)),
+            (TextStyle::Button, FontId::proportional(points)),
+            (TextStyle::Heading, FontId::new(points * 1.25, bold_family())),
+        ]);
         if !std::mem::replace(&mut self.page.is_open, true) {
             self.page.error = self.open_page(lab.outbox).err();
         }
@@ -152,14 +144,14 @@ impl LessonPage {
             .id_salt(("lesson", page, self.is_playing()))
             .animated(false)
             .min_scrolled_height(20.0);
-        area.max_height(ui.available_height() - 2.0 * points - 8.0)
+        area.max_height(ui.available_height() - sizes.control.max(2.0 * points) - space::S)
             .auto_shrink([false, false])
             .show(ui, |ui| {
                 match (
                     self.page.playback.as_ref().and_then(Playback::scene),
                     page.checked_sub(1).map(|at| course.lesson.parts.get(at)),
                 ) {
-                    (Some((scene, _)), _) => drop(ui.add(Label::new(scene.sentence()).wrap())),
+                    (Some((scene, _)), part) => show_scene(ui, part.flatten(), scene, lab.snapshot),
                     (None, None) => {
                         ui.heading(&course.lesson.title);
                         show_text(ui, &course.lesson.introduction);
@@ -232,32 +224,26 @@ impl LessonPage {
 
     fn show_buttons(&mut self, ui: &mut Ui) {
         if let Some(playback) = &mut self.page.playback {
-            if ui.button("Skip").clicked() {
+            if Button::new("Skip").icon(Icon::SkipForward).clicked(ui) {
                 playback.skip();
             }
-            playback.is_paused ^= labeled_button(
-                ui,
-                if playback.is_paused { "Continue" } else { "Pause" },
-                "the messages",
-            )
-            .clicked();
+            let (text, icon) =
+                if playback.is_paused { ("Continue", Icon::Play) } else { ("Pause", Icon::Pause) };
+            playback.is_paused ^= Button::quiet(text).icon(icon).of("the messages").clicked(ui);
             let count = playback.story.scenes.len();
-            ui.weak(format!("Watch the map: {} of {count}", count.min(playback.at + 1)));
+            ui.weak(format!("{} of {count}", count.min(playback.at + 1)));
             return;
         }
         let (page, count) = (self.answers.page, self.course.lesson.parts.len());
-        let mut next = ui.add_enabled(page > 0, Button::new("Back")).clicked().then(|| page - 1);
+        let mut next = Button::new("Back").enabled(page > 0).clicked(ui).then(|| page - 1);
         if page <= count {
             let is_over = self.tries().is_none_or(|tries| tries.is_over());
-            next = ui
-                .add_enabled(is_over, Button::new(if is_over { "Next" } else { "Answer first" }))
-                .clicked()
-                .then_some(page + 1)
-                .or(next);
+            let button = Button::primary(if is_over { "Next" } else { "Answer first" });
+            next = button.enabled(is_over).clicked(ui).then_some(page + 1).or(next);
             ui.weak(format!("{page} of {count}"));
         } else if let Some(open) = self.answers.open_page(&self.course.lesson) {
-            next = ui.button("Try again").clicked().then_some(open).or(next);
-        } else if ui.button("Finish").clicked() {
+            next = Button::primary("Try again").clicked(ui).then_some(open).or(next);
+        } else if Button::primary("Finish").clicked(ui) {
             self.requests.push(PageRequest::Finished);
         }
         if let Some(next) = next {
@@ -266,19 +252,8 @@ impl LessonPage {
                 tries.is_shown = false;
             }
         }
-        self.shows_time ^= ui
-            .add(Button::new("Time").selected(self.shows_time))
-            .on_hover_text("Let the time pass, or go back")
-            .clicked();
-        // A phone has no room for it.
-        let zoom = ui.ctx().zoom_factor();
-        if (ui.ctx().content_rect().width() * zoom >= LARGE * theme::NARROW || zoom > 1.0)
-            && labeled_button(ui, "A+", "Larger text")
-                .on_hover_text("Large text, for a projector (F5)")
-                .clicked()
-        {
-            toggle_zoom(ui);
-        }
+        let time = Button::choice("Time", self.shows_time).icon(Icon::Clock).with_text(false);
+        self.shows_time ^= time.hint("Let the time pass, or go back").clicked(ui);
     }
 
     /// Shows all answers, for the teacher.
@@ -294,19 +269,11 @@ impl LessonPage {
         let list = self.answers.list(lesson);
         show_text(ui, &list);
         ui.horizontal(|ui| {
-            let edit = ui.add(
-                TextEdit::singleline(&mut self.page.typed)
-                    .desired_width(140.0)
-                    .hint_text("Your name"),
-            );
-            edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Your name"));
-            if ui
-                .button("Copy")
-                .on_hover_text("Copy the answers, to print them or to send them")
-                .clicked()
-            {
-                ui.ctx().copy_text(format!("{}: {}\n{list}", self.page.typed.trim(), lesson.title));
-            }
+            controls::field(ui, &mut self.page.typed, 140.0, "Your name", "Your name");
+            let copy = Button::new("Copy").hint("Copy the answers, to print them or to send them");
+            // There is a text, so this cannot fail.
+            let _ = copy
+                .copies(ui, || Ok(format!("{}: {}\n{list}", self.page.typed.trim(), lesson.title)));
         });
     }
 
@@ -320,7 +287,7 @@ impl LessonPage {
             ui.scroll_to_cursor(Some(Align::Min));
             ui.ctx().request_repaint();
         }
-        theme::strip(palette.board).show(ui, |ui| {
+        theme::card(palette).fill(palette.window).show(ui, |ui| {
             ui.set_min_width(ui.available_width());
             show_text(ui, &task.text);
             self.show_result(ui, task, &tries, lab.snapshot);
@@ -349,7 +316,9 @@ impl LessonPage {
             _ if tries.is_shown => {
                 Some((task::right_sentence(snapshot, &task.answer), palette.accent))
             }
-            (.., Some(why)) if is_goal => Some((format!("Not yet: {why}."), palette.bad)),
+            (.., Some(why)) if is_goal => {
+                Some((format!("Not yet: {}.", names::in_text(&snapshot.system, why)), palette.bad))
+            }
             _ if is_goal => {
                 let more =
                     if self.page.run.is_none() { " That was in an earlier try." } else { "" };
@@ -408,10 +377,10 @@ impl LessonPage {
     ) -> Result<(), String> {
         let has_fields = task::show_fields(ui, lab.files, &self.page.programs)?;
         let row = ui.horizontal(|ui| {
-            if !has_fields && ui.button("Edit the file").clicked() {
+            if !has_fields && Button::new("Edit the file").icon(Icon::FilePen).clicked(ui) {
                 self.requests.push(PageRequest::ShowEditor(solution.clone()));
             }
-            ui.button("Try it").clicked()
+            Button::primary("Try it").icon(Icon::Play).clicked(ui)
         });
         if row.inner {
             let run = (Arc::new(course::play(lab.files, &[task])?), Arc::new(lab.files.clone()));
@@ -435,9 +404,9 @@ impl LessonPage {
         let (course, page) = (Arc::clone(&self.course), self.answers.page);
         let extras = &course.extras[page - 1];
         if tries.given.is_empty() && self.page.error.is_none() {
-            self.page.shows_hint =
-                self.page.shows_hint || extras.hint.is_some() && ui.button("Hint").clicked();
-        } else if !tries.is_over() && ui.button("Show the answer").clicked() {
+            self.page.shows_hint = self.page.shows_hint
+                || extras.hint.is_some() && Button::quiet("Hint").icon(Icon::Lightbulb).clicked(ui);
+        } else if !tries.is_over() && Button::quiet("Show the answer").icon(Icon::Eye).clicked(ui) {
             (tries.is_shown, tries.was_shown, self.page.error) = (true, true, None);
             if let Answer::Change(solution) = &task.answer
                 && let Some(solved) = lesson::change(&course.folder, solution)
@@ -453,7 +422,7 @@ impl LessonPage {
         }
         let Some(run) = self.page.run.clone() else { return Ok(()) };
         if let Some(otherwise) = extras.otherwise.as_ref().filter(|_| tries.is_over())
-            && ui.add(Button::new("And otherwise?").fill(ui.visuals().selection.bg_fill)).clicked()
+            && Button::new("And otherwise?").icon(Icon::FlaskConical).clicked(ui)
         {
             let other = course.otherwise(page - 1, otherwise)?;
             let story = other.story(page)?;
@@ -461,7 +430,7 @@ impl LessonPage {
             let comparison = Comparison::new(titles, [&run.0, &story], |_| Vec::new());
             self.page.otherwise = Some(((Arc::new(story), Arc::new(other.folder)), comparison));
         }
-        if ui.button("Show again").clicked() {
+        if Button::quiet("Show again").icon(Icon::Repeat).clicked(ui) {
             self.play(&run, lab.outbox);
         }
         Ok(())
@@ -473,18 +442,27 @@ impl LessonPage {
         else {
             return;
         };
-        let on_the_map = |ui: &mut Ui| {
-            if ui.button("Play it on the map").clicked() {
-                self.play(&run, outbox);
-            }
-        };
-        if comparison::dialog(ui, "And otherwise?", |ui| comparison.show(ui), on_the_map) {
+        let shown = dialog::show(ui, "And otherwise?", dialog::LARGE, |ui| {
+            dialog::scrolled(ui, 1.0, |ui| comparison.show(ui));
+            Button::primary("Play it on the map").icon(Icon::Play).clicked(ui)
+        });
+        if shown.inner {
+            self.play(&run, outbox);
+        }
+        if !shown.is_closed {
             self.page.otherwise = Some((run, comparison));
         }
     }
 }
 
-/// Switches between normal and large text.
-fn toggle_zoom(ui: &Ui) {
-    ui.ctx().set_zoom_factor(if ui.ctx().zoom_factor() < LARGE { LARGE } else { 1.0 });
+/// Says what the map shows now. If there is room, the question stays above that.
+fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene, snapshot: &Snapshot) {
+    if let Some(part) = part.filter(|_| ui.available_height() > ROOM_FOR_QUESTION) {
+        ui.heading(&part.title);
+        show_text(ui, part.task.as_ref().map_or(&part.text, |task| &task.text));
+    }
+    theme::strip(theme::palette(ui).accent_fill).show(ui, |ui| {
+        ui.set_min_width(ui.available_width());
+        ui.add(Label::new(names::in_text(&snapshot.system, &scene.sentence())).wrap());
+    });
 }

@@ -1,15 +1,15 @@
 //! The buttons and fields with which a learner answers a question or reaches a goal.
 
-use egui::{Button, Key, Role, TextEdit, Ui, WidgetInfo};
+use egui::{Key, Ui};
 
-use super::text::{plain, styled};
+use super::text::plain;
+use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::lesson::{Answer, Solution};
-use crate::conf::scenario::{SCENARIO_FILE, markdown};
 use crate::folder::Folder;
 use crate::gui::build::program;
-use crate::gui::widgets::event_text;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::{controls, names};
 use crate::run::lesson;
-use crate::system::HostName;
 use crate::world::Snapshot;
 
 /// Shows the possible answers. Returns what the learner chooses, and whether it is right. `clicked` is a part of the map.
@@ -26,10 +26,9 @@ pub(crate) fn ask(
             let mut chosen = None;
             let mut buttons = |ui: &mut Ui| {
                 for (at, name) in answers.iter().enumerate() {
-                    let text = if is_place { place_name(snapshot, name) } else { name.clone() };
-                    if ui.add(Button::new(styled(ui, markdown::spans(&text))).wrap()).clicked()
-                        || is_place && clicked == Some(name)
-                    {
+                    let text =
+                        if is_place { names::place(&snapshot.system, name) } else { name.clone() };
+                    if Button::new(plain(&text)).clicked(ui) || is_place && clicked == Some(name) {
                         chosen = Some((plain(&text), at == *right));
                     }
                 }
@@ -43,11 +42,9 @@ pub(crate) fn ask(
         }
         Answer::Number(right) => {
             let row = ui.horizontal(|ui| {
-                let edit =
-                    ui.add(TextEdit::singleline(typed).desired_width(90.0).hint_text("A number"));
-                edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Your answer"));
+                let edit = controls::field(ui, typed, 110.0, "A number", "Your answer");
                 let given = typed.trim().parse::<u64>().ok();
-                let is_sent = ui.add_enabled(given.is_some(), Button::new("Answer")).clicked()
+                let is_sent = Button::primary("Answer").enabled(given.is_some()).clicked(ui)
                     || edit.lost_focus() && ui.input(|input| input.key_pressed(Key::Enter));
                 if given.is_none() && !typed.is_empty() {
                     ui.weak("Only digits");
@@ -60,16 +57,11 @@ pub(crate) fn ask(
     }
 }
 
-/// What the map calls the board with this name; other names stay.
-fn place_name(snapshot: &Snapshot, name: &str) -> String {
-    event_text::title(snapshot, &HostName::new(name))
-}
-
 pub(crate) fn right_sentence(snapshot: &Snapshot, answer: &Answer) -> String {
     let right = match answer {
         Answer::Number(number) => number.to_string(),
         Answer::Choice(answers, right) => format!("\"{}\"", plain(&answers[*right])),
-        Answer::Place(places, right) => place_name(snapshot, &places[*right]),
+        Answer::Place(places, right) => names::place(&snapshot.system, &places[*right]),
         Answer::Change(_) => {
             return "The solution is filled in now. Look at it, and choose Try it.".to_owned();
         }

@@ -26,7 +26,7 @@ pub(crate) fn show_text(ui: &mut Ui, text: &str) {
 }
 
 /// The words of a paragraph in their styles.
-pub(crate) fn styled(ui: &Ui, spans: Vec<(Style, String)>) -> LayoutJob {
+fn styled(ui: &Ui, spans: Vec<(Style, String)>) -> LayoutJob {
     let palette = theme::palette(ui);
     let size = egui::TextStyle::Body.resolve(ui.style()).size;
     let normal = TextFormat::simple(FontId::proportional(size), palette.text);
@@ -38,7 +38,7 @@ pub(crate) fn styled(ui: &Ui, spans: Vec<(Style, String)>) -> LayoutJob {
             Style::Emphasis => TextFormat { italics: true, ..normal.clone() },
             Style::Code => TextFormat {
                 font_id: FontId::new(size - 1.5, FontFamily::Monospace),
-                background: palette.statistics,
+                background: palette.button,
                 ..normal.clone()
             },
         };

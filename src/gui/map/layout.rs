@@ -1,287 +1,342 @@
-//! Where hosts and cables are on the map: columns of hosts, with the cables between them, or rows on a
-//! high and narrow screen. It knows only sizes and connections.
+//! Where the cards of the map are on the screen. The layout is remembered, so that a new board or bridge moves nothing
+//! that is there. It is made again when the size of the window changes.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 
-use egui::{Pos2, Rect, Vec2, pos2, vec2};
+use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
-/// The least distance between two hosts of a column, in points.
-const ROW_GAP: f32 = 18.0;
-/// The distance between two of many hosts, in points.
-const MANY_GAP: f32 = 30.0;
-/// The room for a line between a host and the card of its cable, in points.
-const LINE: f32 = 30.0;
-/// The least distance between a cable's card and everything else, in points.
-const APART: f32 = 6.0;
+use super::Cards;
+use super::board::BoardCard;
+use super::cable::CableCard;
+use super::grid::{Cell, Grid};
+use super::look::{Detail, Look};
+use crate::gui::widgets::text::{how_many, times};
+use crate::gui::widgets::tokens::{NARROW, Sizes, space};
 
-/// A cable between two hosts, or from a host to somewhere outside.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Link {
-    /// The index of the host that dials.
-    pub from: usize,
-    /// The index of the other host.
-    pub to: Option<usize>,
-    /// The size of the cable's card.
-    pub size: Vec2,
+/// The least and the greatest width of a card, and the least width of a tile; in points.
+const WIDTHS: Rangef = Rangef { min: 222.0, max: 620.0 };
+const TILE_WIDTH: f32 = 150.0;
+
+/// The room that the map has.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Room {
+    pub width: f32,
+    /// It is enlarged only up to the first height, and its cards show less to stay within the second one.
+    pub heights: Rangef,
 }
 
-impl Link {
-    fn touches(&self, host: usize) -> bool {
-        self.from == host || self.to == Some(host)
-    }
-
-    fn other_end(&self, host: usize) -> Option<usize> {
-        if self.from == host { self.to } else { Some(self.from) }
-    }
+/// What a layout is made for.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Conditions {
+    pub room: Room,
+    pub sizes: Sizes,
+    /// Whether boards may be added, and whether all programs must be shown.
+    pub can_grow: bool,
+    pub needs_programs: bool,
 }
 
-/// How the hosts of a chain follow each other.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Flow {
-    Right,
-    Down,
-}
-
-impl Flow {
-    /// Exchanges the axes if the flow is downwards. Everything here is placed for [`Flow::Right`].
-    fn turn(self, size: Vec2) -> Vec2 {
-        if self == Self::Down { size.yx() } else { size }
-    }
-
-    fn turn_rect(self, rect: Rect) -> Rect {
-        let turn = |at: Pos2| self.turn(at.to_vec2()).to_pos2();
-        Rect::from_min_max(turn(rect.min), turn(rect.max))
-    }
-
-    fn turn_links(self, links: &[Link]) -> Vec<Link> {
-        links.iter().map(|link| Link { size: self.turn(link.size), ..*link }).collect()
-    }
-
-    /// Places hosts of these sizes. Each host is at most one column away from its neighbours, so a
-    /// cable never has to pass a host.
-    pub(crate) fn place_hosts(self, sizes: &[Vec2], links: &[Link]) -> Vec<Rect> {
-        let sizes: Vec<_> = sizes.iter().map(|size| self.turn(*size)).collect();
-        let placed = place_hosts(&sizes, &self.turn_links(links));
-        placed.into_iter().map(|rect| self.turn_rect(rect)).collect()
-    }
-
-    /// Places many hosts of the same size in rows, so that they are large on a screen of this size.
-    pub(crate) fn place_many(sizes: &[Vec2], screen: Vec2) -> Vec<Rect> {
-        let each = sizes.first().copied().unwrap_or(Vec2::ONE) + vec2(MANY_GAP, MANY_GAP);
-        let fits = |columns: &usize| {
-            let rows = sizes.len().div_ceil(*columns);
-            let [columns, rows] =
-                [*columns, rows].map(|count| u16::try_from(count).unwrap_or(u16::MAX));
-            (screen / (each * vec2(columns.into(), rows.into()))).min_elem()
-        };
-        let columns = (1..=sizes.len()).max_by(|one, other| fits(one).total_cmp(&fits(other)));
-        let columns = columns.unwrap_or(1);
-        let place = |(at, size): (usize, &Vec2)| {
-            let [column, row] =
-                [at % columns, at / columns].map(|count| u16::try_from(count).unwrap_or(u16::MAX));
-            Rect::from_min_size((each * vec2(column.into(), row.into())).to_pos2(), *size)
-        };
-        sizes.iter().enumerate().map(place).collect()
-    }
-
-    /// Places the cables' cards between their hosts, or beside both if there is no room between them.
-    /// Cards move until they touch nothing.
-    pub(crate) fn place_cables(self, hosts: &[Rect], links: &[Link]) -> Vec<Rect> {
-        let hosts: Vec<_> = hosts.iter().map(|rect| self.turn_rect(*rect)).collect();
-        let placed = place_cables(&hosts, &self.turn_links(links));
-        placed.into_iter().map(|rect| self.turn_rect(rect)).collect()
-    }
-}
-
-fn place_hosts(sizes: &[Vec2], links: &[Link]) -> Vec<Rect> {
-    let mut hosts = vec![Rect::from_min_size(Pos2::ZERO, Vec2::ZERO); sizes.len()];
-    let mut top = 0.0;
-    for columns in groups(sizes.len(), links) {
-        let mut left = 0.0;
-        for (at, column) in columns.iter().enumerate() {
-            let height: f32 = column.iter().map(|host| sizes[*host].y + ROW_GAP).sum();
-            let width = column.iter().map(|host| sizes[*host].x).fold(0.0, f32::max);
-            let mut y = -height / 2.0;
-            for host in column {
-                hosts[*host] = Rect::from_min_size(pos2(left, y), sizes[*host]);
-                y += sizes[*host].y + ROW_GAP;
-            }
-            // Cables of this column are on its right, except those to the column before.
-            let before = at.checked_sub(1).map(|before| &columns[before]);
-            let is_right = |link: &&Link| {
-                let ends = [Some(link.from), link.to];
-                let is_before = |host| before.is_some_and(|before| before.contains(&host));
-                column.iter().any(|host| link.touches(*host))
-                    && !ends.into_iter().flatten().any(is_before)
-            };
-            let cables = links.iter().filter(is_right).map(|link| link.size.x);
-            left += width + cables.fold(0.0, f32::max) + 2.0 * LINE;
-        }
-        let group: Vec<usize> = columns.into_iter().flatten().collect();
-        let index = |host| group.iter().position(|other| *other == host);
-        let own = links.iter().filter_map(|link| {
-            Some(Link { from: index(link.from)?, to: link.to.and_then(index), ..*link })
-        });
-        let own_hosts: Vec<Rect> = group.iter().map(|host| hosts[*host]).collect();
-        let cables = place_cables(&own_hosts, &own.collect::<Vec<_>>());
-        let all = own_hosts.into_iter().chain(cables).fold(Rect::NOTHING, Rect::union);
-        for host in group {
-            hosts[host] = hosts[host].translate(vec2(0.0, top - all.top()));
-        }
-        top += all.height() + ROW_GAP;
-    }
-    hosts
-}
-
-/// The hosts of each connected group, in columns.
-fn groups(count: usize, links: &[Link]) -> Vec<Vec<Vec<usize>>> {
-    let neighbours = |host: usize| {
-        let mut found: Vec<usize> = links
-            .iter()
-            .filter(|link| link.touches(host))
-            .filter_map(|link| link.other_end(host))
-            .filter(|other| *other != host)
-            .collect();
-        found.sort_unstable();
-        found.dedup();
-        found
-    };
-    let mut column_of: BTreeMap<usize, usize> = BTreeMap::new();
-    let mut groups = Vec::new();
-    // A chain begins at one of its ends, everything else at the host with the most neighbours.
-    let mut starts: Vec<usize> = (0..count).collect();
-    starts.sort_by_key(|host| match neighbours(*host).len() {
-        0 | 1 => 1,
-        2 => 2,
-        _ => 0,
-    });
-    for start in starts {
-        if column_of.contains_key(&start) {
-            continue;
-        }
-        let mut columns = vec![vec![start]];
-        column_of.insert(start, 0);
-        while let Some(last) = columns.last().filter(|last| !last.is_empty()) {
-            let mut next = Vec::new();
-            for other in last.iter().flat_map(|host| neighbours(*host)) {
-                if let Entry::Vacant(entry) = column_of.entry(other) {
-                    entry.insert(columns.len());
-                    next.push(other);
-                }
-            }
-            columns.push(next);
-        }
-        columns.pop();
-        groups.push(columns);
-    }
-    groups.sort_by_key(|columns: &Vec<Vec<usize>>| columns.iter().flatten().min().copied());
-    groups
-}
-
-fn place_cables(hosts: &[Rect], links: &[Link]) -> Vec<Rect> {
-    let degree = |host: usize| links.iter().filter(|link| link.touches(host)).count();
-    let mut placed: Vec<Rect> = Vec::new();
-    for link in links {
-        let from = hosts[link.from];
-        let to = link.to.map_or(from, |to| hosts[to]);
-        let (left, right) = if from.left() <= to.left() { (from, to) } else { (to, from) };
-        let fits_between = right.left() - left.right() >= link.size.x;
-        let x = if fits_between {
-            f32::midpoint(left.right(), right.left()) - link.size.x / 2.0
+impl Conditions {
+    /// The distance of the cards from the edge of the map, and between two of them.
+    fn gaps(self) -> (f32, Vec2) {
+        if self.room.width < NARROW {
+            (space::M, vec2(space::L, space::L))
         } else {
-            left.right().max(right.right()) + LINE
-        };
-        // Many cables of one host spread out beside the hosts at their other ends.
-        let y = match link.to.map(|to| degree(link.from).cmp(&degree(to))) {
-            Some(std::cmp::Ordering::Less) => from.center().y,
-            Some(std::cmp::Ordering::Greater) => to.center().y,
-            _ => f32::midpoint(from.center().y, to.center().y),
-        };
-        let wanted = Rect::from_min_size(pos2(x, y - link.size.y / 2.0), link.size);
-        let is_free = |rect: &Rect| {
-            let room = rect.expand(APART);
-            !hosts.iter().chain(&placed).any(|other| other.intersects(room))
-        };
-        let moved = (0_u8..200).flat_map(|step| {
-            let step = f32::from(step) * 8.0;
-            [wanted.translate(vec2(0.0, step)), wanted.translate(vec2(0.0, -step))]
-        });
-        placed.push(moved.into_iter().find(is_free).unwrap_or(wanted));
+            (space::L, vec2(2.0 * space::L, space::XL))
+        }
     }
-    placed
+
+    fn max_columns(self, cards: &Cards) -> usize {
+        let ((margin, gap), width) =
+            (self.gaps(), if cards.are_tiles { TILE_WIDTH } else { WIDTHS.min });
+        how_many(self.room.width - 2.0 * margin + gap.x, width + gap.x)
+    }
+
+    /// The left edge of the first column, the width of each, and the distance from one left edge to the next.
+    fn columns(self, count: usize) -> (f32, f32, f32) {
+        let ((margin, gap), count) = (self.gaps(), times(count.max(1)));
+        let width =
+            ((self.room.width - 2.0 * margin + gap.x) / count - gap.x).floor().min(WIDTHS.max);
+        let left = (self.room.width + gap.x - count * (width + gap.x)) / 2.0;
+        (left.floor(), width, width + gap.x)
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+#[derive(Debug, Default)]
+pub(super) struct Layout {
+    grid: Grid,
+    /// The grid in which the user has moved a board. It is used whenever its columns fit.
+    pub custom: Option<Grid>,
+    /// None until the map is arranged.
+    state: Option<State>,
+}
 
-    const HOST: Vec2 = vec2(250.0, 170.0);
-    const CABLE: Vec2 = vec2(200.0, 110.0);
+#[derive(Debug)]
+struct State {
+    conditions: Conditions,
+    look: Look,
+    /// Where the rows begin and end. A row stays where it is when the cards above it get smaller.
+    rows: Vec<Rangef>,
+    /// The heights of all cards.
+    heights: Vec<f32>,
+}
 
-    fn link(from: usize, to: usize) -> Link {
-        Link { from, to: Some(to), size: CABLE }
+/// The places of all cards, counted from the upper left corner of the map.
+#[derive(Debug, Clone)]
+pub(super) struct Places {
+    pub look: Look,
+    pub boards: Vec<Rect>,
+    pub cables: Vec<Rect>,
+    pub rows: Vec<Rangef>,
+    /// The distance between two cards.
+    pub gap: Vec2,
+    pub height: f32,
+}
+
+impl Layout {
+    /// Lets the next frame arrange the map anew.
+    pub(super) fn forget(&mut self) {
+        self.state = None;
     }
 
-    #[test]
-    fn nothing_overlaps() {
-        let outside = Link { from: 0, to: None, size: CABLE };
-        for (name, hosts, links) in [
-            ("dual board", 2, vec![link(1, 0)]),
-            ("chain of three", 3, vec![link(0, 1), link(1, 2)]),
-            ("chain that begins in the middle", 3, vec![link(1, 0), link(1, 2)]),
-            ("triangle", 3, vec![link(0, 1), link(1, 2), link(2, 0)]),
-            ("star of six", 6, (1..6).map(|leaf| link(leaf, 0)).collect()),
-            ("star of seven", 7, (1..7).map(|leaf| link(0, leaf)).collect()),
-            ("two bridges between the same two brokers", 2, vec![link(0, 1), link(1, 0)]),
-            ("a broker outside", 2, vec![link(0, 1), outside]),
-            ("a bridge to its own broker", 1, vec![link(0, 0)]),
-            ("two pairs and one alone", 5, vec![link(0, 1), link(2, 3), link(3, 2)]),
-            ("ring of five", 5, (0..5).map(|at| link(at, (at + 1) % 5)).collect()),
-        ] {
-            for flow in [Flow::Right, Flow::Down] {
-                let placed = flow.place_hosts(&vec![HOST; hosts], &links);
-                let cables = flow.place_cables(&placed, &links);
-                let all: Vec<Rect> = placed.into_iter().chain(cables).collect();
-                for (at, one) in all.iter().enumerate() {
-                    for other in &all[..at] {
-                        assert!(!one.intersects(*other), "{name}, {flow:?}: {one} and {other}");
-                    }
-                }
+    /// The places of the cards.
+    pub(super) fn update(&mut self, cards: &Cards, conditions: Conditions) -> Places {
+        let old = self.state.take().filter(|old| {
+            (old.look.detail == Detail::Tile) == cards.are_tiles
+                && old.conditions.max_columns(cards) == conditions.max_columns(cards)
+        });
+        if old.is_none() || cards.are_tiles {
+            self.grid = self.plan(cards, conditions);
+        }
+        let count = cards.boards.len() + cards.cables.len();
+        // After a removal, and with another size, the map fills its room again.
+        let old = old.filter(|old| old.conditions == conditions && old.heights.len() <= count);
+        follow(&mut self.grid, cards, conditions, old.as_ref());
+        let draft = Draft { grid: &self.grid, cards, conditions };
+        let places = match &old {
+            Some(old) if old.heights == draft.heights(old.look) => {
+                draft.places(old.look, &old.rows)
             }
+            _ => draft.best(old.as_ref()),
+        };
+        let (look, rows) = (places.look, places.rows.clone());
+        self.state = Some(State { conditions, look, rows, heights: draft.heights(look) });
+        places
+    }
+
+    /// The free or occupied cell for a board that is nearest to `at`, and its place.
+    pub(super) fn nearest_cell(&self, at: Pos2) -> Option<(Cell, Rect)> {
+        let State { conditions, rows, look, .. } = self.state.as_ref()?;
+        let (left, width, step) = conditions.columns(self.grid.columns);
+        let below = rows.last().map_or(0.0, |row| row.max) + conditions.gaps().1.y;
+        let cells = self.grid.board_cells().take_while(|cell| cell.row <= rows.len()).map(|cell| {
+            let x = left + step * times(cell.column);
+            let y = rows
+                .get(cell.row)
+                .copied()
+                .unwrap_or(Rangef::new(below, below + 3.0 * look.head()));
+            (cell, Rect::from_x_y_ranges(x..=x + width, y))
+        });
+        let cells = cells.filter(|_| look.detail != Detail::Tile);
+        cells.min_by(|(_, one), (_, other)| {
+            one.distance_to_pos(at).total_cmp(&other.distance_to_pos(at))
+        })
+    }
+
+    pub(super) fn move_board(&mut self, id: &str, to: Cell) {
+        self.grid.move_board(id, to);
+        self.custom = Some(self.grid.clone());
+        self.forget();
+    }
+
+    /// The grid with which the cards can show the most; of several, the one with the fewest columns.
+    fn plan(&self, cards: &Cards, conditions: Conditions) -> Grid {
+        let ids: Vec<_> = cards.boards.iter().map(|board| board.id.as_str()).collect();
+        let most = conditions.max_columns(cards);
+        if cards.are_tiles {
+            return Grid::dense(most, &ids);
+        }
+        if let Some(custom) =
+            self.custom.as_ref().filter(|custom| (1..=most).contains(&custom.columns))
+        {
+            return custom.clone();
+        }
+        let is_single = ids.len() + cards.cables.len() == 1 && !conditions.can_grow;
+        let least = if is_single { 1 } else { most.min(3) };
+        let grids = (least..=most.min(2 * ids.len()).max(least)).step_by(2).map(|columns| {
+            let mut grid = Grid::plan(columns, &ids, &cards.links);
+            follow(&mut grid, cards, conditions, None);
+            let Places { look, height, .. } = Draft { grid: &grid, cards, conditions }.best(None);
+            ((-height.max(conditions.room.heights.max), look.detail), grid)
+        });
+        let best = grids.reduce(|best, other| if other.0 > best.0 { other } else { best });
+        best.map(|(_, grid)| grid).unwrap_or_default()
+    }
+}
+
+/// Removes from the grid what the system no longer has, and adds what is new. A new card gets a cell in which it needs no
+/// higher row, or one in the last row or below it.
+fn follow(grid: &mut Grid, cards: &Cards, conditions: Conditions, old: Option<&State>) {
+    if cards.are_tiles {
+        return;
+    }
+    grid.boards.retain(|id, _| cards.boards.iter().any(|board| board.id.as_str() == id));
+    grid.cables.retain(|id, _| cards.cables.iter().any(|cable| cable.id.as_str() == id));
+    let (_, width, _) = conditions.columns(grid.columns);
+    let has_room = |cell: Cell, needed: &dyn Fn(Look) -> f32| {
+        let Some(State { rows, look, .. }) = old else { return true };
+        rows.get(cell.row + 1).is_none_or(|next| {
+            rows[cell.row].min + needed(*look) + conditions.gaps().1.y <= next.min
+        })
+    };
+    for board in &cards.boards {
+        if !grid.boards.contains_key(board.id.as_str()) {
+            grid.add_board(board.id.as_str(), |cell| {
+                has_room(cell, &|look| board.height(look, width))
+            });
         }
     }
-
-    #[test]
-    fn many_hosts_fill_the_screen() {
-        for (screen, columns) in [(vec2(1300.0, 400.0), 7), (vec2(390.0, 700.0), 3)] {
-            let placed = Flow::place_many(&[vec2(150.0, 50.0); 30], screen);
-            let overlap =
-                |(at, one): (usize, &Rect)| placed[..at].iter().any(|other| one.intersects(*other));
-            assert!(!placed.iter().enumerate().any(overlap), "{screen}");
-            let first_row = placed.iter().filter(|rect| rect.top() < 1.0).count();
-            assert_eq!(first_row, columns, "{screen}");
+    for cable in &cards.cables {
+        if !grid.cables.contains_key(cable.id.as_str()) {
+            let ends = [cable.from, cable.to.unwrap_or(cable.from)]
+                .map(|end| cards.boards[end].id.as_str());
+            let taken = grid.cables.clone();
+            let needed = |cell: Cell, look: Look| {
+                let above =
+                    cards.cables.iter().filter(|own| taken.get(own.id.as_str()) == Some(&cell));
+                above.map(|own| own.height(look) + space::S).sum::<f32>() + cable.height(look)
+            };
+            grid.add_cable(cable.id.as_str(), ends, |cell| {
+                has_room(cell, &|look| needed(cell, look))
+            });
         }
     }
+}
 
-    #[test]
-    fn a_chain_is_a_row_or_a_column() {
-        let place = |flow: Flow| flow.place_hosts(&[HOST; 3], &[link(1, 0), link(1, 2)]);
-        let row = place(Flow::Right);
-        assert!(row[0].right() < row[1].left() && row[1].right() < row[2].left());
-        assert!(row.iter().all(|host| host.top().total_cmp(&row[0].top()).is_eq()));
-        let column = place(Flow::Down);
-        assert!(column[0].bottom() < column[1].top() && column[1].bottom() < column[2].top());
-        assert!(column.iter().all(|host| host.left().total_cmp(&column[0].left()).is_eq()));
+/// A grid with its cards, for trying looks.
+struct Draft<'a> {
+    grid: &'a Grid,
+    cards: &'a Cards,
+    conditions: Conditions,
+}
+
+impl Draft<'_> {
+    /// The heights of the boards, and then of the cables.
+    fn heights(&self, look: Look) -> Vec<f32> {
+        let (_, width, _) = self.conditions.columns(self.grid.columns);
+        let boards = self.cards.boards.iter().map(|board| board.height(look, width));
+        boards.chain(self.cards.cables.iter().map(|cable| cable.height(look))).collect()
     }
 
-    /// The user may put a host where a cable was.
-    #[test]
-    fn cables_make_room_for_moved_hosts() {
-        let links = [link(0, 1)];
-        let hosts = [pos2(0.0, 0.0), pos2(500.0, 0.0), pos2(260.0, 20.0)];
-        let hosts = hosts.map(|at| Rect::from_min_size(at, HOST));
-        let cable = place_cables(&hosts, &links)[0];
-        assert!(hosts.iter().all(|host| !host.intersects(cable)), "{cable}");
+    /// The places with the largest look that fits. If there is an `old` state, its rows stay, and nothing gets larger.
+    fn best(&self, old: Option<&State>) -> Places {
+        let Conditions { room, sizes, needs_programs, .. } = self.conditions;
+        if self.cards.are_tiles {
+            return self.places(Look::new(Detail::Tile, 1.0, sizes), &[]);
+        }
+        let (_, width, _) = self.conditions.columns(self.grid.columns);
+        let rows = old.map_or(&[][..], |old| &old.rows);
+        let rank = |look: &Look| (look.detail, look.scale);
+        // A row of sensors needs more width than a line of text.
+        let least = WIDTHS.min
+            * if self.cards.boards.iter().any(BoardCard::has_sensors) { 1.5 } else { 1.0 };
+        let looks = Look::all(sizes).into_iter().filter(|look| {
+            (look.scale <= 1.0 || width >= look.scale * least)
+                && (look.detail != Detail::Least || !needs_programs)
+                && old.is_none_or(|old| rank(look) <= rank(&old.look))
+        });
+        let fits = |places: &Places| {
+            places.height
+                <= if places.look.scale > 1.0 { room.heights.min } else { room.heights.max }
+        };
+        let found = looks.map(|look| self.places(look, rows)).find(fits);
+        // If the map has to scroll anyway, it shows all programs.
+        let scrolling = Look::new(Detail::Compact, 1.0, sizes);
+        found.unwrap_or_else(|| {
+            let look = old.map(|old| old.look).filter(|old| old.detail < Detail::Compact);
+            self.places(look.unwrap_or(scrolling), rows)
+        })
+    }
+
+    /// The places with this look. No row begins higher than it does in `old_rows`.
+    fn places(&self, look: Look, old_rows: &[Rangef]) -> Places {
+        let (Self { grid, cards, conditions }, heights) = (self, self.heights(look));
+        let ((left, width, step), (margin, gap)) =
+            (conditions.columns(grid.columns), conditions.gaps());
+        let boards = cards.boards.iter().map(|board| grid.boards.get(board.id.as_str()));
+        let cables = cards.cables.iter().map(|cable| grid.cables.get(cable.id.as_str()));
+        // Each card with its cell, and with its distance from the top of that cell.
+        let mut filled: BTreeMap<Cell, f32> = BTreeMap::new();
+        let stacked = boards.chain(cables).zip(&heights).map(|(cell, height)| {
+            let used = filled.entry(*cell?).or_insert(-space::S);
+            let above = *used + space::S;
+            *used = above + height;
+            Some((*cell?, above, *height))
+        });
+        let stacked: Vec<_> = stacked.collect();
+        let mut rows: Vec<Rangef> = Vec::new();
+        for row in 0..filled.last_key_value().map_or(0, |(cell, _)| cell.row + 1) {
+            let top = rows.last().map_or(margin, |above| above.max + gap.y);
+            let top = old_rows.get(row).map_or(top, |old| old.min.max(top));
+            let own = filled.range(Cell { row, column: 0 }..Cell { row: row + 1, column: 0 });
+            // An empty row keeps room for a cable between the boards above and below it.
+            let height = own.map(|(_, height)| *height).reduce(f32::max);
+            rows.push(Rangef::new(
+                top,
+                top + height.unwrap_or_else(|| CableCard::usual_height(look)),
+            ));
+        }
+        let mut rects = stacked.into_iter().map(|card| {
+            card.map_or(Rect::ZERO, |(cell, above, height)| {
+                let corner = pos2(left + step * times(cell.column), rows[cell.row].min + above);
+                Rect::from_min_size(corner, vec2(width, height))
+            })
+        });
+        let boards: Vec<_> = rects.by_ref().take(cards.boards.len()).collect();
+        let cables = if cards.are_tiles { marks(cards, &boards, look) } else { rects.collect() };
+        let height = rows.last().map_or(0.0, |row| row.max) + margin;
+        Places { look, boards, cables, rows, gap, height }
+    }
+}
+
+/// In a system of many boards, a cable is only a mark in the tile of the end that has fewer cables. One for which there is
+/// no room has no size.
+fn marks(cards: &Cards, tiles: &[Rect], look: Look) -> Vec<Rect> {
+    let (mut counts, mut used) = (vec![0_usize; tiles.len()], vec![0.0; tiles.len()]);
+    for end in cards.cables.iter().flat_map(|cable| [Some(cable.from), cable.to]).flatten() {
+        counts[end] += 1;
+    }
+    let size = Vec2::splat(look.sizes.target);
+    let marks = cards.cables.iter().map(|cable| {
+        let end = cable.to.filter(|to| counts[*to] < counts[cable.from]).unwrap_or(cable.from);
+        used[end] += size.x;
+        let corner = tiles[end].right_top() + vec2(-used[end] - space::XS, space::XS);
+        Rect::from_min_size(
+            corner,
+            if used[end] <= tiles[end].width() / 3.0 { size } else { Vec2::ZERO },
+        )
+    });
+    marks.collect()
+}
+
+impl Places {
+    /// The same places on the screen, if the map begins at `corner`.
+    pub(super) fn at(mut self, corner: Pos2) -> Self {
+        for rect in self.boards.iter_mut().chain(&mut self.cables) {
+            *rect = rect.translate(corner.to_vec2());
+        }
+        for row in &mut self.rows {
+            *row = Rangef::new(row.min + corner.y, row.max + corner.y);
+        }
+        self
+    }
+
+    /// Where the row begins that has this height.
+    pub(super) fn row_top(&self, y: f32) -> f32 {
+        let above = self.rows.partition_point(|row| row.min <= y + 1.0);
+        self.rows.get(above.saturating_sub(1)).map_or(y, |row| row.min)
+    }
+
+    pub(super) fn cards(&self) -> impl Iterator<Item = Rect> + Clone {
+        self.boards.iter().chain(&self.cables).copied().filter(Rect::is_positive)
     }
 }

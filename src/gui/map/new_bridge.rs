@@ -1,18 +1,19 @@
 //! Draws a new bridge: from the button of one board to another board, by dragging or with two clicks.
 
-use egui::{Key, Pos2, Rect, Role, Sense, Stroke, Ui, WidgetInfo, pos2, vec2};
+use egui::{Align2, Key, Pos2, Rect, Sense, Stroke};
+use lucide_icons::Icon;
 
-use super::Canvas;
-use super::cards::HostCard;
+use super::Selection;
+use super::board::BoardCard;
+use super::canvas::Canvas;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::tokens::space;
 use crate::system::HostName;
-
-/// The size of a board's button, in points.
-pub(crate) const SIZE: egui::Vec2 = vec2(64.0, 20.0);
 
 #[derive(Debug, Default)]
 pub(crate) struct NewBridge {
-    /// Where the bridge begins, while the user draws it.
-    from: Option<HostName>,
+    /// Where the bridge begins, while the user draws it: the board, and the middle of its button.
+    from: Option<(HostName, Pos2)>,
     /// Where the user has let it go.
     dropped: Option<Pos2>,
     /// The ends of the last one that was drawn.
@@ -25,67 +26,58 @@ impl NewBridge {
     }
 
     /// Ends the bridge at this board.
-    pub(crate) fn end_at(&mut self, host: &HostName) {
-        let from = self.from.take().filter(|from| from != host);
-        self.drawn = from.map(|from| (from, host.clone()));
+    fn end_at(&mut self, board: &HostName) {
+        let from = self.from.take().filter(|(from, _)| from != board);
+        self.drawn = from.map(|(from, _)| (from, board.clone()));
     }
 
-    /// The button of a board whose card is at `rect`.
-    pub(crate) fn button(&mut self, ui: &Ui, canvas: Canvas<'_>, card: &HostCard, rect: Rect) {
-        let place = Rect::from_min_size(pos2(rect.right() - 6.0 - SIZE.x, rect.top() + 4.0), SIZE);
-        let id = ui.scope_id().with(("new bridge", &card.name));
-        let response = ui.interact(canvas.view.visible(place), id, Sense::click_and_drag());
-        let (text, hint) = if self.is_open() {
-            ("Bridge to", "The bridge leads here")
-        } else {
-            (
-                "Bridge from",
-                "Drag to another board, or click here and then there: this board's broker dials",
-            )
+    /// Shows the button of a board at the right edge of `room`. Returns the width that it takes.
+    pub(super) fn button(&mut self, canvas: &Canvas<'_>, board: &BoardCard, room: Rect) -> f32 {
+        let (ui, sizes) = (canvas.ui, canvas.look.button_sizes());
+        let is_wide = room.width() > sizes.text * 16.0;
+        let finish = |button: Button<'static>| button.with_text(is_wide).sized(sizes);
+        let begin = finish(Button::quiet("Bridge").icon(Icon::Plus));
+        let place = Align2::RIGHT_CENTER.anchor_size(room.right_center(), begin.size(ui));
+        let button = match &self.from {
+            None => begin
+                .named(format!("Bridge from {}", board.title))
+                .hint("Drag to another board, or click here and then there. This board's broker connects to the other one."),
+            Some((from, _)) if *from == board.id => finish(Button::choice("Bridge", true).icon(Icon::Plus)).named("Cancel the bridge"),
+            Some(_) => finish(Button::primary("Here").icon(Icon::Plug)).named(format!("Bridge to {}", board.title)),
         };
-        response.widget_info(|| {
-            WidgetInfo::labeled(Role::Button, true, format!("{text} {}", card.title))
-        });
-        if response.clicked() {
-            if self.is_open() {
-                self.end_at(&card.name);
-            } else {
-                self.from = Some(card.name.clone());
-            }
-        }
-        if response.drag_started() {
-            self.from = Some(card.name.clone());
+        let id = canvas.id(&Selection::Host(board.id.clone())).with("new bridge");
+        let response = button.show_at(ui, id, place).interact(Sense::drag());
+        if response.clicked() && self.is_open() {
+            self.end_at(&board.id);
+        } else if response.clicked() || response.drag_started() {
+            self.from = Some((board.id.clone(), place.center()));
         }
         if response.drag_stopped() {
             self.dropped = response.interact_pointer_pos();
         }
-        let is_marked =
-            response.hovered() || response.has_focus() || self.from.as_ref() == Some(&card.name);
-        canvas.frame(place, ui.visuals().widgets.inactive.bg_fill, is_marked, 5.0);
-        let is_end = self.from.as_ref().is_some_and(|from| *from != card.name);
-        let words = if is_end { "To here" } else { "+ Bridge" };
-        canvas.text(place.min + vec2(8.0, 3.0), SIZE.x - 10.0, 12.0, canvas.palette.text, words);
-        let centre = canvas.view.point(place.center());
-        let pointer =
-            ui.ctx().pointer_hover_pos().filter(|_| self.from.as_ref() == Some(&card.name));
-        if let Some(pointer) = pointer {
-            canvas.painter.line_segment([centre, pointer], Stroke::new(2.0, canvas.palette.accent));
+        if let Some((_, start)) = self.from.as_mut().filter(|(from, _)| *from == board.id) {
+            *start = place.center_bottom();
         }
-        response.on_hover_text(hint);
+        place.width() + space::XS
     }
 
-    /// Ends a bridge that was dragged, and forgets one after Esc.
-    pub(crate) fn finish(
+    /// Paints the line to the pointer. Ends the bridge at the board on which it was dropped or that was clicked, and
+    /// forgets it after Esc.
+    pub(super) fn finish(
         &mut self,
-        ui: &Ui,
-        canvas: Canvas<'_>,
-        cards: &[HostCard],
-        rects: &[Rect],
+        canvas: &mut Canvas<'_>,
+        boards: &[BoardCard],
+        places: &[Rect],
     ) {
-        if let Some(at) = self.dropped.take() {
-            let mut found = cards.iter().zip(rects);
-            match found.find(|(_, rect)| canvas.view.rect(**rect).contains(at)) {
-                Some((card, _)) => self.end_at(&card.name),
+        let Some((_, start)) = self.from else { return };
+        let (ui, pointer) = (canvas.ui, canvas.ui.ctx().pointer_latest_pos());
+        if let Some(pointer) = pointer {
+            ui.painter().line_segment([start, pointer], Stroke::new(2.0, canvas.palette.accent));
+        }
+        let clicked = canvas.clicked.take().and(pointer);
+        if let Some(at) = self.dropped.take().or(clicked) {
+            match boards.iter().zip(places).find(|(_, place)| place.contains(at)) {
+                Some((board, _)) => self.end_at(&board.id),
                 None => self.from = None,
             }
         }

@@ -1,103 +1,109 @@
-//! One scene of a story on the map: a packet on its way, or a mark at a part, with its text beside it.
+//! What lies over the cards: one scene of a story, and the label of a packet. A label stands in the free room beside the
+//! cards, so that it covers no text.
 
-use std::collections::BTreeMap;
+use egui::{Color32, Pos2, Rect, Stroke, StrokeKind, Vec2, pos2, vec2};
 
-use egui::{Align2, Color32, FontId, Pos2, Rect, Stroke, StrokeKind, vec2};
-
-use super::traffic::along;
-use super::{Canvas, Places};
+use super::Cards;
+use super::canvas::Canvas;
+use super::layout::Places;
+use super::routes::Routes;
 use crate::cable::Direction;
 use crate::gui::widgets::comparison::colour;
-use crate::gui::widgets::symbol;
+use crate::gui::widgets::tokens::{radius, space};
+use crate::gui::widgets::{names, symbol};
 use crate::run::story::{Place, Scene, Tone};
-use crate::system::CableName;
 
-/// The names in a host's rows end here, in points from the lane of its cables.
-const NAMES: f32 = 100.0;
+/// The radius of a packet, in points. It is smaller than the margins of the cards.
+pub(super) const DOT: f32 = 7.0;
 
 impl Canvas<'_> {
     /// `done` is the part of the way that a packet has gone.
     pub(super) fn scene(
-        self,
+        &self,
         (scene, done): &(Scene, f32),
-        places: &Places,
-        routes: &BTreeMap<CableName, Vec<Pos2>>,
+        (cards, places): (&Cards, &Places),
+        routes: &Routes,
     ) {
-        let Self { painter, palette, view } = self;
-        let colour = colour(palette, scene.tone);
-        let at = match &scene.place {
+        let (painter, colour) = (self.ui.painter(), colour(self.palette, scene.tone));
+        // The packet, and the point near which its label stays.
+        let points = match &scene.place {
             Place::Way(cable, direction, _) => routes.get(cable).map(|route| {
-                painter.line(
-                    route.iter().map(|at| view.point(*at)).collect(),
-                    Stroke::new(5.0 * view.zoom, colour.gamma_multiply(0.4)),
-                );
-                let done = if scene.tone == Tone::Lost { done / 2.0 } else { *done };
-                along(route, if *direction == Direction::In { 1.0 - done } else { done })
+                route.paint(painter, Stroke::new(5.0, colour.gamma_multiply(0.4)), false);
+                let done = if scene.tone == Tone::Lost { done * 0.4 } else { *done };
+                (
+                    route.along(if *direction == Direction::In { 1.0 - done } else { done }),
+                    route.along(0.5),
+                )
             }),
-            Place::At(name) => places.find(name).map(|rect| {
-                painter.rect_stroke(
-                    view.rect(rect),
-                    6.0,
-                    Stroke::new(2.5, colour),
-                    StrokeKind::Inside,
-                );
-                rect.left_center() - vec2(8.0, 0.0)
+            Place::At(name) => find(cards, places, name).map(|rect| {
+                painter.rect_stroke(rect, radius::M, Stroke::new(2.5, colour), StrokeKind::Inside);
+                (rect.left_center() - vec2(2.0, 0.0), rect.left_center())
             }),
         };
-        let (at, radius) =
-            (view.point(at.unwrap_or(places.bounds.left_top())), 9.0 * view.zoom.max(1.0));
-        self.label(at, &scene.text(), colour);
-        painter.circle(at, radius, colour, Stroke::new(1.0, palette.card));
-        if scene.tone == Tone::Lost {
-            symbol::state(painter, Some(false), at, radius, palette.card);
+        let near = points.map_or(self.ui.clip_rect().center_bottom(), |(_, near)| near);
+        self.label(places, near, &names::in_text(&self.snapshot.system, &scene.text()), colour);
+        if let Some((at, _)) = points {
+            self.packet(at, DOT, colour, scene.tone == Tone::Lost);
         }
     }
 
-    /// A text beside a point of the screen: on its left if there is room, else behind the names. All of it stays on the map.
-    pub(super) fn label(self, at: Pos2, text: &str, colour: Color32) {
-        let Self { painter, palette, view } = self;
-        let (screen, scale) = (view.screen.shrink(7.0), view.zoom.clamp(1.0, 1.4));
-        let (left, right) = (at - vec2(22.0 * scale, 0.0), at + vec2(NAMES * view.zoom, 0.0));
-        let (anchor, align, room) =
-            if left.x - screen.left() > (screen.right() - right.x).min(150.0 * scale) {
-                (left, Align2::RIGHT_CENTER, left.x - screen.left())
-            } else {
-                (right, Align2::LEFT_CENTER, screen.right() - right.x)
-            };
-        let width = room.clamp(190.0, 280.0 * scale).min(screen.width());
-        let galley = painter.layout(
-            text.to_owned(),
-            FontId::proportional(14.0 * scale),
-            palette.text,
-            width,
-        );
-        let corner = align
-            .anchor_size(anchor, galley.size())
-            .min
-            .min(screen.max - galley.size())
-            .max(screen.min);
-        painter.rect(
-            Rect::from_min_size(corner, galley.size()).expand(6.0),
-            6.0,
-            palette.card,
-            Stroke::new(2.0, colour),
-            StrokeKind::Inside,
-        );
-        painter.galley(corner, galley, palette.text);
+    pub(super) fn packet(&self, at: Pos2, radius: f32, colour: Color32, is_lost: bool) {
+        self.ui.painter().circle(at, radius, colour, Stroke::new(1.0, self.palette.card));
+        if is_lost {
+            symbol::state(self.ui.painter(), Some(false), at, radius * 1.2, self.palette.card);
+        }
+    }
+
+    /// Paints a text in the free room that is nearest to `near`. If there is none, the line below the map has to do.
+    pub(super) fn label(&self, places: &Places, near: Pos2, text: &str, colour: Color32) {
+        let (painter, sizes) = (self.ui.painter(), self.look.sizes);
+        let (view, padding) = (self.ui.clip_rect().shrink(space::XS), vec2(space::M, space::S));
+        let widths = [sizes.text * 24.0, sizes.text * 14.0, view.width()];
+        let found = widths.into_iter().find_map(|width| {
+            let width = width.min(view.width()) - 2.0 * padding.x;
+            let galley = painter.layout(text.to_owned(), sizes.font(), self.palette.text, width);
+            Some((free_place(places.cards(), view, galley.size() + 2.0 * padding, near)?, galley))
+        });
+        if let Some((rect, galley)) = found {
+            painter.rect(
+                rect,
+                radius::M,
+                self.palette.card,
+                Stroke::new(2.0, colour),
+                StrokeKind::Inside,
+            );
+            painter.galley(rect.min + padding, galley, self.palette.text);
+        }
     }
 }
 
-impl Places {
-    /// The row of a node, or the card of a cable.
-    fn find(&self, name: &str) -> Option<Rect> {
-        let mut rows =
-            self.hosts.iter().zip(&self.host_rects).flat_map(|(host, rect)| host.rows(*rect));
-        let cable = || {
-            Some(
-                self.cable_rects
-                    [self.cables.iter().position(|cable| cable.name.as_str() == name)?],
-            )
-        };
-        rows.find(|(row, _)| row.name.as_str() == name).map(|(_, rect)| rect).or_else(cable)
-    }
+/// The place of this size in `view` that touches no card and is nearest to `near`.
+fn free_place(
+    cards: impl Iterator<Item = Rect> + Clone,
+    view: Rect,
+    size: Vec2,
+    near: Pos2,
+) -> Option<Rect> {
+    let cards = cards.filter(move |card| card.intersects(view)).map(|card| card.expand(space::S));
+    let wanted = near - size / 2.0;
+    let lefts = cards.clone().flat_map(|card| [card.left(), card.right(), card.left() - size.x]);
+    let tops = cards.clone().flat_map(|card| [card.bottom(), card.top() - size.y]);
+    let lefts = lefts.chain([wanted.x.min(view.right() - size.x).max(view.left())]);
+    let all = lefts.flat_map(|x| {
+        tops.clone().chain([wanted.y]).map(move |y| Rect::from_min_size(pos2(x, y), size))
+    });
+    let free = all.filter(|rect| {
+        view.contains_rect(*rect) && !cards.clone().any(|card| card.intersects(rect.shrink(0.5)))
+    });
+    let distance = |rect: &Rect| rect.distance_to_pos(near) + 0.1 * rect.center().distance(near);
+    free.min_by(|one, other| distance(one).total_cmp(&distance(other)))
+}
+
+/// The card of a node or of a cable.
+fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
+    let boards = cards.boards.iter().zip(&places.boards);
+    let mut nodes = boards.flat_map(|(board, rect)| board.nodes(*rect, places.look));
+    let cable =
+        || Some(places.cables[cards.cables.iter().position(|cable| cable.id.as_str() == id)?]);
+    nodes.find(|(node, _)| node.id.as_str() == id).map(|(_, rect)| rect).or_else(cable)
 }

@@ -6,17 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use egui::{Align2, FontId, Pos2, Shape, Stroke, Ui, vec2};
+use egui::{Stroke, Ui};
 
-use super::Canvas;
+use super::canvas::Canvas;
+use super::layout::Places;
+use super::routes::{Route, Routes};
+use super::scene::DOT;
 use crate::cable::Direction;
-use crate::gui::widgets::restore_text;
 use crate::gui::widgets::theme::packet_colour;
+use crate::gui::widgets::{names, restore_text};
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{Packet, PacketKind, Topic};
 use crate::program;
 use crate::program::count::CountMessage;
-use crate::program::fence::is_internal;
+use crate::program::fence::{is_fence, is_internal};
 use crate::program::sensor::Kept;
 use crate::program::{Origin, SensorName, SensorState};
 use crate::run::story::payload_text;
@@ -83,9 +86,10 @@ pub(crate) struct Received {
 }
 
 impl Received {
-    /// "got garden/door open, live"
-    pub(crate) fn text(&self) -> String {
-        format!("got {}, {}", message_text(&self.topic, &self.payload), self.how)
+    /// "garden/door open, live", and the same in fewer words.
+    pub(super) fn texts(&self) -> [String; 3] {
+        let message = message_text(&self.topic, &self.payload);
+        [format!("{message}, {}", self.how), message, self.topic.to_string()]
     }
 }
 
@@ -99,7 +103,7 @@ fn message_text(topic: &Topic, payload: &[u8]) -> String {
     }
 }
 
-/// A packet, or several equal ones.
+/// A packet, or several equal ones that follow each other closely.
 #[derive(Debug)]
 struct Dot {
     cable: CableName,
@@ -107,7 +111,6 @@ struct Dot {
     kind: PacketKind,
     /// Whether it got to the other end.
     arrived: bool,
-    count: usize,
     /// When it begins to move, in egui's time, and for how long.
     start: f64,
     takes: f64,
@@ -191,7 +194,8 @@ impl Traffic {
             }
             _ => event.message(),
         };
-        let Some((publish, topic)) = publish.zip(event.topic()) else { return false };
+        let topic = event.topic().filter(|topic| !is_fence(topic.as_str()));
+        let Some((publish, topic)) = publish.zip(topic) else { return false };
         if !event.outcome.arrived() {
             *self.lost.entry(cable.clone()).or_default() += 1;
             return false;
@@ -224,41 +228,39 @@ impl Traffic {
         true
     }
 
-    /// Paints all packets that are on their way. `routes` has the way through each cable, from the end that dials.
-    pub(crate) fn show(
-        &mut self,
-        ui: &Ui,
-        canvas: Canvas<'_>,
-        routes: &BTreeMap<CableName, Vec<Pos2>>,
-    ) {
-        let now = ui.input(|input| input.time);
+    /// Paints all packets that are on their way, and the label of the newest one that has a label.
+    pub(super) fn show(&mut self, canvas: &Canvas<'_>, places: &Places, routes: &Routes) {
+        let (ui, now) = (canvas.ui, self.now);
         self.dots.retain(|dot| dot.start + dot.takes + dot.lit > now);
         if self.dots.is_empty() {
             return;
         }
+        let mut label = None;
         for dot in self.dots.iter().filter(|dot| dot.start <= now) {
             if let Some(text) = dot.text.as_ref().filter(|_| dot.start + dot.takes > now) {
                 self.last_hop.clone_from(text);
             }
             if let Some(route) = routes.get(&dot.cable) {
                 dot.paint(canvas, route, now);
+                label = dot.label.as_ref().map(|text| (text, dot, route)).or(label);
             }
+        }
+        if let Some((text, dot, route)) = label {
+            canvas.label(places, route.along(0.5), text, dot.colour(canvas));
         }
         ui.ctx().request_repaint_after(FRAME);
     }
 
     fn add(&mut self, event: &PacketEvent, start: f64) {
         let Some(mut dot) = Dot::new(event) else { return };
-        let same = self.dots.iter_mut().rev().find(|other| {
+        let is_merged = self.dots.iter().rev().any(|other| {
             other.label.is_none()
                 && other.cable == dot.cable
                 && (other.direction, other.kind, other.arrived)
                     == (dot.direction, dot.kind, dot.arrived)
                 && (start - other.start).abs() < MERGED
         });
-        if let Some(same) = same {
-            same.count += 1;
-        } else if self.dots.len() < MAX_DOTS {
+        if !is_merged && self.dots.len() < MAX_DOTS {
             dot.start = start;
             self.dots.push(dot);
         }
@@ -467,15 +469,15 @@ fn hop_label(event: &PacketEvent) -> Option<String> {
     Some(format!("{}, {}", message_text(event.topic()?, &publish.payload), publish.qos))
 }
 
-/// "garden/door open reached ben, QoS 2".
+/// "garden/door open reached Ben, QoS 2".
 fn hop_text(snapshot: &Snapshot, event: &PacketEvent) -> String {
     let (Some(publish), Some(topic)) = (event.message(), event.topic()) else {
         return String::new();
     };
     let receiver = match event.receiver().as_board() {
         Some(_) if snapshot.brokers().count() == 1 => "the broker".to_owned(),
-        Some(board) => format!("the broker of {board}"),
-        None => event.receiver().to_string(),
+        Some(board) => names::part(&snapshot.system, board.as_str()),
+        None => names::endpoint(&snapshot.system, event.receiver()),
     };
     format!("{} reached {receiver}, {}", message_text(topic, &publish.payload), publish.qos)
 }
@@ -515,7 +517,6 @@ impl Dot {
             direction: event.direction,
             kind,
             arrived: event.outcome.arrived(),
-            count: 1,
             start: 0.0,
             takes: MOVES,
             label: None,
@@ -524,54 +525,24 @@ impl Dot {
         })
     }
 
-    fn paint(&self, canvas: Canvas<'_>, route: &[Pos2], now: f64) {
-        let Canvas { painter, palette, view } = canvas;
+    fn colour(&self, canvas: &Canvas<'_>) -> egui::Color32 {
+        packet_colour(canvas.palette, self.arrived.then_some(self.kind))
+    }
+
+    fn paint(&self, canvas: &Canvas<'_>, route: &Route, now: f64) {
         if self.lit > 0.0 {
-            let way = route.iter().map(|at| view.point(*at)).collect();
-            let stroke = Stroke::new(5.0 * view.zoom, palette.accent.gamma_multiply(0.4));
-            painter.add(Shape::line(way, stroke));
+            let stroke = Stroke::new(5.0, canvas.palette.accent.gamma_multiply(0.4));
+            route.paint(canvas.ui.painter(), stroke, false);
         }
         #[expect(clippy::cast_possible_truncation, reason = "it is between 0 and 1")]
-        let mut done = ((now - self.start) / self.takes) as f32;
+        let done = ((now - self.start) / self.takes) as f32;
         if done > 1.0 {
-            // The way of a whole message keeps its names.
-            if self.lit < LIT.1 {
-                return;
-            }
-            done = 0.5;
+            return;
         }
-        if !self.arrived {
-            done *= 0.5;
-        }
-        if self.direction == Direction::In {
-            done = 1.0 - done;
-        }
-        let at = view.point(along(route, done));
-        let colour = packet_colour(palette, self.arrived.then_some(self.kind));
-        let radius = if self.kind == PacketKind::PUBLISH { 6.0 } else { 4.0 } * view.zoom;
-        painter.circle(at, radius, colour, Stroke::new(1.0, palette.card));
-        if !self.arrived {
-            painter.text(at, Align2::CENTER_CENTER, "x", FontId::proportional(13.0), palette.card);
-        }
-        let above = at + vec2(0.0, -radius - 2.0);
-        let font = FontId::proportional(12.0 * view.zoom.max(1.0));
-        if let Some(label) = &self.label {
-            canvas.label(at, label, colour);
-        } else if self.count > 1 {
-            painter.text(above, Align2::CENTER_BOTTOM, self.count, font, palette.text);
-        }
+        // A lost packet ends before the middle, where the card of its cable is.
+        let done = if self.arrived { done } else { done * 0.4 };
+        let at = route.along(if self.direction == Direction::In { 1.0 - done } else { done });
+        let radius = if self.kind == PacketKind::PUBLISH { DOT - 1.0 } else { DOT - 3.0 };
+        canvas.packet(at, radius, self.colour(canvas), !self.arrived);
     }
-}
-
-/// The point after this part of a way; 0 is the start, 1 the end.
-pub(super) fn along(route: &[Pos2], part: f32) -> Pos2 {
-    let lengths: Vec<f32> = route.windows(2).map(|ends| ends[0].distance(ends[1])).collect();
-    let mut left = lengths.iter().sum::<f32>() * part;
-    for (ends, length) in route.windows(2).zip(lengths) {
-        if left <= length && length > 0.0 {
-            return ends[0].lerp(ends[1], left / length);
-        }
-        left -= length;
-    }
-    route.last().copied().unwrap_or_default()
 }

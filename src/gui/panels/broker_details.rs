@@ -7,15 +7,19 @@ use egui::{CollapsingHeader, Grid, Label, RichText, ScrollArea, Ui};
 use super::events;
 use crate::conf::mosquitto::without_passwords;
 use crate::conf::reach::{COLUMNS, Reach};
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::{AppRequest, Outbox};
 use crate::gui::widgets::part_text::queued_text;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::{controls, names};
 use crate::mqtt::ClientId;
+use crate::program::fence::is_fence;
 use crate::system::{Command, Role};
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, HostView, SessionView};
+use lucide_icons::Icon;
 
 /// How many lines of the log are shown.
 const MAX_LOG: usize = 50;
@@ -33,12 +37,12 @@ pub(crate) fn show(
     // A simulated run cannot record a new client.
     if runs && snapshot.run_status.is_none() {
         let hint = "Add an MQTT client that subscribes to everything. It can also publish.";
-        if controls::labeled_button(ui, "Add client", &host.title).on_hover_text(hint).clicked() {
+        if Button::new("Add client").icon(Icon::Plus).of(&host.title).hint(hint).clicked(ui) {
             outbox.request(AppRequest::AddClient(host.name.clone()));
         }
     }
     if runs {
-        sessions(ui, host, broker, outbox);
+        sessions(ui, snapshot, host, broker, outbox);
     }
     if let Some(Role::Broker(settings)) = snapshot.system.find(&broker.name).map(|node| &node.role)
     {
@@ -48,7 +52,7 @@ pub(crate) fn show(
     if let Some(Role::Broker(settings)) = snapshot.system.find(&broker.name).map(|node| &node.role)
         && !settings.conf.text.is_empty()
     {
-        CollapsingHeader::new(format!("Conf file {}", settings.conf.file)).id_salt("conf").show(
+        CollapsingHeader::new(format!("Config file {}", settings.conf.file)).id_salt("conf").show(
             ui,
             |ui| {
                 ScrollArea::horizontal().show(ui, |ui| {
@@ -81,18 +85,26 @@ fn reach(ui: &mut Ui, ports: &[Reach]) {
         });
 }
 
-fn sessions(ui: &mut Ui, host: &HostView, broker: &BrokerView, outbox: &Outbox) {
+fn sessions(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    host: &HostView,
+    broker: &BrokerView,
+    outbox: &Outbox,
+) {
     let title = format!("Clients' sessions: {}", broker.sessions.len());
     CollapsingHeader::new(title).id_salt("sessions").default_open(true).show(ui, |ui| {
         for session in &broker.sessions {
-            self::session(ui, session);
+            self::session(ui, snapshot, session);
             if session.connected || !broker.reports_status {
                 continue;
             }
             let hint = "The client is gone for good: remove its session, and what waits for it";
-            let button =
-                controls::labeled_button(ui, "Remove", &format!("session {}", session.client));
-            if button.on_hover_text(hint).clicked() {
+            if Button::new("Remove")
+                .of(&format!("session {}", session.client))
+                .hint(hint)
+                .clicked(ui)
+            {
                 let (board, client) = (host.name.clone(), ClientId::new(&session.client));
                 outbox.send(Command::EndSession { board, client });
             }
@@ -100,21 +112,25 @@ fn sessions(ui: &mut Ui, host: &HostView, broker: &BrokerView, outbox: &Outbox) 
     });
 }
 
-fn session(ui: &mut Ui, session: &SessionView) {
-    let palette = theme::palette(ui);
+fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
     let state = if session.connected { "connected" } else { "not connected" };
-    let colour = if session.connected { palette.good } else { palette.warn };
+    let level = if session.connected { Level::Good } else { Level::Warn };
     let waits_for = session.waits_for.iter();
     let waits_for = waits_for.map(|subscriber| format!(", waits for the queue of {subscriber}"));
     let queued = queued_text(session.queued);
-    let text = format!("{}: {state}{queued}{}", session.client, waits_for.collect::<String>());
-    controls::status(ui, colour, session.connected, &text);
-    let subscriptions = session.subscriptions.iter();
+    let text = format!(
+        "{}: {state}{queued}{}",
+        names::client(&snapshot.system, &session.client),
+        waits_for.collect::<String>()
+    );
+    controls::status(ui, level, &text);
+    let subscriptions =
+        session.subscriptions.iter().filter(|(filter, _)| !is_fence(filter.as_str()));
     let subscriptions: Vec<_> =
         subscriptions.map(|(filter, qos)| format!("{filter} ({qos})")).collect();
     if !subscriptions.is_empty() {
         let text = RichText::new(format!("Subscribes to {}", subscriptions.join(", ")));
-        ui.indent("line", |ui| ui.add(Label::new(text.small()).wrap()));
+        ui.indent("line", |ui| ui.add(Label::new(text.weak()).wrap()));
     }
 }
 
@@ -122,7 +138,9 @@ fn log(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, host: &HostView) {
     let is_own = |entry: &&Arc<Entry>| match &entry.event {
         Event::Broker { board, .. }
         | Event::EngineSays { board, .. }
-        | Event::EngineDrops { board, .. } => *board == host.name,
+        | Event::EngineDrops { board, .. } => {
+            *board == host.name && !event_text::is_internal(&entry.event)
+        }
         _ => false,
     };
     CollapsingHeader::new("Log").id_salt("log").show(ui, |ui| {

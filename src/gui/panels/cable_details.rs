@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
-use egui::{ComboBox, Label, RichText, Ui};
+use egui::{ComboBox, Label, RichText, Ui, vec2};
+use lucide_icons::Icon;
 
 use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::part_text::rule_parts;
-use crate::gui::widgets::theme::Palette;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::part_text::Rule;
+use crate::gui::widgets::tokens::{Palette, space};
+use crate::gui::widgets::{controls, names, theme};
 use crate::mqtt::{Packet, PacketKind};
 use crate::system::{CableName, Command};
 use crate::trace::{Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, HostView, RunState};
 
-/// From this width on, there are two columns; in points.
-pub(crate) const TWO_COLUMNS: f32 = 620.0;
 /// The delay that the button sets, in milliseconds.
 const DELAY_MS: u64 = 500;
 /// The packets that can be dropped by a button.
@@ -30,58 +31,48 @@ const KINDS: [PacketKind; 5] = [
     PacketKind::PUBCOMP,
 ];
 
-/// Shows a cable, and its bridge if it has one. Returns false if there is no such cable.
-pub(crate) fn show(
+/// Shows the name of a cable, the buttons of its bridge, and its faults.
+pub(super) fn show(
     ui: &mut Ui,
     snapshot: &Snapshot,
     clock: Clock,
     name: &CableName,
     outbox: &Outbox,
-) -> bool {
-    let bridge = snapshot.bridge_of(name);
-    if bridge.is_none() && !snapshot.cables.iter().any(|cable| cable.name == *name) {
-        return false;
+) {
+    ui.add(
+        Label::new(RichText::new(names::part(&snapshot.system, name.as_str())).heading()).wrap(),
+    );
+    if let Some((host, bridge)) = snapshot.bridge_of(name) {
+        let run = if bridge.state == BridgeState::Stopped {
+            RunState::Stopped
+        } else {
+            RunState::Running
+        };
+        let has_broker =
+            host.power && host.broker().is_some_and(|broker| broker.run == RunState::Running);
+        if let Some(action) = controls::actions(ui, bridge.name.as_str(), &run, has_broker, false) {
+            outbox.send(Command::Bridge { bridge: bridge.name.clone(), action });
+        }
     }
-    ui.add(Label::new(RichText::new(name.as_str()).font(theme::title_font())).truncate());
-    let Some((host, bridge)) = bridge else {
-        faults(ui, snapshot, clock, name, outbox);
-        return true;
-    };
-    let is_stopped = bridge.state == BridgeState::Stopped;
-    let run = if is_stopped { RunState::Stopped } else { RunState::Running };
-    let has_broker =
-        host.power && host.broker().is_some_and(|broker| broker.run == RunState::Running);
-    if let Some(action) = controls::actions(ui, bridge.name.as_str(), &run, has_broker) {
-        outbox.send(Command::Bridge { bridge: bridge.name.clone(), action });
-    }
-    if ui.available_width() >= TWO_COLUMNS {
-        ui.columns(2, |columns| {
-            faults(&mut columns[0], snapshot, clock, name, outbox);
-            self::bridge(&mut columns[1], snapshot, host, bridge, clock, outbox);
-        });
-    } else {
-        faults(ui, snapshot, clock, name, outbox);
-        ui.separator();
-        self::bridge(ui, snapshot, host, bridge, clock, outbox);
-    }
-    true
+    faults(ui, snapshot, clock, name, outbox);
 }
 
-/// The bridge's connection, its rules and its counts.
-fn bridge(
+/// Shows the connection, the rules and the counts of a cable's bridge, if it has one.
+pub(super) fn show_bridge(
     ui: &mut Ui,
     snapshot: &Snapshot,
-    host: &HostView,
-    bridge: &BridgeView,
     clock: Clock,
+    name: &CableName,
     outbox: &Outbox,
 ) {
+    let Some((host, bridge)) = snapshot.bridge_of(name) else { return };
+    ui.spacing_mut().item_spacing.y = space::XS;
     let palette = theme::palette(ui);
-    state(ui, palette, bridge, clock, outbox);
+    state(ui, bridge, clock, outbox);
     let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let remote = remote.map_or("the remote broker", |remote| remote.title.as_str());
     for rule in &bridge.rules {
-        ui.add(Label::new(RichText::new(sentence(rule, &host.title, remote)).small()).wrap());
+        ui.add(Label::new(sentence(rule, &host.title, remote)).wrap());
     }
     show_end_states(ui, palette, snapshot, host, bridge);
     let (sent, received) = bridge.crossed;
@@ -90,23 +81,19 @@ fn bridge(
     let blocked_by: String = blocked_by.collect();
     let text =
         format!("{sent} out · {received} in · {} queued{blocked_by}", snapshot.waiting_at(bridge));
-    ui.label(RichText::new(text).small().color(palette.weak));
+    ui.label(RichText::new(text).color(palette.weak));
 }
 
-/// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2, once".
+/// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2 with QoS 2, exactly once".
 fn sentence(rule: &str, here: &str, remote: &str) -> String {
-    let (topics, qos, goes_out, comes_in) = rule_parts(rule);
-    let way = match (goes_out, comes_in) {
-        (true, true) => format!("between {here} and {remote}"),
-        (true, false) => format!("from {here} to {remote}"),
-        _ => format!("from {remote} to {here}"),
-    };
-    let how = match qos {
-        "2" => "once",
-        "1" => "and may come twice",
-        _ => "and may get lost",
-    };
-    format!("{topics} goes {way}, {how} (QoS {qos})")
+    let rule = Rule::new(rule);
+    format!(
+        "{} goes {} with QoS {}, {}",
+        rule.topics,
+        rule.way(here, remote),
+        rule.qos,
+        rule.guarantee()
+    )
 }
 
 /// The faults of a cable, with the buttons that set and remove them.
@@ -121,14 +108,14 @@ pub(crate) fn faults(
     let cable = snapshot.cables.iter().find(|cable| cable.name == *name);
     let bridge = snapshot.bridge_of(name).map(|(_, bridge)| bridge.cable);
     let state = bridge.or(cable.map(|cable| cable.state));
-    let (colour, text) = match state.unwrap_or_default() {
-        CableState::Whole => (palette.good, "plugged in"),
-        CableState::Cut => (palette.bad, "cut"),
-        CableState::Silent => (palette.bad, "cut silently"),
+    let (level, text) = match state.unwrap_or_default() {
+        CableState::Whole => (Level::Good, "plugged in"),
+        CableState::Cut => (Level::Bad, "cut"),
+        CableState::Silent => (Level::Bad, "cut silently"),
     };
     let is_public = cable.is_some_and(|cable| cable.dialer.is_none());
     let cable_text = if is_public { "Cable of other clients" } else { "Cable" };
-    controls::status(ui, colour, colour == palette.good, &format!("{cable_text} {text}"));
+    controls::status(ui, level, &format!("{cable_text} {text}"));
     let faults = cable.map_or(&[][..], |cable| &cable.faults);
     let held = cable.map_or(&[][..], |cable| &cable.held);
     let is_held = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)));
@@ -142,27 +129,37 @@ pub(crate) fn faults(
     let silent = "Neither end notices it, until an answer does not come";
     let buttons = [
         if is_open && faults.is_empty() {
-            ("Cut", CableCommand::cut(), "Both ends notice it", true)
+            (
+                Button::new("Cut").icon(Icon::Scissors).hint("Both ends notice it"),
+                CableCommand::cut(),
+            )
         } else {
-            ("Mend", CableCommand::Mend, "Remove all faults of this cable", true)
+            (
+                Button::primary("Mend").icon(Icon::Plug).hint("Remove all faults of this cable"),
+                CableCommand::Mend,
+            )
         },
-        ("Cut silently", CableCommand::cut_silently(), silent, is_open),
+        (Button::new("Cut silently").hint(silent).enabled(is_open), CableCommand::cut_silently()),
         if is_held {
-            ("Release one", one, "Let the first held packet pass", is_open)
+            (
+                Button::new("Release one").hint("Let the first held packet pass").enabled(is_open),
+                one,
+            )
         } else {
-            ("Hold packets", hold_all, "Let them pass one by one", is_open)
+            (
+                Button::new("Hold packets").hint("Let them pass one by one").enabled(is_open),
+                hold_all,
+            )
         },
-        ("Delay", delay, "Each packet takes half a second more", is_open),
+        (Button::new("Delay").hint("Each packet takes half a second more").enabled(is_open), delay),
     ];
-    let what = format!("the cable of {name}");
+    let what = format!("the cable of {}", names::part(&snapshot.system, name.as_str()));
     ui.horizontal_wrapped(|ui| {
-        ui.spacing_mut().item_spacing.x = 5.0;
-        for ((text, command, hint, is_possible), width) in
-            buttons.into_iter().zip([56.0, 90.0, 100.0, 48.0])
-        {
-            let button = controls::fixed_button(ui, width, text, &what, is_possible);
-            let button = button.on_hover_text(hint);
-            if button.clicked() && !button.double_clicked() {
+        ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
+        // Two of them change their texts, and no button may move then.
+        for ((button, command), width) in buttons.into_iter().zip([6.2, 0.0, 8.0, 0.0]) {
+            let response = button.of(&what).min_width(width * theme::sizes(ui).text).show(ui);
+            if response.clicked() && !response.double_clicked() {
                 outbox.send(Command::Cable { cable: name.clone(), command });
             }
         }
@@ -170,18 +167,18 @@ pub(crate) fn faults(
     ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
     // Below the buttons, which stay in their places while faults and packets come and go.
     for fault in faults {
-        ui.label(RichText::new(fault.to_string()).small().color(palette.warn));
+        ui.label(RichText::new(fault.to_string()).color(palette.warn));
     }
     if state == Some(CableState::Silent) {
         notice_times(ui, snapshot, clock, name);
     }
     for packet in held {
         let text = format!("Held: {}", packet.description);
-        ui.add(Label::new(RichText::new(text).small()).wrap());
+        ui.add(Label::new(text).wrap());
     }
     let unfinished = cable.map_or(&[][..], |cable| &cable.unfinished);
     for message in unfinished {
-        ui.add(Label::new(RichText::new(message.to_string()).small()).wrap());
+        ui.add(Label::new(names::in_text(&snapshot.system, &message.to_string())).wrap());
     }
 }
 
@@ -216,8 +213,9 @@ fn notice_times(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, name: &CableName
         if left.is_zero() {
             continue;
         }
+        let end = names::endpoint(&snapshot.system, end);
         let text = format!("{end} notices it in {:.0} s at the latest", left.as_secs_f32().ceil());
-        ui.label(RichText::new(text).small().color(theme::palette(ui).warn));
+        ui.label(RichText::new(text).color(theme::palette(ui).warn));
         if clock.is_real_time() {
             ui.ctx().request_repaint_after(until_next_second(left));
         }
@@ -229,7 +227,7 @@ fn next_packet(ui: &mut Ui, name: &CableName, what: &str, outbox: &Outbox) {
     let id = ui.scope_id().with(("next packet", name));
     let mut chosen = ui.data(|data| data.get_temp::<usize>(id)).unwrap_or_default();
     ui.horizontal_wrapped(|ui| {
-        ui.label(RichText::new("At the next").small());
+        ui.label(RichText::new("At the next"));
         let combo = ComboBox::from_id_salt(id).width(80.0);
         combo.show_index(ui, &mut chosen, KINDS.len(), |index| KINDS[index].to_string());
         let selector = || PacketSelector::next_of(KINDS[chosen]);
@@ -237,7 +235,7 @@ fn next_packet(ui: &mut Ui, name: &CableName, what: &str, outbox: &Outbox) {
             ("drop it", Fault::both(Drop(selector())), "MQTT repeats it on a new connection"),
             ("cut", Fault::both(CutBefore(selector())), "The connection ends before it"),
         ] {
-            if controls::labeled_button(ui, text, what).on_hover_text(hint).clicked() {
+            if Button::new(text).of(what).hint(hint).clicked(ui) {
                 let command = CableCommand::Set(fault);
                 outbox.send(Command::Cable { cable: name.clone(), command });
             }
@@ -247,29 +245,29 @@ fn next_packet(ui: &mut Ui, name: &CableName, what: &str, outbox: &Outbox) {
 }
 
 /// The bridge's state, with the countdown to the next attempt.
-fn state(ui: &mut Ui, palette: &Palette, bridge: &BridgeView, clock: Clock, outbox: &Outbox) {
+fn state(ui: &mut Ui, bridge: &BridgeView, clock: Clock, outbox: &Outbox) {
     match &bridge.state {
         BridgeState::Stopped => {
-            controls::status(ui, palette.weak, false, "Stopped");
+            controls::status(ui, Level::Normal, "Stopped");
         }
         BridgeState::Connecting => {
-            controls::status(ui, palette.warn, false, "Connecting…");
+            controls::status(ui, Level::Warn, "Connecting…");
         }
         BridgeState::Connected { since } => {
             let text = format!("Connected since {}", clock.hms(*since));
-            controls::status(ui, palette.good, true, &text);
+            controls::status(ui, Level::Good, &text);
         }
         BridgeState::Waiting { until, reason } => {
             let text = format!("Not connected: {reason}");
-            controls::status(ui, palette.bad, false, &text);
+            controls::status(ui, Level::Bad, &text);
             let left = clock.until(*until);
             ui.horizontal_wrapped(|ui| {
                 let seconds = left.as_secs_f32().ceil();
                 let text = format!("Tries again in {seconds:.0} s");
-                ui.label(RichText::new(text).small());
+                ui.label(RichText::new(text));
                 // A simulated run cannot record this command, so it has no button.
                 if clock.is_real_time()
-                    && controls::labeled_button(ui, "Retry now", bridge.name.as_str()).clicked()
+                    && Button::new("Retry now").of(bridge.name.as_str()).clicked(ui)
                 {
                     outbox.send(Command::RetryNow { bridge: bridge.name.clone() });
                 }
@@ -315,7 +313,7 @@ fn show_end_states(
             Some(false) => format!("Seen by {}: not connected", board.title),
             None => format!("{}'s broker is not running", board.title),
         };
-        ui.add(Label::new(RichText::new(text).small().color(colour)).wrap());
+        ui.add(Label::new(RichText::new(text).color(colour)).wrap());
     }
 }
 
@@ -328,12 +326,12 @@ mod tests {
         let check = |rule: &str, expected: &str| {
             assert_eq!(sentence(rule, "Board 2", "Board 1"), expected);
         };
-        check("topic a in 2", "a goes from Board 1 to Board 2, once (QoS 2)");
+        check("topic a in 2", "a goes from Board 1 to Board 2 with QoS 2, exactly once");
         check(
             "topic a out 1 x/ \"\"",
-            "x/a goes from Board 2 to Board 1, and may come twice (QoS 1)",
+            "x/a goes from Board 2 to Board 1 with QoS 1, at least once",
         );
-        check("topic # both", "# goes between Board 2 and Board 1, and may get lost (QoS 0)");
+        check("topic # both", "# goes between Board 2 and Board 1 with QoS 0, at most once");
     }
 
     #[test]

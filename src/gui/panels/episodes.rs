@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::broker::Event as BrokerEvent;
+use crate::gui::widgets::event_text::is_internal;
 use crate::mqtt::ClientId;
 use crate::program::Event as ProgramEvent;
 use crate::system::NodeName;
@@ -43,7 +44,8 @@ enum Open<'a> {
 
 /// The episodes of a snapshot, oldest first.
 pub(crate) fn of(snapshot: &Snapshot) -> Vec<Episode> {
-    let mut entries: Vec<_> = snapshot.trace.iter().collect();
+    let mut entries: Vec<_> =
+        snapshot.trace.iter().filter(|entry| !is_internal(&entry.event)).collect();
     // Threads report in any order.
     entries.sort_by_key(|entry| entry.at);
     let (mut episodes, mut open) = (Vec::new(), BTreeMap::new());

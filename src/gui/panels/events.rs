@@ -1,22 +1,21 @@
 //! The list of events: one line for each thing that happened, which opens to its consequences. The newest is at the
 //! bottom. It knows only the trace of a snapshot.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use egui::{Label, RichText, Role, ScrollArea, Sense, Ui, WidgetInfo, vec2};
+use egui::{Frame, Label, RichText, Role, ScrollArea, Sense, Ui, WidgetInfo, vec2};
 
 use super::episodes;
 use super::episodes::Episode;
 use crate::broker;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::{EventText, colour};
+use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, symbol, theme};
 use crate::text::counted;
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
-
-const ROW_HEIGHT: f32 = 20.0;
 
 /// The state of the list.
 #[derive(Debug, Default)]
@@ -29,6 +28,8 @@ pub(crate) struct Events {
     newest: Option<Arc<Entry>>,
     /// The numbers of the entries whose consequences are listed.
     open: BTreeSet<u64>,
+    /// The height of each line when it was last visible. Only visible ones are laid out.
+    heights: BTreeMap<u64, f32>,
 }
 
 impl Events {
@@ -41,10 +42,7 @@ impl Events {
             });
         }
         ui.horizontal(|ui| controls::filter(ui, &mut self.filter, "events"));
-        theme::card(theme::palette(ui)).show(ui, |ui| {
-            ui.set_min_size(ui.available_size());
-            self.list(ui, snapshot, clock);
-        });
+        self.list(ui, snapshot, clock);
     }
 
     fn list(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) {
@@ -76,26 +74,29 @@ impl Events {
             ui.ctx().request_repaint();
         }
         ui.spacing_mut().item_spacing.y = 0.0;
-        // If rows were higher than `show_rows` assumes, the last line would be cut off.
-        ui.spacing_mut().interact_size.y = ROW_HEIGHT;
+        let least = theme::sizes(ui).target;
         ui.style_mut().interaction.selectable_labels = false;
         // A line that the user has opened stays where it is.
-        let area = ScrollArea::both().id_salt("events").stick_to_bottom(self.open.is_empty());
-        area.auto_shrink([false, false]).min_scrolled_height(0.0).show_rows(
-            ui,
-            ROW_HEIGHT,
-            rows.len(),
-            |ui, visible| {
-                for (entry, episode) in &rows[visible] {
-                    let is_open = self.open.contains(&entry.number);
-                    if row(ui, snapshot, clock, (entry, *episode), is_open)
-                        && !self.open.remove(&entry.number)
-                    {
-                        self.open.insert(entry.number);
-                    }
+        let area = ScrollArea::vertical().id_salt("events").stick_to_bottom(self.open.is_empty());
+        area.auto_shrink([false, false]).min_scrolled_height(0.0).show(ui, |ui| {
+            let before = std::mem::take(&mut self.heights);
+            for (entry, episode) in rows {
+                let (top, known) = (ui.cursor().top(), before.get(&entry.number).copied());
+                let height = known.unwrap_or(least);
+                let is_open = self.open.contains(&entry.number);
+                if top + height < ui.clip_rect().top() || top > ui.clip_rect().bottom() {
+                    ui.add_space(height);
+                } else if row(ui, snapshot, clock, (entry, episode), is_open)
+                    && !self.open.remove(&entry.number)
+                {
+                    self.open.insert(entry.number);
                 }
-            },
-        );
+                if (ui.cursor().top() - top - height).abs() > 0.5 {
+                    ui.ctx().request_repaint();
+                }
+                self.heights.insert(entry.number, ui.cursor().top() - top);
+            }
+        });
     }
 }
 
@@ -110,21 +111,35 @@ fn row(
     let palette = theme::palette(ui);
     let consequences = episode.map_or(&[][..], |episode| &episode.consequences);
     let more = counted(consequences.len(), "consequence");
-    let row = ui.horizontal(|ui| {
-        let (_, mark) =
-            ui.allocate_space(vec2(if episode.is_some() { 10.0 } else { 28.0 }, ROW_HEIGHT));
-        texts(ui, snapshot, clock, entry);
-        if !consequences.is_empty() {
-            symbol::fold(ui.painter(), mark.center(), is_open, palette.accent);
-            ui.label(RichText::new(&more).small().color(palette.accent));
-        }
-        let is_drop = |entry: &&Arc<Entry>| {
-            matches!(entry.event, Event::Broker { event: broker::Event::Dropped { .. }, .. })
-        };
-        let dropped = consequences.iter().filter(is_drop).count();
-        if dropped > 0 {
-            ui.label(RichText::new(format!("{dropped} dropped")).small().color(palette.bad));
-        }
+    let sizes = theme::sizes(ui);
+    let indent = if episode.is_some() { space::L } else { 2.0 * space::L };
+    let row = Frame::new().inner_margin(vec2(0.0, space::XS)).show(ui, |ui| {
+        ui.set_min_size(vec2(ui.available_width(), sizes.target - space::S));
+        ui.spacing_mut().interact_size.y = sizes.text + 3.0;
+        ui.horizontal_top(|ui| {
+            let (_, mark) =
+                ui.allocate_space(vec2(indent - space::S, ui.spacing().interact_size.y));
+            ui.horizontal_wrapped(|ui| {
+                texts(ui, snapshot, clock, entry);
+                let remark = |text: &str, colour| {
+                    Label::new(RichText::new(text).small().color(colour)).extend()
+                };
+                if !consequences.is_empty() {
+                    symbol::fold(ui.painter(), mark.center(), is_open, palette.accent);
+                    ui.add(remark(&more, palette.accent));
+                }
+                let is_drop = |entry: &&Arc<Entry>| {
+                    matches!(
+                        entry.event,
+                        Event::Broker { event: broker::Event::Dropped { .. }, .. }
+                    )
+                };
+                let dropped = consequences.iter().filter(is_drop).count();
+                if dropped > 0 {
+                    ui.add(remark(&format!("{dropped} dropped"), palette.bad));
+                }
+            });
+        });
     });
     if consequences.is_empty() {
         return false;
@@ -149,7 +164,7 @@ pub(crate) fn texts(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, entry: &Entr
     let at = if clock.is_real_time() { clock.hms(entry.at) } else { clock.hms_milli(entry.at) };
     let at = RichText::new(at).monospace().color(palette.weak);
     ui.label(at).on_hover_text(format!("{}, event {}", clock.hms_milli(entry.at), entry.number));
-    ui.add(Label::new(RichText::new(subject).strong()));
+    ui.add(Label::new(theme::bold(subject)));
     ui.label(RichText::new(text.replace('\n', " ")).color(colour(palette, level)));
 }
 
@@ -157,12 +172,10 @@ pub(crate) fn texts(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, entry: &Entr
 mod tests {
     use std::time::Duration;
 
-    use egui_kittest::Harness;
     use egui_kittest::kittest::Queryable;
 
     use super::*;
     use crate::gui::fixtures;
-    use crate::gui::widgets::theme;
     use crate::trace::Event;
 
     #[test]
@@ -176,11 +189,10 @@ mod tests {
         (2..60).for_each(|number| add(&mut snapshot, number));
         let state = (Events::default(), snapshot);
         let show = move |ui: &mut Ui, (events, snapshot): &mut (Events, Snapshot)| {
-            theme::install(ui.ctx());
             events.show(ui, snapshot, clock);
         };
         let size = egui::vec2(500.0, 200.0);
-        let mut harness = Harness::builder().with_size(size).build_ui_state(show, state);
+        let mut harness = fixtures::harness(size).build_ui_state(show, state);
         harness.run();
         for number in 60..63 {
             add(&mut harness.state_mut().1, number);

@@ -1,17 +1,19 @@
 //! The state of the part that is selected on the map, and the buttons that change it.
 
-use egui::{Label, RichText, ScrollArea, Ui, vec2};
+use egui::{Label, RichText, Ui, vec2};
+use lucide_icons::Icon;
 
 use super::{broker_details, cable_details, publish};
 use crate::gui::boards::content::show_content;
-use crate::gui::boards::dock;
 use crate::gui::boards::program_window::ProgramWindow;
+use crate::gui::boards::sensors;
 use crate::gui::map::Selection;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::{AppRequest, Outbox};
 use crate::gui::widgets::part_text::queued_text;
-use crate::gui::widgets::{IN_BROWSER, controls, event_text, theme};
-use crate::program::Level;
+use crate::gui::widgets::{IN_BROWSER, controls, dialog, names, theme};
 use crate::system::{Action, BridgeName, CableName, Command};
 use crate::text::counted;
 use crate::world::Snapshot;
@@ -19,188 +21,157 @@ use crate::world::snapshot::{
     BalancerView, BrokerView, HostView, NodeView, ProgramView, RunState, SessionView,
 };
 
-/// Shows the selected part in all of `ui`. A selected board lists its parts, which can be selected there.
+/// The two parts of what is shown. A wide tab has them side by side.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Section {
+    /// The name, the state and the buttons.
+    Main,
+    More,
+}
+
+/// Whether the system still has this part.
+pub(crate) fn exists(snapshot: &Snapshot, part: &Selection) -> bool {
+    match part {
+        Selection::Host(name) => snapshot.hosts.iter().any(|host| host.name == *name),
+        Selection::Node(name) => snapshot.node(name).is_some(),
+        Selection::Cable(name) => {
+            snapshot.bridge_of(name).is_some()
+                || snapshot.cables.iter().any(|cable| cable.name == *name)
+        }
+    }
+}
+
+/// Shows a section about a part. A board lists its parts; this returns the one that the user selects there.
 pub(crate) fn show(
     ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
-    selected: &mut Option<Selection>,
+    (snapshot, clock): (&Snapshot, Clock),
+    (part, section): (&Selection, Section),
     outbox: &Outbox,
-) {
-    let now = selected.clone();
-    let palette = theme::palette(ui);
-    theme::card(palette).show(ui, |ui| {
-        ui.set_min_size(ui.available_size());
-        ui.spacing_mut().item_spacing.y = 5.0;
-        let mut area = ScrollArea::vertical().id_salt("selected").min_scrolled_height(0.0);
-        let id = egui::Id::unique("last selection");
-        if ui.data(|data| data.get_temp(id)).as_ref() != Some(&now) {
-            ui.data_mut(|data| data.insert_temp(id, now.clone()));
-            area = area.vertical_scroll_offset(0.0);
+) -> Option<Selection> {
+    match (part, section) {
+        (Selection::Host(name), Section::Main) => {
+            return board(
+                ui,
+                snapshot,
+                snapshot.hosts.iter().find(|host| host.name == *name)?,
+                outbox,
+            );
         }
-        area.auto_shrink([false, false]).show(ui, |ui| {
-            if now.is_none_or(|now| !part(ui, snapshot, clock, &now, outbox, selected)) {
-                let hint = "Click a board, a broker, a program or a cable on the map.";
-                ui.label(RichText::new(hint).color(palette.weak));
-            }
-        });
-    });
-}
-
-/// Returns false if the system does not have the part any more.
-fn part(
-    ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
-    selected: &Selection,
-    outbox: &Outbox,
-    next: &mut Option<Selection>,
-) -> bool {
-    match selected {
-        Selection::Host(name) => {
-            let Some(host) = snapshot.hosts.iter().find(|host| host.name == *name) else {
-                return false;
-            };
-            head(ui, host, outbox);
-            for node in &host.nodes {
-                let title = event_text::node_title(host, node);
-                if ui.button(title).clicked() {
-                    *next = Some(Selection::Node(node.name().clone()));
-                }
-            }
+        (Selection::Host(_), Section::More) => {}
+        (Selection::Node(name), Section::Main) => {
+            node(ui, (snapshot, clock), snapshot.node(name)?, outbox);
         }
-        Selection::Node(name) => {
-            let Some((host, node)) = snapshot.node(name) else { return false };
-            let title = event_text::node_title(host, node);
-            ui.add(Label::new(RichText::new(&title).font(theme::title_font())).truncate());
-            if let Some(action) = controls::actions_and_freeze(ui, &title, node.run(), host.power) {
-                outbox.send(Command::Node { node: name.clone(), action });
-                if matches!(action, Action::Start | Action::Restart) {
-                    outbox.request(AppRequest::Reopen(name.clone()));
-                }
+        (Selection::Node(name), Section::More) => match snapshot.node(name)? {
+            (host, NodeView::Broker(broker)) => {
+                broker_details::show(ui, snapshot, clock, host, broker, outbox);
             }
-            match node {
-                NodeView::Broker(broker) => {
-                    broker_part(ui, host, broker);
-                    broker_details::show(ui, snapshot, clock, host, broker, outbox);
-                }
-                NodeView::Program(program) => {
-                    let runs = host.power && program.run == RunState::Running;
-                    let state = |ui: &mut Ui| {
-                        // The same button in its window may be below the visible part.
-                        if program.setup.can("publish") {
-                            ui.horizontal(|ui| {
-                                if controls::fixed_button(
-                                    ui,
-                                    0.0,
-                                    "Publish one",
-                                    name.as_str(),
-                                    runs,
-                                )
-                                .clicked()
-                                {
-                                    outbox
-                                        .send(Command::Publish { program: name.clone(), count: 1 });
-                                }
-                            });
-                        }
-                        program_part(ui, host, program);
-                        ui.add_enabled_ui(runs, |ui| publish::show(ui, program, outbox));
-                    };
-                    if ui.available_width() >= cable_details::TWO_COLUMNS {
-                        ui.columns(2, |columns| {
-                            state(&mut columns[0]);
-                            content(&mut columns[1], snapshot, clock, program, outbox);
-                        });
-                    } else {
-                        state(ui);
-                        content(ui, snapshot, clock, program, outbox);
-                    }
-                }
-                NodeView::Balancer(balancer) => balancer_part(ui, host, balancer),
+            (host, NodeView::Program(program)) => {
+                content(ui, &ProgramWindow::new(snapshot, host, program, clock), outbox);
             }
-            let cable = CableName::new(name.as_str());
-            if snapshot.cables.iter().any(|found| found.name == cable) {
-                ui.separator();
-                cable_details::faults(ui, snapshot, clock, &cable, outbox);
-            }
-        }
-        Selection::Cable(name) => {
-            let found = cable_details::show(ui, snapshot, clock, name, outbox);
+            (_, NodeView::Balancer(_)) => {}
+        },
+        (Selection::Cable(name), _) => {
             let opposite = snapshot.system.opposite_bridge(&BridgeName::new(name.as_str()));
-            if let Some(opposite) = opposite.map(|bridge| CableName::new(bridge.as_str())) {
-                ui.separator();
-                cable_details::show(ui, snapshot, clock, &opposite, outbox);
+            let opposite = opposite.map(|bridge| CableName::new(bridge.as_str()));
+            for cable in [name].into_iter().chain(&opposite) {
+                ui.push_id(cable, |ui| match section {
+                    Section::Main => cable_details::show(ui, snapshot, clock, cable, outbox),
+                    Section::More => cable_details::show_bridge(ui, snapshot, clock, cable, outbox),
+                });
             }
-            return found;
         }
     }
-    true
+    None
 }
 
-/// What the window of a program shows.
-fn content(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, program: &ProgramView, outbox: &Outbox) {
-    if !IN_BROWSER {
-        ui.horizontal(|ui| {
-            let button = controls::labeled_button(ui, "Own window", program.name.as_str());
-            if button.on_hover_text("Show this program in a window, too").clicked() {
-                outbox.request(AppRequest::OwnWindow(program.name.clone()));
-            }
-        });
-    }
-    let Some(window) = ProgramWindow::find(snapshot, clock, &program.name) else { return };
-    // All of it is visible, if there is room for its buttons.
-    let height = f32::from(program.setup.facts.window.size.1);
-    let height = height.min((ui.clip_rect().height() - 40.0).max(200.0));
-    let (_, rect) = ui.allocate_space(vec2(ui.available_width(), height));
-    dock::show_in(ui, rect, |ui| show_content(ui, &window, outbox));
-}
-
-/// A host's power.
-fn head(ui: &mut Ui, host: &HostView, outbox: &Outbox) {
-    ui.label(RichText::new(&host.title).font(theme::title_font()));
-    let (text, hint) = if host.power {
-        ("Power off", "Its broker and programs end at once. What is on its disk stays.")
+/// A board's power, and its parts. Returns the one that is clicked.
+fn board(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) -> Option<Selection> {
+    ui.heading(&host.title);
+    let (button, hint) = if host.power {
+        (
+            Button::new("Power off"),
+            "Its broker and programs end at once. What is on its disk stays.",
+        )
     } else {
-        ("Power on", "Its broker and programs start with what is on its disk.")
+        (Button::primary("Power on"), "Its broker and programs start with what is on its disk.")
     };
-    if controls::labeled_button(ui, text, &host.title).on_hover_text(hint).clicked() {
+    if button.icon(Icon::Power).of(&format!("the board {}", host.title)).hint(hint).clicked(ui) {
         outbox.send(Command::Power { board: host.name.clone(), on: !host.power });
     }
+    let nodes = host.nodes.iter().map(|node| Selection::Node(node.name().clone()));
+    let bridges = host.broker().into_iter().flat_map(|broker| &broker.bridges);
+    let bridges = bridges.map(|bridge| Selection::Cable(CableName::new(bridge.name.as_str())));
+    let list = ui.scope(|ui| {
+        ui.spacing_mut().item_spacing.y = 0.0;
+        let clicked = nodes.chain(bridges).filter(|part| {
+            Button::item(names::part(&snapshot.system, part.name()))
+                .icon(Icon::ChevronRight)
+                .clicked(ui)
+        });
+        clicked.fold(None, |_, part| Some(part))
+    });
+    list.inner
 }
 
-fn port(ui: &mut Ui, port: u16) {
-    ui.label(RichText::new(format!(":{port}")).monospace())
-        .on_hover_text(format!("Listens on 127.0.0.1:{port}"));
+fn node(
+    ui: &mut Ui,
+    (snapshot, clock): (&Snapshot, Clock),
+    (host, node): (&HostView, &NodeView),
+    outbox: &Outbox,
+) {
+    let (id, name) = (node.name(), names::part(&snapshot.system, node.name().as_str()));
+    ui.add(Label::new(RichText::new(&name).heading()).wrap());
+    if let Some(action) = controls::actions(ui, &name, node.run(), host.power, true) {
+        outbox.send(Command::Node { node: id.clone(), action });
+        if matches!(action, Action::Start | Action::Restart) {
+            outbox.request(AppRequest::Reopen(id.clone()));
+        }
+    }
+    match node {
+        NodeView::Broker(broker) => broker_part(ui, host, broker),
+        NodeView::Program(program) => program_part(ui, host, program),
+        NodeView::Balancer(balancer) => balancer_part(ui, snapshot, host, balancer),
+    }
+    let cable = CableName::new(id.as_str());
+    if snapshot.cables.iter().any(|found| found.name == cable) {
+        ui.separator();
+        cable_details::faults(ui, snapshot, clock, &cable, outbox);
+    }
+}
+
+/// What the window of a program shows, and the form that publishes over its connection.
+fn content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    let (program, name) = (window.program, window.heading());
+    let height = sensors::least_height(program, theme::sizes(ui));
+    let (_, rect) = ui.allocate_space(vec2(ui.available_width(), height));
+    controls::show_in(ui, "window", rect, |ui| show_content(ui, window, outbox));
+    let own = Button::new("Own window")
+        .icon(Icon::AppWindow)
+        .of(&name)
+        .hint("Show this program in a window, too");
+    if !IN_BROWSER && own.clicked(ui) {
+        outbox.request(AppRequest::OwnWindow(program.name.clone()));
+    }
+    ui.separator();
+    ui.add_enabled_ui(window.runs(), |ui| publish::show(ui, program, &name, outbox));
 }
 
 fn broker_part(ui: &mut Ui, board: &HostView, broker: &BrokerView) {
-    let palette = theme::palette(ui);
-    ui.horizontal(|ui| {
-        port(ui, broker.port);
-        ui.add(Label::new(RichText::new(&broker.engine).small().color(palette.weak)).truncate());
-    });
-    controls::part_state(ui, palette, board.power, &broker.run);
+    controls::part_state(ui, board.power, &broker.run);
+    controls::remark(ui, format!("Port {} on 127.0.0.1, engine: {}", broker.port, broker.engine));
+    if let Some(text) = holdings_text(board.power, broker) {
+        controls::remark(ui, text);
+    }
     if !broker.persistent {
-        theme::strip(palette.warn_fill).inner_margin(egui::Margin::symmetric(6, 2)).show(
-            ui,
-            |ui| {
-                ui.label(RichText::new("Memory only").small().color(palette.warn)).on_hover_text(
-                    "This broker loses its data when it stops. To keep the data, set `persistence \
-                     true` in its conf file.",
-                );
-            },
+        controls::status(ui, Level::Warn, "Memory only").on_hover_text(
+            "This broker loses its data when it stops. To keep the data, set `persistence true` in its config file.",
         );
     }
-    if let Some(text) = holdings_text(board.power, broker) {
-        ui.add(Label::new(RichText::new(text).small().color(palette.weak)).wrap());
-    }
     if broker.counts.refused > 0 {
-        let text = format!("Refused because a queue was full: {}", broker.counts.refused);
-        ui.label(RichText::new(text).small().color(palette.bad));
+        dialog::error(ui, &format!("Refused because a queue was full: {}", broker.counts.refused));
     }
     if let Some(trouble) = &broker.store_trouble {
-        ui.add(Label::new(RichText::new(trouble).small().color(palette.bad)).wrap());
+        dialog::error(ui, trouble);
     }
 }
 
@@ -247,42 +218,54 @@ fn session_of(board: &HostView, program: &ProgramView) -> Option<SessionView> {
 }
 
 fn program_part(ui: &mut Ui, board: &HostView, program: &ProgramView) {
-    let palette = theme::palette(ui);
-    match session_of(board, program) {
-        Some(session) if board.power && program.run == RunState::Running => {
-            let queued = waiting_text(&session);
-            if session.connected {
-                controls::status(ui, palette.good, true, &format!("Connected{queued}"));
-            } else {
-                controls::status(ui, palette.warn, false, &format!("Not connected{queued}"));
-            }
+    if board.power && program.run == RunState::Running {
+        let session = session_of(board, program);
+        let queued = session.as_ref().map(waiting_text).unwrap_or_default();
+        if session.is_some_and(|session| session.connected) {
+            controls::status(ui, Level::Good, &format!("Connected{queued}"));
+        } else {
+            controls::status(ui, Level::Warn, &format!("Not connected{queued}"));
         }
-        None if board.power && program.run == RunState::Running => {
-            controls::status(ui, palette.warn, false, "Not connected");
-        }
-        _ => controls::part_state(ui, palette, board.power, &program.run),
+    } else {
+        controls::part_state(ui, board.power, &program.run);
     }
-    if let Some((text, level)) = program.state.shown.summary() {
-        let colour = if level == Level::Bad { palette.bad } else { palette.weak };
-        ui.add(Label::new(RichText::new(text).small().color(colour)).wrap());
-    }
+    let facts = &program.setup.facts;
+    let session = if facts.session.clean_session { "clean" } else { "persistent" };
+    let filters: Vec<_> =
+        facts.subscribes.iter().map(|(filter, qos)| format!("{filter} ({qos})")).collect();
+    let filters = if filters.is_empty() { "nothing".to_owned() } else { filters.join(", ") };
+    controls::remark(
+        ui,
+        format!(
+            "Client id \"{}\", {session} session, subscribed to {filters}",
+            facts.session.client_id
+        ),
+    );
 }
 
-fn balancer_part(ui: &mut Ui, board: &HostView, balancer: &BalancerView) {
-    let palette = theme::palette(ui);
-    ui.horizontal(|ui| port(ui, balancer.port));
-    controls::part_state(ui, palette, board.power, &balancer.run);
-    if let Some(http) = balancer.http {
-        ui.hyperlink_to(format!("Status :{http}"), format!("http://127.0.0.1:{http}/status"));
+fn balancer_part(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, balancer: &BalancerView) {
+    controls::part_state(ui, board.power, &balancer.run);
+    controls::remark(ui, format!("Port {} on 127.0.0.1", balancer.port));
+    if let Some(http) = balancer.http.filter(|_| snapshot.run_status.is_none())
+        && Button::new("Status page")
+            .icon(Icon::ExternalLink)
+            .hint(format!("Port {http}"))
+            .clicked(ui)
+    {
+        ui.ctx().open_url(egui::OpenUrl::new_tab(format!("http://127.0.0.1:{http}/status")));
     }
     for target in &balancer.targets {
-        let clients = counted(target.clients, "client");
-        let health = if target.is_well { "" } else { ", fails the checks" };
-        let text = format!("{}: {clients}{health}", target.host);
-        let colour = if target.is_well { palette.text } else { palette.bad };
-        ui.label(RichText::new(text).small().color(colour)).on_hover_text(
-            "A new client is connected to a broker that passes the balancer's checks.",
+        let (name, clients) = (
+            names::board(&snapshot.system, target.host.as_str()),
+            counted(target.clients, "client"),
         );
+        let (level, health) = if target.is_well {
+            (Level::Good, "")
+        } else {
+            (Level::Bad, ", fails the health checks")
+        };
+        controls::status(ui, level, &format!("{name}: {clients}{health}"))
+            .on_hover_text("A new client is connected to a healthy broker.");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The tabs beside the map: the selected part, topics, events and packets.
+//! The tabs beside the map: the state of the selected part, topics, events and packets.
 //!
 //! Each owns its filters and its place in a list. They may use `map`, `boards` and `widgets`.
 

@@ -1,12 +1,13 @@
 //! Two stories side by side, or one below the other on a phone. The scenes of the second one come one by one.
 
-use egui::{
-    Align2, Color32, Frame, Id, Label, Margin, Modal, RichText, ScrollArea, Sense, Stroke, Ui, vec2,
-};
+use std::sync::Arc;
 
-use super::theme::Palette;
-use super::{symbol, theme};
+use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
+
+use super::tokens::{NARROW, Palette};
+use super::{names, symbol, theme};
 use crate::run::story::{Place, Scene, Story, Tone};
+use crate::system::System;
 
 /// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
 const FIRST_SCENES: usize = 4;
@@ -24,6 +25,7 @@ pub(crate) struct Comparison {
 #[derive(Debug)]
 struct Side {
     title: String,
+    system: Arc<System>,
     /// Each with whether only this side has it.
     scenes: Vec<(Scene, bool)>,
     states: Vec<String>,
@@ -41,6 +43,7 @@ impl Comparison {
             let (own, other) = (stories[at], stories[1 - at]);
             Side {
                 title: titles[at].to_owned(),
+                system: Arc::clone(&own.system),
                 scenes: own.scenes.iter().cloned().zip(own.own_scenes(other)).collect(),
                 states: own.own_states(other),
                 remarks: remarks(own),
@@ -56,7 +59,7 @@ impl Comparison {
     pub(crate) fn show(&mut self, ui: &mut Ui) {
         self.age += ui.input(|input| input.stable_dt);
         let progress = [f32::MAX, if self.shows_all { f32::MAX } else { self.age / SCENE_TIME }];
-        let count = if ui.available_width() < theme::NARROW { 1 } else { 2 };
+        let count = if ui.available_width() < NARROW { 1 } else { 2 };
         ui.columns(count, |columns| {
             for (at, side) in self.sides.iter().enumerate() {
                 columns[at % count].vertical(|ui| {
@@ -100,7 +103,7 @@ impl Side {
     fn show(&self, ui: &mut Ui, shows_all: bool, mut progress: f32) {
         let palette = theme::palette(ui);
         ui.set_width(ui.available_width());
-        ui.add(Label::new(RichText::new(&self.title).heading()).wrap());
+        ui.add(Label::new(theme::bold(&self.title)).wrap());
         let first_packet = self.first_own(Scene::is_packet);
         let mut next = 0;
         for at in self.shown(shows_all) {
@@ -123,7 +126,7 @@ impl Side {
                     if is_first {
                         ui.colored_label(palette.warn, "First packet that differs");
                     }
-                    show_scene(ui, scene, progress.clamp(0.0, 1.0));
+                    show_scene(ui, &self.system, scene, progress.clamp(0.0, 1.0));
                 },
             );
             progress -= 1.0;
@@ -138,9 +141,10 @@ impl Side {
         } else {
             format!("At the end\n{}", self.states.join("\n"))
         };
-        theme::strip(ui.visuals().selection.bg_fill).show(ui, |ui| ui.add(Label::new(end).wrap()));
+        let end = Label::new(names::in_text(&self.system, &end)).wrap();
+        theme::strip(palette.accent_fill).show(ui, |ui| ui.add(end));
         for remark in &self.remarks {
-            ui.add(Label::new(remark).wrap());
+            ui.add(Label::new(names::in_text(&self.system, remark)).wrap());
         }
     }
 }
@@ -152,11 +156,12 @@ fn left_out(ui: &mut Ui, from: usize, to: usize) {
     }
 }
 
-fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
+fn show_scene(ui: &mut Ui, system: &System, scene: &Scene, done: f32) {
     let colour = colour(theme::palette(ui), scene.tone);
     if let Place::Way(.., [from, to]) = &scene.place {
+        ui.spacing_mut().interact_size.y = 0.0;
         ui.horizontal_wrapped(|ui| {
-            ui.label(from);
+            ui.label(names::in_text(system, from));
             let (way, _) = ui.allocate_exact_size(vec2(56.0, 12.0), Sense::hover());
             symbol::arrow(
                 ui.painter(),
@@ -172,10 +177,10 @@ fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
                     colour,
                 );
             }
-            ui.label(to);
+            ui.label(names::in_text(system, to));
         });
     }
-    ui.add(Label::new(RichText::new(scene.text()).color(colour)).wrap());
+    ui.add(Label::new(RichText::new(names::in_text(system, &scene.text())).color(colour)).wrap());
 }
 
 pub(crate) fn colour(palette: &Palette, tone: Tone) -> Color32 {
@@ -185,35 +190,6 @@ pub(crate) fn colour(palette: &Palette, tone: Tone) -> Color32 {
         Tone::Waits => palette.warn,
         Tone::Lost => palette.bad,
     }
-}
-
-/// A dialog with room for a comparison. Returns whether it stays open.
-pub(crate) fn dialog(
-    ui: &Ui,
-    title: &str,
-    content: impl FnOnce(&mut Ui),
-    buttons: impl FnOnce(&mut Ui),
-) -> bool {
-    let (screen, style) = (ui.ctx().content_rect().size(), ui.style().clone());
-    let id = Id::unique("comparison");
-    // Its height changes with what is chosen in it, and the choices must stay under the pointer.
-    let modal = Modal::new(id)
-        .area(Modal::default_area(id).anchor(Align2::CENTER_TOP, vec2(0.0, 4.0)))
-        .frame(Frame::popup(&style).inner_margin(Margin::same(8)))
-        .show(ui.ctx(), |ui| {
-            ui.set_style(style.clone());
-            ui.set_width((screen.x - 28.0).min(1000.0));
-            ui.heading(title);
-            let height = (screen.y - 110.0).max(80.0);
-            ScrollArea::vertical().max_height(height).min_scrolled_height(height).show(ui, content);
-            ui.horizontal(|ui| {
-                let closes = ui.button("Close").clicked();
-                buttons(ui);
-                closes
-            })
-            .inner
-        });
-    !modal.should_close() && !modal.inner
 }
 
 #[cfg(test)]

@@ -1,24 +1,23 @@
 //! The events of the trace as text for the Lab. It knows no window.
 
-use std::borrow::Cow;
-
 use egui::Color32;
+use lucide_icons::Icon;
 
-use super::theme::Palette;
+use super::names;
+use super::tokens::Palette;
 use crate::broker;
 use crate::broker::event::DropReason;
 use crate::program::Event as ProgramEvent;
-use crate::system::HostName;
+use crate::program::fence::is_fence;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::snapshot::{HostView, NodeView};
 
 pub(crate) use crate::trace::action_text::Level;
 
 /// The text of one event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventText {
-    /// The part that the event is about: "Board 1's broker", "card1_monitor".
+    /// The part that the event is about: "Board 1's broker", "Card 1 monitor".
     pub subject: String,
     /// What happened.
     pub text: String,
@@ -27,66 +26,53 @@ pub(crate) struct EventText {
 }
 
 impl EventText {
-    /// The text of `event`. The titles of the boards come from `snapshot`.
+    /// The text of `event`, with the names of the parts of `snapshot`.
     pub(crate) fn of(snapshot: &Snapshot, event: &Event) -> Self {
-        match event {
+        let system = &*snapshot.system;
+        let lab = || "Lab".to_owned();
+        let (subject, (text, level)) = match event {
             Event::Broker { board, event } => {
-                let (text, level) = broker_text(event);
-                let text = name_bridges(snapshot, &text);
-                Self { subject: format!("{}'s broker", title(snapshot, board)), text, level }
+                (names::part(system, board.as_str()), broker_text(event))
             }
             Event::Program { program, event } => {
-                let (text, level) = program_text(event);
-                Self { subject: program.to_string(), text, level }
+                (names::part(system, program.as_str()), program_text(event))
             }
             Event::Packet(packet) => {
                 let text = format!("{} to {}", packet.describe(), packet.receiver());
                 let level = if packet.outcome.arrived() { Level::Normal } else { Level::Bad };
-                Self { subject: packet.sender().to_string(), text, level }
+                (names::endpoint(system, packet.sender()), (text, level))
             }
             Event::ConnectionEnded { connection, reason } => {
                 let text = format!("connection to {} ended: {reason}", connection.target);
-                Self { subject: connection.dialer.to_string(), text, level: Level::Warn }
+                (names::endpoint(system, &connection.dialer), (text, Level::Warn))
             }
             Event::EngineSays { board, line } => {
-                Self { subject: title(snapshot, board), text: line.clone(), level: Level::Normal }
+                // The words of another program stay as they are.
+                let subject = names::board(system, board.as_str());
+                return Self { subject, text: line.clone(), level: Level::Normal };
             }
             Event::EngineDrops { board, client } => {
                 let text = format!("drops messages for {client}: its queue is full");
-                Self { subject: title(snapshot, board), text, level: Level::Bad }
+                (names::board(system, board.as_str()), (text, Level::Bad))
             }
             Event::Missed { packets } => {
                 let text = format!("{packets} packets are not listed, because they came too fast");
-                Self { subject: String::from("Lab"), text, level: Level::Warn }
+                (lab(), (text, Level::Warn))
             }
             Event::Fresh => {
                 let text = "all brokers and programs start again without data".to_owned();
-                Self { subject: String::from("Lab"), text, level: Level::Normal }
+                (lab(), (text, Level::Normal))
             }
-            Event::Note(text) => {
-                Self { subject: String::from("Lab"), text: text.clone(), level: Level::Normal }
-            }
+            Event::Note(text) => (lab(), (text.clone(), Level::Normal)),
             _ => match event.action_text() {
-                Some(action) => {
-                    let subject = match event {
-                        Event::Power { board, .. } | Event::Disk { board, .. } => {
-                            Some(title(snapshot, board))
-                        }
-                        Event::Node { node, .. } => {
-                            snapshot.node(node).map(|(host, node)| node_title(host, node))
-                        }
-                        _ => None,
-                    };
-                    let subject = subject.unwrap_or_else(|| action.subject.to_owned());
-                    Self { subject, text: action.long, level: action.level }
+                Some(action) if matches!(event, Event::Power { .. } | Event::Disk { .. }) => {
+                    (names::board(system, action.subject), (action.long, action.level))
                 }
-                None => Self {
-                    subject: String::from("Lab"),
-                    text: event.describe(),
-                    level: Level::Normal,
-                },
+                Some(action) => (names::part(system, action.subject), (action.long, action.level)),
+                None => (lab(), (event.describe(), Level::Normal)),
             },
-        }
+        };
+        Self { subject, text: names::in_text(system, &text), level }
     }
 
     /// Whether the subject or the text contains `search`, which must be in lower case.
@@ -95,34 +81,19 @@ impl EventText {
     }
 }
 
-/// "Board 1's broker" or "card1_monitor".
-pub(crate) fn node_title(host: &HostView, node: &NodeView) -> String {
-    match node {
-        NodeView::Broker(_) => format!("{}'s broker", host.title),
-        NodeView::Program(_) | NodeView::Balancer(_) => node.name().to_string(),
-    }
-}
-
-/// Replaces the client ids of the system's bridges by their names.
-pub(crate) fn name_bridges(snapshot: &Snapshot, text: &str) -> String {
-    let bridges = || snapshot.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
-    // Only whole words: an id can be a part of another name.
-    let words = text.split(' ').map(|word| {
-        let id = word.trim_matches([',', ':', ';', '(', ')']);
-        let bridge = bridges().find(|bridge| {
-            [&bridge.local_clientid, &bridge.remote_clientid]
-                .iter()
-                .any(|known| known.as_str() == id)
-        });
-        bridge.map_or(Cow::Borrowed(word), |bridge| word.replace(id, &bridge.name).into())
-    });
-    words.collect::<Vec<_>>().join(" ")
-}
-
-/// The title of a board, such as "Board 1".
-pub(crate) fn title(snapshot: &Snapshot, name: &HostName) -> String {
-    let board = snapshot.hosts.iter().find(|board| board.name == *name);
-    board.map_or_else(|| name.to_string(), |board| board.title.clone())
+/// Whether an event is about a topic that programs use only for themselves.
+pub(crate) fn is_internal(event: &Event) -> bool {
+    use broker::Event as E;
+    let name = match event {
+        Event::Packet(packet) => packet.topic().map_or("", |topic| topic.as_str()),
+        Event::Broker { event: E::Subscribed { filter, .. }, .. } => filter.as_str(),
+        Event::Broker {
+            event: E::Published { topic, .. } | E::Sent { topic, .. } | E::Dropped { topic, .. },
+            ..
+        } => topic.as_str(),
+        _ => "",
+    };
+    is_fence(name)
 }
 
 fn broker_text(event: &broker::Event) -> (String, Level) {
@@ -174,6 +145,31 @@ pub(crate) fn colour(palette: &Palette, level: Level) -> Color32 {
     }
 }
 
+/// The same for the state of a part. One that is stopped is neither good nor bad, and looks pale.
+pub(crate) fn state_colour(palette: &Palette, level: Level) -> Color32 {
+    if level == Level::Normal { palette.weak } else { colour(palette, level) }
+}
+
+/// The colours of a badge: its background and its text.
+pub(crate) fn tint(palette: &Palette, level: Level) -> (Color32, Color32) {
+    let fill = match level {
+        Level::Normal => palette.button,
+        Level::Good => palette.good_fill,
+        Level::Warn => palette.warn_fill,
+        Level::Bad => palette.bad_fill,
+    };
+    (fill, colour(palette, level))
+}
+
+pub(crate) fn icon(level: Level) -> Icon {
+    match level {
+        Level::Normal => Icon::Info,
+        Level::Good => Icon::Check,
+        Level::Warn => Icon::TriangleAlert,
+        Level::Bad => Icon::CircleAlert,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -189,7 +185,7 @@ mod tests {
     use crate::program::SensorName;
     use crate::program::count::{self, Anomaly, CounterRun};
     use crate::system::Action;
-    use crate::system::{CableName, NodeName};
+    use crate::system::{CableName, HostName, NodeName};
 
     fn check(event: &Event, expected: &str, level: Level) {
         let event_text = EventText::of(&fixtures::dual_board(), event);

@@ -1,9 +1,11 @@
 //! The findings of the linter, as texts in the colour of their severity.
 
 use egui::{Color32, Label, RichText, Ui};
+use lucide_icons::Icon;
 
+use super::button::Button;
 use super::theme;
-use super::theme::Palette;
+use super::tokens::Palette;
 use crate::lint::{Finding, Severity};
 
 /// The finding with its fix.
@@ -27,4 +29,13 @@ pub(crate) fn show_findings<'a>(ui: &mut Ui, findings: impl Iterator<Item = &'a 
         let text = format!("{}{line} {}", finding.file, finding_text(finding));
         ui.add(Label::new(RichText::new(text).color(colour(palette, finding.severity))).wrap());
     }
+}
+
+/// Shows a finding with the button that applies its fix. Returns whether that was clicked.
+pub(crate) fn show_with_fix(ui: &mut Ui, finding: &Finding) -> bool {
+    show_findings(ui, [finding].into_iter());
+    Button::new("Apply this fix")
+        .icon(Icon::Wrench)
+        .named(format!("Fix {}", finding.id))
+        .clicked(ui)
 }

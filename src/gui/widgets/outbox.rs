@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! window --- Command ----> world
-//!        --- AppRequest -> application: this window was closed, dock the windows
+//!        --- AppRequest -> application: this window was closed, show only one window
 //! ```
 
 use std::time::Duration;
@@ -25,12 +25,10 @@ pub(crate) enum AppRequest {
     Reopen(NodeName),
     /// Show this program in a window of its own.
     OwnWindow(NodeName),
-    /// Hide this program's window; the program goes on.
-    Hide(NodeName),
     /// Add a client to this host's broker.
     AddClient(HostName),
-    /// Dock the windows in the Lab, or undock them.
-    ToggleDock,
+    /// Switch between the Lab as the only window, and a window for each program.
+    ToggleWindows,
     /// A command could not be sent; the text says why.
     CommandFailed(String),
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::event_text::{self, name_bridges};
+use super::names;
 use crate::mqtt::Topic;
 use crate::program::sensor::{Kept, StateMessage, list};
 use crate::program::{ConnectionState, Origin, SensorName, SensorState};
@@ -66,7 +66,7 @@ impl Restore {
         self.collect(snapshot, start, &started);
         let (disks, is_stored) = disks_text(snapshot, &started);
         let subject = match &start.event {
-            Event::Node { .. } => event_text::node_title(host, node),
+            Event::Node { .. } => names::part(&snapshot.system, node.name().as_str()),
             Event::Power { .. } => host.title.clone(),
             // A first start has nothing to bring back.
             _ if !is_stored && self.sources.values().all(|source| *source == Source::Default) => {
@@ -74,7 +74,8 @@ impl Restore {
             }
             _ => "The system".to_owned(),
         };
-        let mut parts: Vec<_> = self.states_text(&subject).into_iter().chain(disks).collect();
+        let mut parts: Vec<_> =
+            self.states_text(snapshot, &subject).into_iter().chain(disks).collect();
         if parts.is_empty() {
             parts.push(session_text(snapshot, start, node)?);
         }
@@ -98,13 +99,14 @@ impl Restore {
     }
 
     /// "sensors 1, 2 came from the waiting session, sensor 4 from the retained sensors/all".
-    fn states_text(&self, subject: &str) -> Option<String> {
+    fn states_text(&self, snapshot: &Snapshot, subject: &str) -> Option<String> {
         let retained = self.sources.values().filter(|source| matches!(source, Source::Retained(_)));
         let topics = retained.collect::<BTreeSet<_>>().len();
         let mut groups: Vec<(String, BTreeSet<&SensorName>)> = Vec::new();
         for ((program, sensor), source) in &self.sources {
+            let program = names::part(&snapshot.system, program.as_str());
             let from = match source {
-                Source::Session if program.as_str() == subject => "the waiting session".to_owned(),
+                Source::Session if program == subject => "the waiting session".to_owned(),
                 Source::Session => format!("the waiting session of {program}"),
                 Source::Retained(_) if topics > MAX_NAMES => counted(topics, "retained message"),
                 Source::Retained(topic) => format!("the retained {topic}"),
@@ -190,7 +192,7 @@ fn disks_text(snapshot: &Snapshot, started: &[(&HostView, &NodeView)]) -> (Optio
     );
     let waiting = || disks().flat_map(|disk| &disk.waiting);
     let clients: BTreeSet<_> =
-        waiting().map(|(client, _)| name_bridges(snapshot, client.as_str())).collect();
+        waiting().map(|(client, _)| names::client(&snapshot.system, client.as_str())).collect();
     if !clients.is_empty() {
         let names = if clients.len() > MAX_NAMES {
             counted(clients.len(), "client")
@@ -268,14 +270,14 @@ mod tests {
         assert_eq!(sentence(&mut lab), "", "a first start");
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Restart)),
-            "card2_monitor started: sensors 1, 2, 3 came from the retained sensors/card1, sensors 4, 5, 6 from the \
+            "Card 2 monitor started: sensors 1, 2, 3 came from the retained sensors/card1, sensors 4, 5, 6 from the \
              retained sensors/all."
         );
         assert_eq!(sentence(lab.click("card1_monitor", 1)), "", "a click ends it");
         lab.act("card2_monitor", Action::Kill).click("card1_monitor", 3);
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Start)),
-            "card2_monitor started: sensors 1, 2, 3 came from the waiting session, sensors 4, 5, 6 from the retained \
+            "Card 2 monitor started: sensors 1, 2, 3 came from the waiting session, sensors 4, 5, 6 from the retained \
              sensors/all."
         );
     }
@@ -306,7 +308,7 @@ mod tests {
             .execute(Command::Publish { program: NodeName::new("counter"), count: 30 });
         assert_eq!(
             sentence(lab.act("tally2", Action::Start)),
-            "tally2 started: it got 0 retained messages, and 30 messages from the waiting session."
+            "Tally 2 started: it got 0 retained messages, and 30 messages from the waiting session."
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Symbols drawn as shapes, because egui's fonts do not have them. This file defines no colours.
+//! Symbols that are drawn as shapes, because their sizes and directions vary. This file defines no colours.
 
 use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, Vec2, pos2, vec2};
 
@@ -10,7 +10,7 @@ pub(crate) fn state(
     size: f32,
     colour: Color32,
 ) {
-    let stroke = Stroke::new((size * 0.17).max(1.8), colour);
+    let stroke = Stroke::new((size * 0.15).max(1.6), colour);
     let half = size * 0.5;
     let at = |x: f32, y: f32| centre + vec2(x, y) * half;
     match state {
@@ -30,11 +30,11 @@ pub(crate) fn state(
 /// Diagonal lines over `rect`, for a state that may be out of date.
 pub(crate) fn hatch(painter: &Painter, rect: Rect, colour: Color32) {
     let painter = painter.with_clip_rect(rect.intersect(painter.clip_rect()));
-    let stroke = Stroke::new(2.0, colour);
+    let stroke = Stroke::new(4.0, colour);
     let mut x = rect.left() - rect.height();
     while x < rect.right() {
         painter.line_segment([pos2(x, rect.bottom()), pos2(x + rect.height(), rect.top())], stroke);
-        x += 6.0;
+        x += 12.0;
     }
 }
 

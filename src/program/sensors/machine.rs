@@ -198,9 +198,10 @@ impl Sensors {
         if self.values[place].is_some() {
             return None;
         }
-        if let Some(restored) =
-            self.topics_of(place).find_map(|topic| Found::on(topic, place, Origin::Restored))
-        {
+        // A broker may have kept a value from before the user changed the values of the sensor.
+        let mut kept =
+            self.topics_of(place).filter_map(|topic| Found::on(topic, place, Origin::Restored));
+        if let Some(restored) = kept.find(|found| self.settings.sensors[place].has(&found.value)) {
             return Some(restored);
         }
         // A board that has not been heard yet may still know the value.
@@ -486,7 +487,7 @@ impl Program for Sensors {
             Input::Toggle(name) => self.change(now, &name, None),
             Input::Set(name, value) => self.change(now, &name, Some(&value)),
             Input::Time => self.measure(now),
-            Input::PublishNumbers(_) => {}
+            Input::PublishNumbers(_) => self.publish_soon(|_| true),
         }
         let outputs = self.publications().into_iter().chain(output).collect();
         self.update_state(now);

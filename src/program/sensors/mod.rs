@@ -22,7 +22,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::kind::{Kind, Window};
-use super::sensor::SensorName;
+use super::sensor::{SensorName, plain_text};
 use crate::mqtt::{ClientId, QoS, Topic};
 
 /// A board with sensors that the user describes.
@@ -31,7 +31,7 @@ pub static SENSORS: Kind = Kind {
     title: "a board with sensors",
     about: "has the sensors that you describe, or shows those of others",
     keys: &["sensors", "topics", "client_id", "title", "heading", "forgets", "bridge_state"],
-    words: &[],
+    words: &["republish"],
     http: false,
     read: read::read,
 };
@@ -42,7 +42,7 @@ pub static CARD1: Kind = Kind {
     title: "card1",
     about: "sensors 1 to 3 of `dual-board`",
     keys: &["forgets"],
-    words: &[],
+    words: &["republish"],
     http: false,
     read: |keys| read::built_in(keys, include_str!("card1.toml"), "sensors 1 to 3"),
 };
@@ -53,7 +53,7 @@ pub static CARD2: Kind = Kind {
     title: "card2",
     about: "sensors 4 to 6 of `dual-board`; it shows the others, too",
     keys: &["forgets"],
-    words: &[],
+    words: &["republish"],
     http: false,
     read: |keys| read::built_in(keys, include_str!("card2.toml"), "sensors 4 to 6"),
 };
@@ -142,6 +142,18 @@ impl SensorTopic {
 impl Sensor {
     fn is_own(&self) -> bool {
         self.of.is_none()
+    }
+
+    /// Whether this is one of its values.
+    fn has(&self, value: &Value) -> bool {
+        match &self.values {
+            _ if *value == self.start => true,
+            Values::Switch => value.is_boolean(),
+            Values::Range { least, most, .. } => {
+                value.as_f64().is_some_and(|number| (*least..=*most).contains(&number))
+            }
+            Values::List(all) => all.iter().any(|own| plain_text(own) == plain_text(value)),
+        }
     }
 
     /// Whether a value is OK.

@@ -162,15 +162,13 @@ fn settings(keys: &mut Keys, is_strict: bool) -> Option<SensorSettings> {
     let own = u16::try_from(sensors.iter().filter(|sensor| sensor.is_own()).count()).ok()?;
     let received = u16::try_from(sensors.len()).ok()? - own;
     let received = if received > 0 { 28 + 72 * received.div_ceil(3) } else { 0 };
-    let (heading, size) = match own {
-        0 => ("All sensors", (500, 550)),
-        own => ("{board}", (400, (140 + 70 * own + received).min(900))),
-    };
+    let size = if own == 0 { (500, 550) } else { (400, (140 + 70 * own + received).min(900)) };
+    let Window { title, heading, .. } = Window::default();
     let window = Window {
-        title: keys.take("title").unwrap_or_else(|| "{board} - {name}".to_owned()),
-        heading: keys.take("heading").unwrap_or_else(|| heading.to_owned()),
+        title: keys.take("title").unwrap_or(title),
+        heading: keys.take("heading").unwrap_or(heading),
         size,
-        least: (300, 150),
+        least: (300, 120),
     };
     let client_id = keys.take::<String>("client_id").map(|id| ClientId::new(&id));
     Some(SensorSettings {

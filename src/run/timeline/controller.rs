@@ -38,6 +38,9 @@ pub struct Controller {
     note: Option<Arc<str>>,
     marks: Marks,
     what_if: Option<Arc<[FailureOutcome]>>,
+    /// The run before the last fresh start, and its name among the archived states.
+    archived: Option<(PathBuf, Timeline)>,
+    fresh_starts: u64,
     /// The address of the web page, for links.
     pub page: String,
 }
@@ -103,6 +106,8 @@ impl Controller {
             note,
             marks: Marks::default(),
             what_if: None,
+            archived: None,
+            fresh_starts: 0,
             page: String::new(),
         }
     }
@@ -160,6 +165,8 @@ impl Controller {
                 Command::ChangeSystem(system, files) => {
                     self.error = self.change_system(system, &files).err();
                 }
+                Command::FreshStart => self.error = self.fresh_start().err(),
+                Command::RestoreState { aside } => self.error = self.restore(&aside).err(),
                 command => {
                     self.error = self.timeline.command(&command).err();
                     (self.shared, self.what_if) = (None, None);
@@ -192,14 +199,38 @@ impl Controller {
             ..RunSpec::new(files.clone(), old.seed)
         };
         let now = self.timeline.moment().at;
-        self.timeline = Timeline::new(system, spec)?;
+        self.replace(Timeline::new(system, spec)?);
         if !is_lesson {
             self.timeline.jump_to_time(now);
         }
         self.playing |= is_lesson;
+        Ok(())
+    }
+
+    /// Begins the run again, without what the user has done, and archives the old one.
+    fn fresh_start(&mut self) -> Result<(), String> {
+        let (manual_steps, moment) = (Vec::new(), Moment::default());
+        let spec = RunSpec { manual_steps, moment, checksum: None, ..self.timeline.spec().clone() };
+        let old = self.replace(Timeline::new(Arc::clone(self.timeline.system()), spec)?);
+        self.fresh_starts += 1;
+        (self.archived, self.playing) =
+            (Some((format!("run {}", self.fresh_starts).into(), old)), true);
+        Ok(())
+    }
+
+    fn restore(&mut self, name: &Path) -> Result<(), String> {
+        let archived = self.archived.take_if(|(own, _)| own == name);
+        let (_, old) =
+            archived.ok_or("a simulated run keeps only the run before its last fresh start")?;
+        self.replace(old);
+        Ok(())
+    }
+
+    /// Goes on with another timeline, and returns the old one.
+    fn replace(&mut self, timeline: Timeline) -> Timeline {
         (self.shared, self.what_if, self.note) = (None, None, None);
         self.marks = Marks::default();
-        Ok(())
+        std::mem::replace(&mut self.timeline, timeline)
     }
 
     /// What each failure of a broker, a balancer or a bridge would lose now.
@@ -286,7 +317,14 @@ impl Controller {
         };
         let error = self.error.clone().or(snapshot.last_error);
         let commands_done = self.timeline.commands_done();
-        Snapshot { last_error: error, run_status: Some(run_status), commands_done, ..snapshot }
+        let archived_states = self.archived.iter().map(|(name, _)| name.clone()).collect();
+        Snapshot {
+            last_error: error,
+            run_status: Some(run_status),
+            commands_done,
+            archived_states,
+            ..snapshot
+        }
     }
 }
 
@@ -416,7 +454,7 @@ pub(super) mod tests {
         assert!(controller.execute([toggle(1)].into_iter()).is_continue());
         let now = run_status(&mut controller);
         assert_eq!((now.at, now.known_until, now.is_behind()), (ms(3_000), ms(3_000), false));
-        assert!(controller.execute([Command::FreshStart].into_iter()).is_continue());
+        assert!(controller.execute([Command::Judge].into_iter()).is_continue());
         assert!(
             controller
                 .snapshot()

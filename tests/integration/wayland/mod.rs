@@ -9,8 +9,8 @@ use self::sway::{Running, Sway, Window, wait_for};
 
 const LAB: &str = "Twinboard - ";
 const BOARD_1: &str = "Board 1 - ";
-const BOARD_2: &str = "Board 2 - ";
-const DISPLAY: &str = "Global Display - ";
+const BOARD_2: &str = "Board 2 - Card";
+const DISPLAY: &str = "Board 2 - Global";
 /// Windows have the size that they ask for, as on GNOME and KDE.
 const FLOATING: &str = "for_window [title=\".*\"] floating enable, border none";
 /// A sensor has more pixels than this, and a symbol or a word has fewer.

@@ -2,25 +2,27 @@
 //! scrolling or selection.
 
 use egui::{
-    Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, RichText, Stroke, Ui, UiBuilder,
-    pos2, vec2,
+    Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder, pos2, vec2,
 };
 
-use crate::gui::widgets::theme::{Palette, packet_colour};
-use crate::gui::widgets::{event_text, symbol, theme};
+use super::fence::without_fence;
+use crate::gui::widgets::text::times;
+use crate::gui::widgets::theme::packet_colour;
+use crate::gui::widgets::tokens::{NARROW, Palette, space};
+use crate::gui::widgets::{names, symbol, text, theme};
 use crate::mqtt::Packet;
+use crate::system::System;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::ladder::{Row, RowContent};
 use crate::world::Snapshot;
+use egui::text::{LayoutJob, TextFormat};
 
-/// The height of a row, in points: a line of text above an arrow.
-pub(crate) const ROW_HEIGHT: f32 = 26.0;
 /// The height of the names above the columns, in points.
 pub(crate) const HEADER_HEIGHT: f32 = 18.0;
 /// The width of the times, which do not scroll sideways; in points.
-const TIME_WIDTH: f32 = 84.0;
+const TIME_WIDTH: f32 = 96.0;
 /// The least distance between two columns, in points.
-const MIN_GAP: f32 = 72.0;
+const MIN_GAP: f32 = 112.0;
 
 /// The columns and their places.
 #[derive(Debug)]
@@ -28,23 +30,30 @@ pub(crate) struct Diagram<'a> {
     columns: &'a [Endpoint],
     /// The distance between two columns, in points.
     gap: f32,
+    /// The width of the rows if they are only text, because a phone has no room for all columns.
+    list_width: Option<f32>,
 }
 
 impl<'a> Diagram<'a> {
     /// Uses all of `width`, the visible width in points, and more if there are many columns.
     pub(crate) fn new(columns: &'a [Endpoint], width: f32) -> Self {
-        let gap = (width - TIME_WIDTH) / count(columns.len().max(1));
-        Self { columns, gap: gap.max(MIN_GAP) }
+        let gap = (width - TIME_WIDTH) / times(columns.len().max(1));
+        let list_width = (width < NARROW && gap < MIN_GAP).then_some(width);
+        Self {
+            columns: if list_width.is_some() { &[] } else { columns },
+            gap: gap.max(MIN_GAP),
+            list_width,
+        }
     }
 
     /// The width of a whole row, in points.
     pub(crate) fn width(&self) -> f32 {
-        TIME_WIDTH + self.gap * count(self.columns.len())
+        self.list_width.unwrap_or(TIME_WIDTH + self.gap * times(self.columns.len()))
     }
 
     /// The place of a column. `left` is where the scrolled content begins.
     fn x(&self, left: f32, column: usize) -> f32 {
-        left + TIME_WIDTH + self.gap * (count(column) + 0.5)
+        left + TIME_WIDTH + self.gap * (times(column) + 0.5)
     }
 
     /// Shows the names in `rect`.
@@ -55,7 +64,7 @@ impl<'a> Diagram<'a> {
             let centre = pos2(self.x(left, column), rect.center().y);
             let place = Rect::from_center_size(centre, vec2(self.gap - 6.0, HEADER_HEIGHT));
             if header.is_rect_visible(place) {
-                let text = RichText::new(name(snapshot, endpoint)).small().strong();
+                let text = theme::bold(names::endpoint(&snapshot.system, endpoint)).small();
                 header.put(place, Label::new(text).truncate());
             }
         }
@@ -90,38 +99,76 @@ impl<'a> Diagram<'a> {
     /// Draws an entry in `rect`, the visible part of its row. `fill` is the colour behind it.
     pub(crate) fn draw_row(
         &self,
-        painter: &Painter,
-        palette: &Palette,
+        ui: &Ui,
+        system: &System,
         (rect, left, fill): (Rect, f32, Color32),
         (time, entry): (&str, &Entry),
     ) {
+        let (painter, palette, small) = (ui.painter(), theme::palette(ui), theme::sizes(ui).small);
+        let named =
+            |text: &str| names::in_text(system, &without_fence(&entry.event, text.to_owned()));
+        if self.list_width.is_some() {
+            return draw_text_row(
+                ui,
+                rect,
+                time,
+                &super::text(system, &entry.event),
+                colour(palette, entry),
+            );
+        }
         let place = pos2(rect.left() + 4.0, rect.center().y);
-        painter.text(place, Align2::LEFT_CENTER, time, FontId::monospace(11.0), palette.weak);
+        painter.text(place, Align2::LEFT_CENTER, time, FontId::monospace(small), palette.weak);
         let Some(row) = Row::of(self.columns, entry, entry.at) else { return };
         let clip = without_time(rect).intersect(painter.clip_rect());
-        let canvas = Canvas { painter: &painter.with_clip_rect(clip), rect, fill };
+        let canvas = Canvas {
+            painter: &painter.with_clip_rect(clip),
+            rect,
+            fill,
+            font: FontId::proportional(small),
+        };
         let whole = Rangef::new(left + TIME_WIDTH, left + self.width());
         match &row.what {
             RowContent::Arrow { from, to, text, remark, passage } => {
                 let ends = (self.x(left, *from), self.x(left, *to));
-                let colour = match &entry.event {
-                    Event::Packet(packet) if passage.arrived() => {
-                        packet_colour(palette, packet.packet().map(Packet::kind))
-                    }
-                    _ => palette.bad,
-                };
+                let colour = colour(palette, entry);
                 let text = if remark.is_empty() { text } else { &format!("{remark}: {text}") };
                 canvas.arrow(ends, passage.arrived(), colour);
-                canvas.label_above(f32::midpoint(ends.0, ends.1), whole, text, colour);
+                canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &named(text), colour);
             }
             RowContent::Line { at: Some(column), text, .. } if !entry.event.is_command() => {
-                canvas.mark(self.x(left, *column), whole, text, palette.warn);
+                canvas.mark(self.x(left, *column), whole, &named(text), palette.warn);
             }
             RowContent::Line { text, is_fault, .. } => {
-                canvas.line_across(whole, text, if *is_fault { palette.bad } else { palette.text });
+                canvas.line_across(
+                    whole,
+                    &named(text),
+                    if *is_fault { palette.bad } else { palette.text },
+                );
             }
         }
     }
+}
+
+fn colour(palette: &Palette, entry: &Entry) -> Color32 {
+    match &entry.event {
+        Event::Packet(packet) if packet.outcome.arrived() => {
+            packet_colour(palette, packet.packet().map(Packet::kind))
+        }
+        Event::Packet(_) => palette.bad,
+        _ => palette.text,
+    }
+}
+
+/// The time and the whole text of an entry, in up to three lines.
+fn draw_text_row(ui: &Ui, rect: Rect, time: &str, text: &str, colour: Color32) {
+    let (palette, font) = (theme::palette(ui), theme::sizes(ui).small_font());
+    let mut job = LayoutJob::default();
+    job.append(time, 0.0, TextFormat::simple(font.clone(), palette.weak));
+    job.append(text, space::S, TextFormat::simple(font, colour));
+    (job.wrap.max_width, job.wrap.max_rows) = (rect.width() - space::L, 3);
+    let at = rect.left_center() + vec2(space::S, 0.0);
+    text::put(ui.painter(), at, Align2::LEFT_CENTER, ui.painter().layout_job(job), colour);
+    ui.painter().hline(rect.x_range(), rect.top(), (1.0, palette.edge));
 }
 
 /// One row, and how to draw in it.
@@ -129,13 +176,14 @@ struct Canvas<'a> {
     painter: &'a Painter,
     rect: Rect,
     fill: Color32,
+    font: FontId,
 }
 
 impl Canvas<'_> {
     /// An arrow at the bottom of the row. The arrow of a lost packet is dashed, and ends with a
     /// cross before the receiver.
     fn arrow(&self, (from, to): (f32, f32), arrived: bool, colour: Color32) {
-        let y = self.rect.bottom() - 7.0;
+        let y = self.rect.center().y + 7.0;
         let stroke = Stroke::new(1.5, colour);
         if arrived {
             return symbol::arrow(self.painter, pos2(from, y), pos2(to, y), stroke, false);
@@ -147,10 +195,10 @@ impl Canvas<'_> {
 
     /// A text above the arrow. It may be longer than the arrow, but not than the whole diagram.
     fn label_above(&self, centre: f32, whole: Rangef, text: &str, colour: Color32) {
-        let galley = self.layout(text, whole.span() - 8.0, colour);
+        let galley = self.layout(text, whole.span() - 8.0);
         let half = galley.size().x / 2.0;
         let x = (centre - half).min(whole.max - 4.0 - 2.0 * half).max(whole.min + 4.0);
-        self.text(pos2(x, self.rect.top()), galley, colour);
+        self.text(pos2(x, self.rect.center().y + 2.0 - galley.size().y), galley, colour);
     }
 
     /// A ring on a column, with a text beside it.
@@ -158,7 +206,7 @@ impl Canvas<'_> {
         let y = self.rect.center().y;
         self.painter.circle(pos2(x, y), 4.0, self.fill, Stroke::new(1.5, colour));
         let (left, right) = (x - 10.0 - whole.min, whole.max - x - 10.0);
-        let galley = self.layout(text, left.max(right), colour);
+        let galley = self.layout(text, left.max(right));
         let size = galley.size();
         let begin = if size.x <= right { x + 10.0 } else { x - 10.0 - size.x };
         self.text(pos2(begin, y - size.y / 2.0), galley, colour);
@@ -168,7 +216,7 @@ impl Canvas<'_> {
     fn line_across(&self, whole: Rangef, text: &str, colour: Color32) {
         let y = self.rect.center().y;
         self.painter.hline(whole, y, Stroke::new(2.0, colour));
-        let galley = self.layout(text, whole.span() - 40.0, colour);
+        let galley = self.layout(text, whole.span() - 40.0);
         let size = galley.size();
         // The text stays in view when the diagram is scrolled sideways.
         let visible = self.painter.clip_rect().x_range();
@@ -176,8 +224,8 @@ impl Canvas<'_> {
         self.text(pos2(centre - size.x / 2.0, y - size.y / 2.0), galley, colour);
     }
 
-    fn layout(&self, text: &str, width: f32, colour: Color32) -> std::sync::Arc<egui::Galley> {
-        theme::one_line(self.painter, text, FontId::proportional(12.0), colour, width)
+    fn layout(&self, text: &str, width: f32) -> std::sync::Arc<egui::Galley> {
+        text::line(self.painter, text, self.font.clone(), width)
     }
 
     /// Draws a text. The lines behind it are hidden, so that it can be read.
@@ -188,21 +236,8 @@ impl Canvas<'_> {
     }
 }
 
-/// The name of a node, as on the map.
-fn name(snapshot: &Snapshot, endpoint: &Endpoint) -> String {
-    match endpoint {
-        Endpoint::Board(host) => event_text::title(snapshot, host),
-        _ => endpoint.name().to_owned(),
-    }
-}
-
 /// The part of a row where the diagram is.
 fn without_time(mut rect: Rect) -> Rect {
     rect.min.x += TIME_WIDTH;
     rect
-}
-
-#[expect(clippy::cast_precision_loss, reason = "a log has about 100,000 entries")]
-pub(crate) fn count(items: usize) -> f32 {
-    items as f32
 }

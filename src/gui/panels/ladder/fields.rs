@@ -3,6 +3,7 @@
 use super::payload;
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
 use crate::mqtt::{Packet, Property, QoS, Reason, Topic};
+use crate::program::fence::is_fence;
 
 /// The name, the value, and what that means.
 pub(crate) type Field = (&'static str, String, &'static str);
@@ -39,7 +40,9 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
         }
         Packet::Subscribe(subscribe) => {
             fields.push(("Packet id", subscribe.id.to_string(), ID));
-            for (filter, options) in &subscribe.filters {
+            for (filter, options) in
+                subscribe.filters.iter().filter(|(own, _)| !is_fence(own.as_str()))
+            {
                 let meaning =
                     "The wanted topics and their highest QoS. + is one level, # all that follow.";
                 fields.push(("Filter", format!("{filter}, {}", options.qos), meaning));

@@ -10,6 +10,7 @@
 //! ten and with 100,000 entries.
 
 mod draw;
+mod fence;
 mod fields;
 mod filter;
 mod message;
@@ -22,21 +23,25 @@ use std::sync::Arc;
 
 use egui::text::LayoutJob;
 use egui::{
-    EventFilter, FontId, Id, Key, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense,
+    EventFilter, Id, Key, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense,
     TextFormat, Ui, WidgetInfo, vec2,
 };
 
-use self::draw::{Diagram, HEADER_HEIGHT, ROW_HEIGHT};
+use self::draw::{Diagram, HEADER_HEIGHT};
+use self::fence::without_fence;
 use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::controls;
-use crate::gui::widgets::theme::{self, Palette};
-use crate::system::CableName;
+use crate::gui::widgets::text::times;
+use crate::gui::widgets::tokens::{Palette, space};
+use crate::gui::widgets::{controls, names, theme};
+use crate::system::{CableName, System};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, remark};
 use crate::verdict::ladder::Columns;
 use crate::world::Snapshot;
+use lucide_icons::Icon;
 
 /// The number of bytes of a payload that are shown in the details.
 const MAX_PAYLOAD: usize = 2_000;
@@ -48,7 +53,7 @@ const DETAILS_WIDTH: f32 = 380.0;
 const DETAILS_MIN_HEIGHT: f32 = 42.0;
 
 const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topics, or kinds of \
-                           packets.\nboard1 PUBLISH    sensors/#    -$SYS (without this word)\n\
+                           packets.\nPUBLISH    sensors/#    -$SYS (without this word)\n\
                            Commands, such as a cut, are always shown.";
 
 /// The state of the ladder.
@@ -67,6 +72,8 @@ pub(crate) struct LadderView {
     offset: f32,
     /// The height of the view in the last frame, in points.
     height: f32,
+    /// The height of a row: a line of text above an arrow.
+    row_height: f32,
     selected: Option<u64>,
     /// Whether `message` is still that of an earlier selection.
     is_new_selection: bool,
@@ -80,6 +87,7 @@ impl LadderView {
     /// Shows the ladder in all of `ui`.
     pub(crate) fn show(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) {
         let palette = theme::palette(ui);
+        self.row_height = theme::sizes(ui).target + space::XS;
         self.show_controls(ui);
         self.update(&snapshot.entries);
         if let Some(entry) = self.selected().and_then(|number| snapshot.entries.get(number)) {
@@ -95,9 +103,7 @@ impl LadderView {
                 .frame(egui::Frame::new().inner_margin(margin))
                 .show_separator_line(false)
                 .resizable(false)
-                .show(ui, |ui| {
-                    show_details(ui, &snapshot.entries, clock, entry, self.message.as_ref())
-                })
+                .show(ui, |ui| show_details(ui, snapshot, clock, entry, self.message.as_ref()))
                 .inner;
             match selected {
                 None => (self.selected, self.message) = (None, None),
@@ -105,16 +111,15 @@ impl LadderView {
                 Some(_) => {}
             }
         }
-        theme::card(palette).inner_margin(Margin::symmetric(4, 4)).show(ui, |ui| {
-            ui.set_min_size(ui.available_size());
-            if self.rows.len() == 0 {
-                let is_empty = snapshot.entries.last_number() == 0;
-                let text = if is_empty { "No packets yet." } else { "No row matches the filter." };
-                ui.label(RichText::new(text).color(palette.weak));
-            } else {
-                self.show_rows(ui, snapshot, clock, palette);
-            }
-        });
+        if self.rows.len() == 0 {
+            let is_empty = snapshot.entries.last_number() == 0;
+            controls::remark(
+                ui,
+                if is_empty { "No packets yet." } else { "No row matches the filter." },
+            );
+        } else {
+            self.show_rows(ui, snapshot, clock, palette);
+        }
     }
 
     /// The cables that the selected message passed.
@@ -144,7 +149,7 @@ impl LadderView {
         ui.horizontal_wrapped(|ui| {
             let hint = "Hold the rows in view. Otherwise, the ladder follows the newest row.\n\
                         Scrolling up holds them, too; scrolling to the end follows again.";
-            ui.toggle_value(&mut self.is_held, "Hold").on_hover_text(hint);
+            self.is_held ^= Button::choice("Hold", self.is_held).hint(hint).clicked(ui);
             let RowFilter { acknowledgements, commits, pings, .. } = &mut self.filter;
             for (shown, text, hint) in [
                 (acknowledgements, "Acknowledgements", "Show PUBACK, PUBREC, PUBREL and PUBCOMP"),
@@ -155,7 +160,7 @@ impl LadderView {
                 ),
                 (pings, "Pings", "Show PINGREQ and PINGRESP"),
             ] {
-                ui.toggle_value(shown, text).on_hover_text(hint);
+                *shown ^= Button::choice(text, *shown).hint(hint).clicked(ui);
             }
             if controls::filter(ui, &mut self.words, "packets").on_hover_text(FILTER_HINT).changed()
             {
@@ -164,9 +169,14 @@ impl LadderView {
         });
     }
 
+    /// The height of this number of rows, in points.
+    fn height_of(&self, rows: usize) -> f32 {
+        times(rows) * self.row_height
+    }
+
     /// Reads the new entries, and finds the place of the visible rows again.
     fn update(&mut self, log: &EntryLog) {
-        let (top, below_top) = (self.rows.number(self.top), self.offset - height(self.top));
+        let (top, below_top) = (self.rows.number(self.top), self.offset - self.height_of(self.top));
         let went_back = self.rows.update(log, &self.filter);
         if let Some(selected) = self.selected {
             if self.scrolls_to_selected && !self.rows.contains(selected) {
@@ -181,17 +191,17 @@ impl LadderView {
                 message.update(log);
             }
         }
-        let end = (height(self.rows.len()) - self.height).max(0.0);
+        let end = (self.height_of(self.rows.len()) - self.height).max(0.0);
         if !self.is_held {
             self.offset = end;
         } else if let Some(top) = top {
-            self.offset = (height(self.rows.index_of(top)) + below_top).min(end);
+            self.offset = (self.height_of(self.rows.index_of(top)) + below_top).min(end);
         }
         if let Some(selected) = self.selected.filter(|_| self.scrolls_to_selected) {
-            let place = height(self.rows.index_of(selected));
-            let view = self.offset..=self.offset + self.height - ROW_HEIGHT;
+            let place = self.height_of(self.rows.index_of(selected));
+            let view = self.offset..=self.offset + self.height - self.row_height;
             if !view.contains(&place) {
-                self.offset = (place - (self.height - ROW_HEIGHT) / 2.0).clamp(0.0, end);
+                self.offset = (place - (self.height - self.row_height) / 2.0).clamp(0.0, end);
             }
         }
     }
@@ -201,14 +211,12 @@ impl LadderView {
         ui.spacing_mut().item_spacing.y = 0.0;
         // When the list grows, egui would pull the new offset back to the earlier end.
         ui.spacing_mut().scroll.kinetic.rubber_band = false;
-        // In a low view, most rows would be pale.
-        ui.spacing_mut().scroll.fade.strength = 0.0;
         let output = ScrollArea::both()
             .id_salt("ladder")
             .auto_shrink([false, false])
-            .min_scrolled_height(ROW_HEIGHT)
+            .min_scrolled_height(self.row_height)
             .vertical_scroll_offset(self.offset)
-            .show_rows(ui, ROW_HEIGHT, self.rows.len(), |ui, rows| {
+            .show_rows(ui, self.row_height, self.rows.len(), |ui, rows| {
                 self.top = rows.start;
                 let numbers = rows.filter_map(|row| self.rows.number(row));
                 let entries: Vec<&Arc<Entry>> =
@@ -235,7 +243,7 @@ impl LadderView {
 
     /// Keeps the place to which the user scrolled.
     fn follow_or_hold(&mut self, offset: f32, view_height: f32) {
-        let end = height(self.rows.len()) - view_height;
+        let end = self.height_of(self.rows.len()) - view_height;
         let is_at_end = offset >= end - 0.5;
         if offset < self.offset - 0.5 && !is_at_end {
             self.is_held = true;
@@ -275,7 +283,7 @@ impl LadderView {
         diagram.draw_columns(ui.painter(), left, palette.edge);
         let (mut chosen, mut commits) = (None, Vec::new());
         for (row, entry) in (self.top..).zip(entries) {
-            let (_, rect) = ui.allocate_space(vec2(diagram.width(), ROW_HEIGHT));
+            let (_, rect) = ui.allocate_space(vec2(diagram.width(), self.row_height));
             let rect = Rect::from_x_y_ranges(visible.x_range(), rect.y_range());
             commits
                 .extend(self.rows.commits_after(row).map(|number| (number, rect.bottom() - 1.0)));
@@ -283,7 +291,7 @@ impl LadderView {
             let time = clock.hms_milli(entry.at);
             let is_selected = self.selected == Some(entry.number);
             response.widget_info(|| {
-                let text = format!("{time} {}", text(&entry.event));
+                let text = format!("{time} {}", text(&snapshot.system, &entry.event));
                 WidgetInfo::selected(Role::Button, true, is_selected, text)
             });
             let is_related =
@@ -304,10 +312,10 @@ impl LadderView {
                 );
             }
             if is_selected || is_related {
-                let bar = Rect::from_min_size(rect.min, vec2(3.0, ROW_HEIGHT));
+                let bar = Rect::from_min_size(rect.min, vec2(3.0, self.row_height));
                 ui.painter().rect_filled(bar, 0.0, palette.accent);
             }
-            diagram.draw_row(ui.painter(), palette, (rect, left, fill), (&time, entry));
+            diagram.draw_row(ui, &snapshot.system, (rect, left, fill), (&time, entry));
             if response.clicked() {
                 response.request_focus();
                 chosen = Some(entry.number);
@@ -349,22 +357,23 @@ impl LadderView {
 /// Shows the whole packet or event. Returns the entry that is selected then; none if the user closes it.
 fn show_details(
     ui: &mut Ui,
-    log: &EntryLog,
+    snapshot: &Snapshot,
     clock: Clock,
     entry: &Entry,
     message: Option<&MessagePackets>,
 ) -> Option<u64> {
+    let (log, system) = (&snapshot.entries, &*snapshot.system);
     let mut selected = Some(entry.number);
     ui.horizontal_wrapped(|ui| {
         ui.spacing_mut().item_spacing.x = 4.0;
-        if controls::labeled_button(ui, "Close", "details").clicked() {
+        if Button::symbol(Icon::X, "Close details").clicked(ui) {
             selected = None;
         }
         for (number, name) in message.iter().flat_map(|message| message.handshake_of(log, entry)) {
-            let button = ui.add(
-                egui::Button::new(RichText::new(name).small()).selected(number == entry.number),
-            );
-            if button.on_hover_text("A packet of the same handshake").clicked() {
+            if Button::choice(name, number == entry.number)
+                .hint("A packet of the same handshake")
+                .clicked(ui)
+            {
                 selected = Some(number);
             }
         }
@@ -373,7 +382,7 @@ fn show_details(
         ScrollArea::vertical().id_salt(("details", entry.number)).auto_shrink([false, false]);
     area.min_scrolled_height(0.0).show(ui, |ui| {
         ui.spacing_mut().item_spacing.y = 2.0;
-        ui.add(Label::new(RichText::new(text(&entry.event)).strong()).wrap());
+        ui.add(Label::new(theme::bold(text(system, &entry.event))).wrap());
         let mut more = format!("{}, entry {}", clock.hms_milli(entry.at), entry.number);
         if let Event::Packet(event) = &entry.event {
             for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
@@ -387,7 +396,7 @@ fn show_details(
         if let Some(message) = message {
             more = format!("Way: {}\n{more}", message.way());
         }
-        ui.add(Label::new(RichText::new(more).small().weak()).wrap());
+        ui.add(Label::new(RichText::new(names::in_text(system, &more)).small().weak()).wrap());
     });
     selected
 }
@@ -399,14 +408,14 @@ fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
         (value, palette.accent),
         (format!("  {meaning}"), palette.weak),
     ] {
-        job.append(&text, 0.0, TextFormat::simple(FontId::proportional(12.5), colour));
+        job.append(&text, 0.0, TextFormat::simple(theme::sizes(ui).font(), colour));
     }
     ui.add(Label::new(job).wrap());
 }
 
-/// "board1 -> board2: PUBLISH 1 a QoS 2, dropped (drop)".
-fn text(event: &Event) -> String {
-    let text = event.describe();
+/// "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
+fn text(system: &System, event: &Event) -> String {
+    let text = names::in_text(system, &without_fence(event, event.describe()));
     match event {
         Event::Packet(packet) if !remark(packet).is_empty() => {
             format!("{text}, {}", remark(packet))
@@ -434,9 +443,4 @@ pub(crate) fn payload(bytes: &[u8]) -> String {
 
 fn row_id(number: u64) -> Id {
     Id::unique(("ladder row", number))
-}
-
-/// The height of this number of rows, in points.
-fn height(rows: usize) -> f32 {
-    draw::count(rows) * ROW_HEIGHT
 }

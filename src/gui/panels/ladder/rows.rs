@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use super::fence::Fences;
 use super::filter::RowFilter;
 use crate::broker;
 use crate::trace::{EntryLog, Event};
@@ -13,6 +14,7 @@ const MAX_COMMITS: usize = 20;
 #[derive(Debug, Default)]
 pub(crate) struct RowList {
     filter: RowFilter,
+    fences: Fences,
     /// The numbers of the entries, oldest first.
     numbers: VecDeque<u64>,
     /// The numbers of the commits, which are marks between the rows.
@@ -43,6 +45,9 @@ impl RowList {
             #[cfg(test)]
             {
                 self.compared += 1;
+            }
+            if self.fences.contains(&entry.event) {
+                continue;
             }
             if filter.matches(&entry.event) {
                 self.numbers.push_back(entry.number);

@@ -103,11 +103,10 @@ type State = (LadderView, Snapshot);
 fn harness(snapshot: Snapshot, size: Vec2) -> Harness<'static, State> {
     let clock = fixtures::clock(&snapshot);
     let show = move |ui: &mut Ui, (ladder, snapshot): &mut State| {
-        theme::install(ui.ctx());
         ladder.show(ui, snapshot, clock);
     };
     let mut harness =
-        Harness::builder().with_size(size).build_ui_state(show, (LadderView::default(), snapshot));
+        fixtures::harness(size).build_ui_state(show, (LadderView::default(), snapshot));
     harness.run();
     harness
 }
@@ -121,16 +120,16 @@ fn each_packet_has_a_row_and_each_node_a_column() {
     let mut world = World::new();
     world.handshake(CARD, "a/b", 7, "hello");
     world.packet_with(BRIDGE, Out, &publish("a/b", 1, "hello"), PacketOutcome::Dropped);
-    let harness = harness(world.snapshot, vec2(500.0, 300.0));
+    let harness = harness(world.snapshot, vec2(620.0, 300.0));
     for text in [
-        "12:00:00.001 card1_monitor -> board1: PUBLISH 7 a/b QoS 2 hello",
-        "12:00:00.002 board1 -> card1_monitor: PUBREC 7 a/b",
-        "12:00:00.005 board1 -> board2: PUBLISH 1 a/b QoS 2 hello, dropped",
+        "12:00:00.001 Card 1 monitor -> Board 1: PUBLISH 7 a/b QoS 2 hello",
+        "12:00:00.002 Board 1 -> Card 1 monitor: PUBREC 7 a/b",
+        "12:00:00.005 Board 1 -> Board 2: PUBLISH 1 a/b QoS 2 hello, dropped",
     ] {
         assert!(shows(&harness, text), "{text}");
     }
     let x = |name: &str| harness.get_by_label(name).rect().center().x;
-    assert!(x("card1_monitor") < x("Board 1") && x("Board 1") < x("Board 2"));
+    assert!(x("Card 1 monitor") < x("Board 1") && x("Board 1") < x("Board 2"));
 }
 
 #[test]
@@ -142,7 +141,7 @@ fn outside_clients_that_have_left_lose_their_columns() {
         let connect = Connect { client_id, ..Connect::unknown(ProtocolLevel::V311) };
         world.packet(number, Out, &Packet::Connect(Box::new(connect)));
     }
-    let harness = harness(world.snapshot, vec2(500.0, 250.0));
+    let harness = harness(world.snapshot, vec2(620.0, 250.0));
     let columns = &harness.state().0.columns;
     let has = |name| columns.contains(&Endpoint::Client(ClientId::new(name)));
     assert!(has("guest39") && !has("guest10") && columns.len() < 15, "{columns:?}");
@@ -197,7 +196,7 @@ fn commits_are_marks_between_the_rows() {
 #[test]
 fn the_newest_row_is_followed_until_the_rows_are_held() {
     let mut world = World::new();
-    let size = vec2(500.0, 200.0);
+    let size = vec2(620.0, 200.0);
     for id in 1..30 {
         world.handshake(CARD, "a", id, &format!("number {id}"));
     }
@@ -246,7 +245,7 @@ fn a_run_can_go_back_and_continue_differently() {
     for id in 2..50 {
         world.handshake(CARD, "early", id, "x");
     }
-    let mut harness = harness(world.snapshot.clone(), vec2(500.0, 250.0));
+    let mut harness = harness(world.snapshot.clone(), vec2(620.0, 250.0));
     harness.state_mut().0.show_entry(60);
     harness.run();
     world.snapshot = early.clone();
@@ -270,8 +269,8 @@ fn a_click_selects_a_message_with_all_its_packets() {
     world.handshake(CARD, "a/other", 2, "hello");
     let hop = world.handshake(BRIDGE, "board1/b", 1, "hello");
     let again = world.handshake(CARD, "a/b", 1, "hello");
-    let mut harness = harness(world.snapshot, vec2(500.0, 600.0));
-    harness.get_by_label_contains("board2 -> board1: PUBREC 1 board1/b").click();
+    let mut harness = harness(world.snapshot, vec2(620.0, 600.0));
+    harness.get_by_label_contains("Board 2 -> Board 1: PUBREC 1 board1/b").click();
     harness.run();
     let ladder = &harness.state().0;
     assert_eq!(ladder.selected(), Some(hop[1]));
@@ -295,7 +294,7 @@ fn an_entry_is_shown_even_if_the_filter_hides_it() {
     let mut ladder = LadderView { words: "nothing".to_owned(), ..LadderView::default() };
     ladder.filter.set_words("nothing");
     ladder.show_entry(201);
-    let mut harness = harness(world.snapshot, vec2(500.0, 250.0));
+    let mut harness = harness(world.snapshot, vec2(620.0, 250.0));
     harness.state_mut().0 = ladder;
     harness.run();
     assert!(shows(&harness, "PUBLISH 51 a") && harness.state().0.selected() == Some(201));
@@ -305,10 +304,10 @@ fn an_entry_is_shown_even_if_the_filter_hides_it() {
 fn the_details_hide_no_row_in_a_low_window() {
     let mut world = World::new();
     let numbers: Vec<_> = (1..30).flat_map(|id| world.handshake(CARD, "a", id, "x")).collect();
-    let mut harness = harness(world.snapshot, vec2(500.0, 200.0));
+    let mut harness = harness(world.snapshot, vec2(620.0, 200.0));
     harness.state_mut().0.show_entry(numbers[numbers.len() - 1]);
     harness.run();
-    let row = harness.get_by_label_contains("00.116 board1").rect();
+    let row = harness.get_by_label_contains("00.116 Board 1").rect();
     let close = harness.get_by_label("Close details");
     assert!(row.bottom() <= close.rect().top() && close.rect().bottom() <= 200.0, "{row}");
     close.click();
@@ -323,7 +322,7 @@ fn a_frame_reads_only_new_entries() {
     for _ in 0..100_000 {
         world.add(event.clone());
     }
-    let mut harness = harness(world.snapshot.clone(), vec2(500.0, 250.0));
+    let mut harness = harness(world.snapshot.clone(), vec2(620.0, 250.0));
     let compared = harness.state().0.rows.compared;
     harness.run_steps(5);
     assert_eq!(harness.state().0.rows.compared, compared);

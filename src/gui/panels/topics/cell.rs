@@ -12,8 +12,7 @@ use crate::broker::status::WaitingMessage;
 use crate::broker::topics::TopicState;
 use crate::gui::panels::ladder;
 use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::event_text::name_bridges;
-use crate::gui::widgets::theme;
+use crate::gui::widgets::{names, theme};
 use crate::system::BridgeName;
 use crate::text::shortened;
 use crate::world::Snapshot;
@@ -31,15 +30,16 @@ pub(crate) struct Cell {
 }
 
 impl Cell {
+    /// `title` is the name of its board, if no column has that.
     pub(crate) fn new(
         ui: &Ui,
         snapshot: &Snapshot,
         clock: Clock,
         tree: &Tree,
         (broker, place): (&BrokerView, &Place),
-        width: f32,
+        (title, width): (Option<&str>, f32),
     ) -> Self {
-        let palette = theme::palette(ui);
+        let (palette, sizes) = (theme::palette(ui), theme::sizes(ui));
         let other = tree.differences.get(place);
         let mut job = LayoutJob::default();
         let mut add = |text: &str, points: f32, colour: Color32| {
@@ -55,6 +55,9 @@ impl Cell {
             );
         };
         let mut numbers = Vec::new();
+        if let Some(title) = title.filter(|_| other.is_some() || state(snapshot, place).is_some()) {
+            add(&format!("{title}: "), sizes.text, palette.weak);
+        }
         if let Some(own) = state(snapshot, place) {
             let others = other
                 .and_then(|other| state(snapshot, other))
@@ -63,20 +66,23 @@ impl Cell {
                 let differs = others
                     .as_ref()
                     .is_some_and(|others| !others.split_inclusive(", ").any(|other| other == part));
-                add(part, 12.5, if differs { palette.bad } else { palette.text });
+                add(part, sizes.text, if differs { palette.bad } else { palette.text });
             }
-            add(&format!("\n{}", origin_text(snapshot, clock, own)), 11.5, palette.weak);
+            add(&format!("\n{}", origin_text(snapshot, clock, own)), sizes.small, palette.weak);
             numbers.extend(own.history.iter().filter_map(|payload| number(payload)));
         } else if other.is_some() {
-            add("missing here", 12.5, palette.bad);
+            add("missing here", sizes.text, palette.bad);
         }
         for (client, queued, first) in queues(broker) {
             let count = first.iter().filter(|message| message.topic == place.1).count();
             if count > 0 {
                 let more = if queued > first.len() { " or more" } else { "" };
                 add(
-                    &format!("\n{count}{more} waiting in the session of {client}"),
-                    11.5,
+                    &format!(
+                        "\n{count}{more} queued in the session of {}",
+                        names::client(&snapshot.system, client)
+                    ),
+                    sizes.small,
                     palette.warn,
                 );
             }
@@ -131,7 +137,7 @@ fn origin_text(snapshot: &Snapshot, clock: Clock, state: &TopicState) -> String 
     };
     let at = last.at.map_or_else(|| "read from disk".to_owned(), |at| clock.hms(at));
     let client = last.client.iter().map(|client| {
-        let name = name_bridges(snapshot, client.as_str());
+        let name = names::client(&snapshot.system, client.as_str());
         format!(
             ", {} {name}",
             if snapshot.bridge(&BridgeName::new(&name)).is_some() { "over" } else { "from" }

@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use egui::{
-    FontId, Frame, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense, Stroke,
-    StrokeKind, Ui, WidgetInfo, pos2, vec2,
+    Frame, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense, Stroke, StrokeKind, Ui,
+    WidgetInfo, pos2, vec2,
 };
 
 use self::cell::Cell;
@@ -25,15 +25,18 @@ use self::tree::{Choice, Place, Row, Tree};
 use super::ladder;
 use crate::broker::topics::{MAX_TOPICS, TopicTable};
 use crate::gui::map;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, symbol, theme};
+use crate::gui::widgets::tokens::NARROW;
+use crate::gui::widgets::{controls, names, symbol, text, theme};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Command, HostName};
 use crate::text::counted;
 use crate::trace::{Endpoint, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, HostView, RunState};
+use lucide_icons::Icon;
 
 /// Sizes in points.
 const NAME_WIDTH: f32 = 170.0;
@@ -67,6 +70,8 @@ struct Columns<'a> {
     /// Zero if the names of topics are above their cells.
     name_width: f32,
     cell_width: f32,
+    /// Whether the cells of a topic stand below each other, because a phone has no room for all columns.
+    is_stacked: bool,
 }
 
 impl<'a> Columns<'a> {
@@ -76,15 +81,20 @@ impl<'a> Columns<'a> {
         let brokers: Vec<_> = brokers.collect();
         let count = u16::try_from(brokers.len().max(1)).map_or(1.0, f32::from);
         let name_width = if width < NAME_WIDTH + count * 220.0 { 0.0 } else { NAME_WIDTH };
-        Self {
-            brokers,
-            name_width,
-            cell_width: ((width - name_width) / count).floor().max(MIN_CELL_WIDTH),
-        }
+        let is_stacked = width < NARROW && width < count * MIN_CELL_WIDTH;
+        let cell_width = if is_stacked { width } else { ((width - name_width) / count).floor() };
+        Self { brokers, name_width, cell_width: cell_width.max(MIN_CELL_WIDTH), is_stacked }
+    }
+
+    /// The distance from one column to the next.
+    fn step(&self) -> f32 {
+        if self.is_stacked { 0.0 } else { self.cell_width }
     }
 
     fn width(&self) -> f32 {
-        self.brokers.iter().fold(self.name_width, |width, _| width + self.cell_width)
+        self.name_width
+            + self.cell_width
+            + self.step() * text::times(self.brokers.len().saturating_sub(1))
     }
 
     /// The brokers that are in view and their left edges, if the first column begins at `left`.
@@ -94,7 +104,7 @@ impl<'a> Columns<'a> {
         view: Rect,
     ) -> impl Iterator<Item = (&'a HostView, &'a BrokerView, f32)> {
         let edges = (0..u16::MAX)
-            .map(move |column| left + self.name_width + f32::from(column) * self.cell_width);
+            .map(move |column| left + self.name_width + f32::from(column) * self.step());
         let all = self.brokers.iter().zip(edges).map(|((host, broker), x)| (*host, *broker, x));
         all.filter(move |(.., x)| x + self.cell_width > view.left() && *x < view.right())
     }
@@ -114,12 +124,9 @@ impl Topics {
         self.show_selected(ui, snapshot, outbox);
         let rows = self.rows.take().filter(|(choice, _)| *choice == self.choice);
         let rows = rows.unwrap_or_else(|| (self.choice.clone(), self.tree.rows(&self.choice)));
-        let card = theme::card(theme::palette(ui)).inner_margin(Margin::same(4)).show(ui, |ui| {
-            ui.set_min_size(ui.available_size());
-            self.show_table(ui, snapshot, clock, &rows.1)
-        });
+        let place = self.show_table(ui, snapshot, clock, &rows.1);
         self.rows = Some(rows);
-        let place = card.inner?;
+        let place = place?;
         let last = &cell::state(snapshot, &place)?.last;
         let hops = map::way(snapshot, &Endpoint::Board(place.0.clone()), &place.1, &last.payload);
         let way = match hops.first() {
@@ -130,7 +137,8 @@ impl Topics {
             }),
         };
         let at = last.at.map(|at| format!(" of {}", clock.hms(at))).unwrap_or_default();
-        let text = format!("The message{at} on {} {way}.", place.1);
+        let text =
+            format!("The message{at} on {} {}.", place.1, names::in_text(&snapshot.system, &way));
         self.selected = Some((place, text));
         Some(hops)
     }
@@ -190,7 +198,7 @@ impl Topics {
             .frame(Frame::new().inner_margin(Margin { top: 4, ..Margin::ZERO }));
         panel.show_separator_line(false).resizable(false).show(ui, |ui| {
             ui.horizontal_wrapped(|ui| {
-                if controls::labeled_button(ui, "Close", "the topic").clicked() {
+                if Button::symbol(Icon::X, "Close the topic").clicked(ui) {
                     self.selected = None;
                 }
                 if cell::state(snapshot, &place).is_some_and(|state| state.retained.is_some()) {
@@ -211,8 +219,8 @@ impl Topics {
     ) -> Option<Place> {
         let columns = Columns::new(snapshot, ui.available_width());
         ui.spacing_mut().item_spacing.y = 0.0;
-        ui.spacing_mut().scroll.fade.strength = 0.0;
-        let (_, header) = ui.allocate_space(vec2(ui.available_width(), LINE));
+        let height = if columns.is_stacked { 0.0 } else { LINE };
+        let (_, header) = ui.allocate_space(vec2(ui.available_width(), height));
         self.heights.resize(rows.len(), 2.0 * LINE);
         let mut clicked = None;
         let area = ScrollArea::both()
@@ -224,8 +232,10 @@ impl Topics {
             let mut top = corner.y;
             for (index, row) in rows.iter().enumerate() {
                 if top + self.heights[index] > view.top() && top < view.bottom() {
-                    let line =
-                        Rect::from_min_size(pos2(header.left(), top), vec2(header.width(), LINE));
+                    let line = Rect::from_min_size(
+                        pos2(header.left(), top),
+                        vec2(header.width(), theme::sizes(ui).target),
+                    );
                     ui.painter().hline(
                         line.x_range(),
                         top,
@@ -249,10 +259,12 @@ impl Topics {
                 ui.weak(if self.counts.0 == 0 { "No messages yet." } else { "No topic matches." });
             }
             ui.set_max_width(header.width());
-            show_queues(ui, &columns);
+            show_queues(ui, snapshot, &columns);
             corner.x
         });
-        show_header(ui, &columns, header, output.inner);
+        if !columns.is_stacked {
+            show_header(ui, &columns, header, output.inner);
+        }
         clicked
     }
 
@@ -288,9 +300,14 @@ impl Topics {
                 (format!("{path}  {topics} topics{more}"), indent + INDENT, line.width(), colour)
             }
         };
-        let galley = ui.painter().layout(text, FontId::proportional(13.0), colour, width - indent);
-        let height = galley.size().y + 5.0;
-        ui.painter().galley(line.min + vec2(indent, 3.0), galley, colour);
+        let galley = ui.painter().layout(text, theme::sizes(ui).font(), colour, width - indent);
+        let least = if matches!(row, Row::Branch { .. }) { line.height() } else { 0.0 };
+        let height = (galley.size().y + 8.0).max(least);
+        ui.painter().galley(
+            line.min + vec2(indent, (height - galley.size().y) / 2.0),
+            galley,
+            colour,
+        );
         height
     }
 
@@ -306,31 +323,46 @@ impl Topics {
     ) -> (f32, Option<Place>) {
         let cells = columns.visible(at.x, ui.clip_rect()).map(|(host, broker, x)| {
             let place = (host.name.clone(), topic.clone());
+            let title = columns.is_stacked.then_some(host.title.as_str());
             (
-                Cell::new(ui, snapshot, clock, &self.tree, (broker, &place), columns.cell_width),
+                Cell::new(
+                    ui,
+                    snapshot,
+                    clock,
+                    &self.tree,
+                    (broker, &place),
+                    (title, columns.cell_width),
+                ),
                 place,
                 x,
             )
         });
-        let cells: Vec<_> = cells.collect();
-        let height = cells.iter().map(|(cell, ..)| cell.height()).fold(0.0, f32::max);
-        let mut clicked = None;
-        for (cell, place, x) in cells.into_iter().filter(|(cell, ..)| !cell.text.text().is_empty())
-        {
-            let rect = Rect::from_min_size(pos2(x, at.y), vec2(columns.cell_width, height));
+        let cells: Vec<_> = cells.filter(|(cell, ..)| !cell.text.text().is_empty()).collect();
+        let least = theme::sizes(ui).target;
+        let highest = cells.iter().map(|(cell, ..)| cell.height()).fold(least, f32::max);
+        let (mut clicked, mut bottom) = (None, at.y);
+        for (cell, place, x) in cells {
+            let (top, height) = if columns.is_stacked {
+                (bottom, cell.height().max(least))
+            } else {
+                (at.y, highest)
+            };
+            let rect = Rect::from_min_size(pos2(x, top), vec2(columns.cell_width, height));
+            bottom = rect.bottom();
             let response = ui.interact(rect, ui.scope_id().with(&place), Sense::click());
             response.widget_info(|| {
                 WidgetInfo::labeled(
                     Role::Button,
                     true,
-                    format!("{topic} at {}: {}", place.0, cell.text.text()),
+                    format!(
+                        "{topic} at {}: {}",
+                        names::board(&snapshot.system, place.0.as_str()),
+                        cell.text.text()
+                    ),
                 )
             });
             cell.paint(ui, rect);
-            if response.hovered()
-                || response.has_focus()
-                || self.selected.as_ref().is_some_and(|(own, _)| *own == place)
-            {
+            if response.hovered() || self.selected.as_ref().is_some_and(|(own, _)| *own == place) {
                 ui.painter().rect_stroke(
                     rect,
                     4.0,
@@ -344,7 +376,7 @@ impl Topics {
                 clicked = Some(place);
             }
         }
-        (height, clicked)
+        (bottom - at.y, clicked)
     }
 }
 
@@ -357,22 +389,22 @@ fn show_header(ui: &Ui, columns: &Columns<'_>, rect: Rect, left: f32) {
             Some(crate::broker::status::Role::Standby { .. }) => (": standby", palette.text),
             _ => ("'s broker", palette.text),
         };
-        let title = theme::fitted(
-            &painter,
-            &format!("{}{state}", host.title),
-            13.5,
-            colour,
-            columns.cell_width - 8.0,
-        );
+        let texts = [format!("{}{state}", host.title), host.title.clone()];
+        let title =
+            text::longest(&painter, &texts, theme::sizes(ui).bold_font(), columns.cell_width - 8.0);
         painter.galley(pos2(x + 4.0, rect.top()), title, colour);
     }
 }
 
 /// Lists what waits in each session.
-fn show_queues(ui: &mut Ui, columns: &Columns<'_>) {
+fn show_queues(ui: &mut Ui, snapshot: &Snapshot, columns: &Columns<'_>) {
     for (host, broker) in &columns.brokers {
         for (client, queued, first) in cell::queues(broker) {
-            let title = format!("{}: {queued} waiting for {client}", host.title);
+            let title = format!(
+                "{}: {queued} queued for {}",
+                host.title,
+                names::client(&snapshot.system, client)
+            );
             egui::CollapsingHeader::new(title).id_salt((&host.name, client)).show(ui, |ui| {
                 let more =
                     (queued > first.len()).then(|| format!("and {} more", queued - first.len()));
@@ -389,11 +421,12 @@ fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox
     let publisher = programs.find(|own| {
         own.run == RunState::Running && own.is_online() && snapshot.broker_of(own) == Some(host)
     });
-    let button = controls::fixed_button(ui, 0.0, "Delete", topic.as_str(), publisher.is_some())
-        .on_hover_text("Publish an empty retained message on this topic")
-        .on_disabled_hover_text(
-            "No program is connected to this broker, so none can publish the deletion",
-        );
+    let hint = match publisher {
+        Some(_) => "Publish an empty retained message on this topic",
+        None => "No program is connected to this broker, so none can publish the deletion",
+    };
+    let button = Button::new("Delete").icon(Icon::Trash2).of(topic.as_str()).hint(hint);
+    let button = button.enabled(publisher.is_some()).show(ui);
     if let Some(program) = publisher.filter(|_| button.clicked()) {
         let message = Message::new(topic.clone(), Bytes::new(), QoS::ExactlyOnce, true);
         outbox.send(Command::Message { program: program.name.clone(), message });

@@ -1,8 +1,8 @@
 //! The tree of topics, with the snapshots of simulated worlds.
 
 use super::*;
+use crate::gui::app::test_app::TestApp;
 use crate::gui::fixtures::SimLab;
-use crate::gui::tests::TestApp;
 use crate::system::{Action, NodeName};
 
 const BRIDGE: &str = "bridge_to_broker1";
@@ -55,22 +55,22 @@ fn a_value_says_where_it_is_from_and_can_be_followed_and_deleted() {
         .cut(BRIDGE)
         .click("card1_monitor", 1)
         .act("board1", Action::Restart);
-    let mut app = TestApp::docked(&lab.snapshot());
-    app.click("Larger");
-    for text in [
+    let mut app = TestApp::new(&lab.snapshot());
+    app.click("Give the tabs the whole window");
+    app.expect(&[
         "The brokers differ in 1 of 2 topics",
         "retained, QoS 2, read from disk, over bridge_to_broker1",
         "retained, QoS 2, 00:00:08, over bridge_to_broker1",
-        "waiting in the session of bridge_to_broker1",
-    ] {
-        assert!(app.shows_part(text), "{text}");
-    }
-    app.click_part("waiting for bridge_to_broker1");
+        "2 queued in the session of bridge_to_broker1",
+    ]);
+    let waiting =
+        app.names().into_iter().find(|name| name.contains("queued for bridge_to_broker1"));
+    app.click(&waiting.expect("a queue"));
     assert!(app.shows("sensors/card1, QoS 2: queued"));
-    app.click_part("sensors/card1 at board2: ");
-    assert!(app.shows(
-        "The message of 00:00:08 on sensors/card1 went from card1_monitor to board1 to board2."
-    ));
+    app.click("sensors/card1 at Board 2*");
+    app.expect(&[
+        "The message of 00:00:08 on sensors/card1 went from Card 1 monitor to Board 1 to Board 2.",
+    ]);
     app.click("Delete sensors/card1");
     assert_eq!(app.take_commands(), [publish("card2_monitor", "sensors/card1", "", true)]);
 }
@@ -90,10 +90,10 @@ fn ten_thousand_topics_are_in_branches_and_can_be_filtered() {
     assert_eq!(rows(Choice::default()), 1 + 3, "plant/ is closed, sensors/ is open");
     assert_eq!(rows(Choice { filter: "plant/+/part7".to_owned(), ..Choice::default() }), 1 + 100);
     assert_eq!(rows(Choice { only_differences: true, ..Choice::default() }), 0);
-    let mut app = TestApp::docked(&snapshot);
-    for button in ["Larger", "plant/", "plant/line0/"] {
+    let mut app = TestApp::new(&snapshot);
+    for button in ["Give the tabs the whole window", "plant/", "plant/line0/"] {
         app.click(button);
     }
-    assert!(app.shows_part("plant/line0/part1 at board1: 1"));
+    app.expect(&["plant/line0/part1 at Board 1: 1"]);
     assert!(!app.shows_part("plant/line0/part99 at"), "only visible rows are laid out");
 }

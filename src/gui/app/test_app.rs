@@ -1,0 +1,302 @@
+//! The application without native windows, for tests. They use it by accessible roles and names, with pointer and
+//! keyboard. Behind it are snapshots that the test makes, or a system in simulated time.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, Sender};
+use eframe::Storage;
+use egui::accesskit::Role;
+use egui::{Context, Key, Modifiers, Pos2, Rect, Ui, UiBuilder, Vec2, vec2};
+use egui_kittest::kittest::{NodeT, Queryable};
+use egui_kittest::{Harness, Node};
+
+use super::arrangement::Screen;
+use super::{App, show_window};
+use crate::folder::Folder;
+use crate::gui::boards::program_window::ProgramWindow;
+use crate::gui::widgets::outbox::{AppRequest, Outbox};
+use crate::gui::{Choice, Scenarios, Source, fixtures};
+use crate::run::lesson;
+use crate::run::spec::{HOST, RunSpec};
+use crate::run::timeline::{Controller, Timeline};
+use crate::system::{Command, NodeName};
+use crate::world::Snapshot;
+
+pub(crate) const PHONE: Vec2 = vec2(390.0, 844.0);
+pub(crate) const LAPTOP: Vec2 = vec2(1366.0, 768.0);
+pub(crate) const DESKTOP: Vec2 = vec2(1920.0, 1080.0);
+
+pub(crate) struct TestApp {
+    pub harness: Harness<'static, App>,
+    world: Sender<Arc<Snapshot>>,
+    commands: Receiver<Command>,
+    /// It takes the commands, and makes the snapshots.
+    controller: Option<Controller>,
+}
+
+impl TestApp {
+    /// The Lab as the only window, on a large screen.
+    pub(crate) fn new(snapshot: &Snapshot) -> Self {
+        Self::sized(snapshot, DESKTOP)
+    }
+
+    pub(crate) fn sized(snapshot: &Snapshot, size: Vec2) -> Self {
+        Self::build(snapshot, size, None, |_| {}, App::show)
+    }
+
+    /// The windows as they start on this screen. egui embeds all of them in one.
+    pub(crate) fn on(screen: Screen, snapshot: &Snapshot) -> Self {
+        let separate = |app: &mut App| (app.docked, app.geometries.screen) = (false, Some(screen));
+        Self::build(snapshot, DESKTOP, None, separate, App::show)
+    }
+
+    /// Only the window of this program.
+    pub(crate) fn window(snapshot: &Snapshot, program: &str, size: Vec2) -> Self {
+        let program = NodeName::new(program);
+        let show = move |app: &mut App, ui: &mut Ui| {
+            let (snapshot, clock) = app.latest.as_ref().expect("a snapshot");
+            let window = ProgramWindow::find(snapshot, *clock, &program).expect("a program");
+            show_window(ui, snapshot, &window, &app.outbox);
+        };
+        Self::build(snapshot, size, None, |_| {}, show)
+    }
+
+    /// The Lab with a built-in system or lesson in simulated time.
+    pub(crate) fn playing(name: &str, size: Vec2) -> Self {
+        let folder = Folder::builtin_lesson(name).or_else(|| Folder::builtin(name));
+        Self::playing_files(folder.expect("built in"), size, None)
+    }
+
+    pub(crate) fn playing_files(folder: Folder, size: Vec2, storage: Option<&dyn Storage>) -> Self {
+        let lesson = lesson::read(&folder).ok();
+        let spec = match lesson {
+            Some(_) => lesson::run(folder.clone()),
+            None => RunSpec::new(folder.clone(), 0).with_steps(Vec::new()),
+        };
+        let system = Arc::new(spec.to_system().expect("a correct scenario"));
+        let mut controller = Controller::new(Timeline::new(system, spec).expect("a simulation"));
+        let prepare = |app: &mut App| {
+            app.edit_rules(Source::new(folder, HOST));
+            app.offer(scenarios(), Arc::default());
+            if let Some(lesson) = lesson {
+                app.teach(lesson);
+            }
+        };
+        let mut app = Self::build(&controller.snapshot(), size, storage, prepare, App::show);
+        app.controller = Some(controller);
+        app.frames(4);
+        app
+    }
+
+    fn build(
+        snapshot: &Snapshot,
+        size: Vec2,
+        storage: Option<&dyn Storage>,
+        prepare: impl FnOnce(&mut App),
+        show: impl Fn(&mut App, &mut Ui) + 'static,
+    ) -> Self {
+        let (world, snapshots) = crossbeam_channel::unbounded();
+        let (sender, commands) = crossbeam_channel::unbounded();
+        world.send(Arc::new(snapshot.clone())).expect("the application listens");
+        // The harness makes its own context, so requests wake no window here.
+        let mut app = App::new(snapshots, Outbox::new(&Context::default(), sender), true, storage);
+        prepare(&mut app);
+        let frame = move |ui: &mut Ui, app: &mut App| {
+            app.tick(ui.ctx());
+            // The harness has a margin, and a window has none.
+            let all = ui.ctx().content_rect();
+            let mut ui = ui.new_child(UiBuilder::new().max_rect(all));
+            ui.set_clip_rect(all);
+            show(app, &mut ui);
+        };
+        let harness = fixtures::harness(size).with_max_steps(1).build_ui_state(frame, app);
+        let mut app = Self { harness, world, commands, controller: None };
+        // The program has asked for another size of its window.
+        app.harness.set_size(size);
+        app.frames(3);
+        app
+    }
+
+    /// Runs a fixed number of frames, because a countdown never stops asking for frames.
+    pub(crate) fn frames(&mut self, count: usize) {
+        for _ in 0..count {
+            self.harness.step();
+            if let Some(controller) = &mut self.controller {
+                assert!(controller.execute(self.commands.try_iter()).is_continue());
+                controller.advance(Duration::from_millis(100));
+                self.world.send(Arc::new(controller.snapshot())).expect("the application listens");
+            }
+        }
+    }
+
+    pub(crate) fn update(&mut self, snapshot: &Snapshot) {
+        self.world.send(Arc::new(snapshot.clone())).expect("the application listens");
+        self.frames(4);
+    }
+
+    /// The state of the simulated system.
+    pub(crate) fn snapshot(&mut self) -> Snapshot {
+        self.controller.as_mut().expect("a simulated system").snapshot()
+    }
+
+    pub(crate) fn take_commands(&self) -> Vec<Command> {
+        self.commands.try_iter().collect()
+    }
+
+    /// Offers these scenarios. The result gets the one that the user opens.
+    pub(crate) fn offer(&mut self, scenarios: Scenarios) -> Arc<OnceLock<Choice>> {
+        let next = Arc::default();
+        self.harness.state_mut().offer(scenarios, Arc::clone(&next));
+        self.frames(2);
+        next
+    }
+
+    pub(crate) fn close_window(&mut self, program: &str) {
+        self.harness.state().outbox.request(AppRequest::WindowClosed(NodeName::new(program)));
+        self.frames(2);
+    }
+
+    /// The element with this name that can be clicked; of several, the last one. A name may end with `*`.
+    #[track_caller]
+    pub(crate) fn target<'a>(&'a self, name: &'a str) -> Node<'a> {
+        self.find(name).unwrap_or_else(|| panic!("there is no {name:?} in {:?}", self.names()))
+    }
+
+    pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Node<'a>> {
+        let is_meant = move |own: String| {
+            name.strip_suffix('*').map_or(own == name, |start| own.starts_with(start))
+        };
+        let all = self.harness.query_all_by(move |node| {
+            node.role() != Role::Label && node.label().is_some_and(is_meant)
+        });
+        all.last()
+    }
+
+    #[track_caller]
+    pub(crate) fn place(&self, name: &str) -> Rect {
+        self.target(name).rect()
+    }
+
+    /// Scrolls to the element if that is needed, and clicks it.
+    #[track_caller]
+    pub(crate) fn click(&mut self, name: &str) {
+        if !self.is_visible(name) {
+            self.target(name).scroll_to_me();
+            self.frames(4);
+        }
+        self.target(name).click();
+        self.frames(4);
+    }
+
+    #[track_caller]
+    fn is_visible(&self, name: &str) -> bool {
+        let place = self.place(name);
+        self.harness.ctx.viewport(|own| {
+            let mut all = own.prev_pass.widgets.layers().flat_map(|(_, widgets)| widgets);
+            all.any(|own| own.rect == place && own.interact_rect.contains(place.center()))
+        })
+    }
+
+    #[track_caller]
+    pub(crate) fn click_all(&mut self, names: &[&str]) {
+        for name in names {
+            self.click(name);
+        }
+    }
+
+    /// Clicks a button of the header, or of its menu.
+    #[track_caller]
+    pub(crate) fn choose(&mut self, name: &str) {
+        if self.find(name).is_none() {
+            self.click("Menu");
+        }
+        self.click(name);
+    }
+
+    /// In a small window, the map is one of the tabs.
+    pub(crate) fn show_map(&mut self) {
+        if self.find("Map").is_some() {
+            self.click("Map");
+        }
+    }
+
+    /// Selects a part on the map, so that its details are shown.
+    #[track_caller]
+    pub(crate) fn select(&mut self, part: &str) {
+        let name = format!("Select {part}: *");
+        self.show_map();
+        // The middle of a card may be one of its buttons.
+        self.target(&name).click_accesskit();
+        self.frames(4);
+    }
+
+    /// Replaces the text of a field.
+    #[track_caller]
+    pub(crate) fn write(&mut self, field: &str, text: &str) {
+        self.click(field);
+        self.harness.key_press_modifiers(Modifiers::COMMAND, Key::A);
+        self.target(field).type_text(text);
+        self.frames(2);
+    }
+
+    pub(crate) fn drag(&mut self, from: Pos2, to: Pos2) {
+        self.harness.hover_at(from);
+        self.harness.drag_at(from);
+        self.harness.hover_at(from.lerp(to, 0.5));
+        self.harness.hover_at(to);
+        self.harness.drop_at(to);
+        self.frames(4);
+    }
+
+    pub(crate) fn press(&mut self, key: Key) {
+        self.harness.key_press(key);
+        self.frames(4);
+    }
+
+    /// The names of all elements, and the texts of all labels.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let all = self.harness.query_all_by(|node| node.role() != Role::TextRun);
+        all.filter_map(|node| node.accesskit_node().label().or_else(|| node.value())).collect()
+    }
+
+    /// Whether an element has exactly this name.
+    pub(crate) fn shows(&self, text: &str) -> bool {
+        self.names().iter().any(|name| name == text)
+    }
+
+    pub(crate) fn shows_part(&self, text: &str) -> bool {
+        self.names().iter().any(|name| name.contains(text))
+    }
+
+    /// Fails unless each of these texts is part of a name.
+    #[track_caller]
+    pub(crate) fn expect(&self, texts: &[&str]) {
+        let missing: Vec<_> = texts.iter().filter(|text| !self.shows_part(text)).collect();
+        assert!(missing.is_empty(), "there is no {missing:?} in {:?}", self.names());
+    }
+
+    /// The texts that are painted whole, where they can be seen.
+    pub(crate) fn painted(&self) -> Vec<&str> {
+        let texts = self.harness.output().shapes.iter().filter_map(|clipped| {
+            let egui::Shape::Text(own) = &clipped.shape else { return None };
+            let is_inside = clipped.clip_rect.contains_rect(own.visual_bounding_rect());
+            (is_inside && !own.galley.elided).then(|| own.galley.text())
+        });
+        texts.collect()
+    }
+}
+
+/// The built-in scenarios, and a recent folder that is gone.
+pub(crate) fn scenarios() -> Scenarios {
+    Scenarios {
+        recent: vec!["gone".to_owned()],
+        read: |path| Folder::builtin(path).ok_or_else(|| format!("no folder {path}")),
+        lessons_done: Vec::new(),
+        finish_lesson: |_| {},
+        forget_lessons: || {},
+        choose_folder: None,
+        added_lessons: Vec::new(),
+        open_lesson: |_| {},
+    }
+}

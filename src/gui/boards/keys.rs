@@ -1,0 +1,88 @@
+//! The keys that act on the system from every window: 1 to 6 click a sensor, C cuts or mends a bridge, and R restarts a
+//! part.
+
+use egui::{Event, Key, Ui};
+
+use crate::cable::CableCommand;
+use crate::gui::widgets::dialog;
+use crate::gui::widgets::outbox::Outbox;
+use crate::system::{Action, BridgeName, CableName, Command, NodeName};
+use crate::world::Snapshot;
+use crate::world::snapshot::{CableState, ProgramView, RunState};
+
+const NUMBERS: [Key; 6] = [Key::Num1, Key::Num2, Key::Num3, Key::Num4, Key::Num5, Key::Num6];
+
+/// Whether the user has pressed this key without Ctrl or Alt, and not to type a text. No other window gets it then.
+pub(crate) fn is_pressed(ui: &Ui, wanted: Key) -> bool {
+    if ui.ctx().text_edit_focused() || dialog::is_open(ui) {
+        return false;
+    }
+    ui.input_mut(|input| {
+        let found = input.events.iter().position(|event| {
+            matches!(event, Event::Key { key, pressed: true, repeat: false, modifiers, .. }
+                if *key == wanted && !modifiers.command && !modifiers.ctrl && !modifiers.alt)
+        });
+        found.map(|index| input.events.remove(index)).is_some()
+    })
+}
+
+/// Handles the keys. `node` and `cable` are what the window is about, or what is selected in it. Returns false if R was
+/// pressed without a node.
+pub(crate) fn handle(
+    ui: &Ui,
+    snapshot: &Snapshot,
+    (node, cable): (Option<&NodeName>, Option<&CableName>),
+    outbox: &Outbox,
+) -> bool {
+    for (number, key) in (1..).zip(NUMBERS) {
+        if is_pressed(ui, key)
+            && let Some(command) = click(snapshot, node, number)
+        {
+            outbox.send(command);
+        }
+    }
+    if is_pressed(ui, Key::C) {
+        let first = snapshot.brokers().find_map(|(_, broker)| broker.bridges.first());
+        let first = first.map(|bridge| CableName::new(bridge.name.as_str()));
+        if let Some(cable) = cable.or(first.as_ref()) {
+            cut_or_mend(snapshot, cable, outbox);
+        }
+    }
+    if !is_pressed(ui, Key::R) {
+        return true;
+    }
+    let Some((_, view)) = node.and_then(|node| snapshot.node(node)) else { return false };
+    let action = if view.run().is_alive() { Action::Restart } else { Action::Start };
+    outbox.send(Command::Node { node: view.name().clone(), action });
+    true
+}
+
+/// Cuts a whole cable, or mends one that is cut. Two peers have a bridge in each direction, and both follow.
+pub(crate) fn cut_or_mend(snapshot: &Snapshot, cable: &CableName, outbox: &Outbox) {
+    let opposite = snapshot.system.opposite_bridge(&BridgeName::new(cable.as_str()));
+    let both = [Some(cable.clone()), opposite.map(|bridge| CableName::new(bridge.as_str()))];
+    let mut views =
+        snapshot.cables.iter().filter(|view| both.iter().flatten().any(|own| *own == view.name));
+    let is_whole = views.all(|view| view.state == CableState::Whole);
+    let command = if is_whole { CableCommand::cut() } else { CableCommand::Mend };
+    for cable in both.into_iter().flatten() {
+        outbox.send(Command::Cable { cable, command: command.clone() });
+    }
+}
+
+/// The click for a number: on the sensor that has it as its name. Sensors with other names count from 1, in the program
+/// `preferred` if it has any, and otherwise through the whole system.
+fn click(snapshot: &Snapshot, preferred: Option<&NodeName>, number: u8) -> Option<Command> {
+    let all = snapshot.programs().flat_map(|(_, program)| {
+        program.state.own_sensors.iter().map(move |sensor| (program, &sensor.name))
+    });
+    let all: Vec<_> = all.collect();
+    let own: Vec<_> = all.iter().copied().filter(|(own, _)| Some(&own.name) == preferred).collect();
+    let numbered = own.iter().chain(&all).find(|(_, sensor)| sensor.number() == Some(number));
+    let counted = if own.is_empty() { &all } else { &own };
+    let counted = counted.get(usize::from(number) - 1).filter(|(_, own)| own.number().is_none());
+    let is_near = |(program, _): &&(&ProgramView, _)| Some(&program.name) == preferred;
+    let (program, sensor) = counted.filter(is_near).or(numbered).or(counted)?;
+    (program.run == RunState::Running)
+        .then(|| Command::Toggle { program: program.name.clone(), sensor: (*sensor).clone() })
+}

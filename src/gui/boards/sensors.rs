@@ -1,0 +1,123 @@
+//! The window of a program with sensors: its own as buttons, and below them those that it received, under the name of
+//! their board. It shows the totals and these captions at every size, and knows only its [`ProgramWindow`].
+
+use egui::{Align2, ScrollArea, Ui, pos2, vec2};
+
+use super::program_window::{self, ProgramWindow};
+use super::sensor::SensorFace;
+use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::text::{how_many, times};
+use crate::gui::widgets::tokens::{Sizes, space};
+use crate::gui::widgets::{controls, names, text, theme};
+use crate::program::SensorState;
+use crate::system::Command;
+use crate::world::snapshot::ProgramView;
+
+/// The greatest height of a sensor, in points.
+const MAX_HEIGHT: f32 = 200.0;
+/// The least width of a sensor, in points. Three of them fit into the narrowest window.
+const MIN_WIDTH: f32 = 88.0;
+const IN_A_ROW: usize = 3;
+
+/// The sensors of one board; without a board, those of the program itself.
+type Group<'a> = (Option<&'a str>, Vec<&'a SensorState>);
+
+fn groups(program: &ProgramView) -> Vec<Group<'_>> {
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    for sensor in program.state.own_sensors.iter().chain(&program.state.remote_sensors) {
+        match groups.iter_mut().find(|(board, _)| *board == sensor.of.as_deref()) {
+            Some((_, sensors)) => sensors.push(sensor),
+            None => groups.push((sensor.of.as_deref(), vec![sensor])),
+        }
+    }
+    groups
+}
+
+/// How many rows of sensors there are, and the height of the captions and gaps between them.
+fn rows(groups: &[Group<'_>], in_a_row: usize, sizes: Sizes) -> (f32, f32) {
+    let rows = times(groups.iter().map(|(_, sensors)| sensors.len().div_ceil(in_a_row)).sum());
+    let captions = times(groups.iter().filter(|(board, _)| board.is_some()).count());
+    (rows, captions * (sizes.small + space::S) + (rows - 1.0) * space::XS)
+}
+
+/// The least height in which a program shows all its sensors, or its numbers; in points.
+pub(crate) fn least_height(program: &ProgramView, sizes: Sizes) -> f32 {
+    let groups = groups(program);
+    if groups.is_empty() {
+        return program.setup.facts.window.least.1.into();
+    }
+    let (rows, between) = rows(&groups, IN_A_ROW, sizes);
+    sizes.control + sizes.line() + 2.0 * space::XS + between + rows * SensorFace::height(sizes, 3)
+}
+
+/// Shows the program in all of `ui`.
+pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    let (sizes, groups) = (theme::sizes(ui), groups(window.program));
+    program_window::head(ui, window, outbox);
+    let all = ui.available_rect_before_wrap();
+    let (body, totals) = all.split_top_bottom_at_y(all.bottom() - sizes.line());
+    let body = body.with_max_y(body.bottom() - space::XS);
+    let in_a_row = how_many(body.width() + space::XS, MIN_WIDTH + space::XS).min(IN_A_ROW);
+    let (rows, between) = rows(&groups, in_a_row, sizes);
+    let least = SensorFace::height(sizes, 3);
+    // Room for a note is kept free, so that the sensors do not move when one comes.
+    let for_notes = (body.height() - between - rows * least).clamp(0.0, 2.0 * sizes.line());
+    let height = ((body.height() - between - for_notes) / rows).floor().clamp(least, MAX_HEIGHT);
+    controls::show_in(ui, "sensors", body, |ui| {
+        ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0).show(ui, |ui| {
+            for (board, sensors) in &groups {
+                if let Some(board) = board {
+                    caption(ui, window, board, sensors);
+                }
+                for row in sensors.chunks(in_a_row) {
+                    show_row(ui, window, row, (sensors.len().min(in_a_row), height), outbox);
+                }
+            }
+            program_window::show_notes(ui, &program_window::notes(window));
+        });
+    });
+    program_window::totals(ui, window, totals);
+}
+
+/// "Received from Board 1".
+fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&SensorState]) {
+    let (palette, sizes) = (theme::palette(ui), theme::sizes(ui));
+    let board = text::capitalized(&names::board(&window.snapshot.system, board));
+    let (texts, colour) = if sensors.iter().any(|sensor| window.old_since(sensor).is_some()) {
+        let old =
+            ["Received from", "From"].map(|from| format!("{from} {board}: may be out of date"));
+        (old.to_vec(), palette.warn)
+    } else {
+        (vec![format!("Received from {board}")], palette.weak)
+    };
+    let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.small + space::XS));
+    let galley = text::longest(ui.painter(), &texts, sizes.small_font(), rect.width());
+    text::put(ui.painter(), rect.left_bottom(), Align2::LEFT_BOTTOM, galley, colour);
+    program_window::label(ui, id, rect, &texts[0]);
+}
+
+fn show_row(
+    ui: &mut Ui,
+    window: &ProgramWindow<'_>,
+    sensors: &[&SensorState],
+    (columns, height): (usize, f32),
+    outbox: &Outbox,
+) {
+    let (id, row) = ui.allocate_space(vec2(ui.available_width(), height));
+    let step = (row.width() + space::XS) / times(columns);
+    for (index, sensor) in sensors.iter().enumerate() {
+        let corner = pos2(row.left() + step * times(index), row.top());
+        let rect = egui::Rect::from_min_size(corner, vec2(step - space::XS, height));
+        let face = SensorFace {
+            sensor,
+            clock: window.clock,
+            old_since: window.old_since(sensor),
+            runs: true,
+            sizes: theme::sizes(ui),
+        };
+        if face.show(ui, id.with(index), rect, &face.label()).clicked() {
+            let (program, sensor) = (window.program.name.clone(), sensor.name.clone());
+            outbox.send(Command::Toggle { program, sensor });
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The list of lessons, grouped by subject, with a mark at those that were finished and at the next one.
+
+use egui::Ui;
+use lucide_icons::Icon;
+
+use super::chooser::Scenarios;
+use crate::conf::builtin;
+use crate::conf::scenario::lesson::LESSON_FILE;
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{controls, dialog, theme};
+
+/// The two halves of the list.
+const HALVES: [&str; 2] = ["One broker", "Bridges between brokers"];
+
+/// Each subject with its half and its first lesson. The others follow in the order of [`builtin::LESSONS`].
+const SUBJECTS: [(usize, &str, &str); 5] = [
+    (0, "Messages and topics", "first-message"),
+    (0, "QoS and sessions", "lower-qos"),
+    (0, "Sharing a broker", "shared-work"),
+    (1, "What a bridge forwards", "whose-in"),
+    (1, "What can go wrong", "both-wrote"),
+];
+
+#[derive(Debug, Default)]
+pub(super) struct Lessons {
+    /// The half that a phone shows.
+    half: usize,
+}
+
+#[derive(Debug)]
+pub(super) enum LessonChoice {
+    BuiltIn(&'static str),
+    /// One that a teacher has added to the page.
+    Added(String),
+    /// Forget all progress.
+    Afresh,
+}
+
+impl Lessons {
+    pub(super) fn show(&mut self, ui: &mut Ui, scenarios: &Scenarios) -> Option<LessonChoice> {
+        let is_narrow = ui.available_width() < NARROW;
+        controls::remark(
+            ui,
+            "Predict what happens, watch it, and see why. Each takes about 5 minutes.",
+        );
+        if is_narrow {
+            ui.horizontal(|ui| button::choices(ui, &mut self.half, HALVES.into_iter().enumerate()));
+        }
+        let chosen = dialog::scrolled(ui, 1.0, |ui| {
+            let added = show_added(ui, &scenarios.added_lessons);
+            if is_narrow {
+                return show_half(ui, self.half, &scenarios.lessons_done).or(added);
+            }
+            ui.spacing_mut().item_spacing.x = space::XL;
+            ui.columns(HALVES.len(), |columns| {
+                let halves = columns.iter_mut().enumerate().map(|(half, ui)| {
+                    ui.label(theme::bold(HALVES[half]).size(theme::sizes(ui).text + 1.0));
+                    show_half(ui, half, &scenarios.lessons_done)
+                });
+                halves.fold(added, Option::or)
+            })
+        });
+        let afresh = Button::quiet("Forget my progress").icon(Icon::Eraser);
+        let afresh = afresh.hint("For the next learner: no lesson is begun or finished then");
+        afresh.clicked(ui).then_some(LessonChoice::Afresh).or(chosen)
+    }
+}
+
+fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
+    if !names.is_empty() {
+        ui.label(theme::bold("From your teacher"));
+    }
+    let clicked =
+        names.iter().filter(|name| Button::item(*name).icon(Icon::GraduationCap).clicked(ui));
+    clicked.fold(None, |_, name| Some(LessonChoice::Added(name.clone())))
+}
+
+fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> {
+    let is_done = |name: &str| done.iter().any(|done| done == name);
+    let next = builtin::LESSONS.iter().map(|(name, _)| *name).find(|name| !is_done(name));
+    let (mut chosen, mut is_shown) = (None, false);
+    ui.spacing_mut().item_spacing.y = 0.0;
+    for (number, (name, files)) in (1..).zip(builtin::LESSONS) {
+        if let Some((own, subject, _)) = SUBJECTS.iter().find(|(.., first)| first == name) {
+            is_shown = *own == half;
+            if is_shown {
+                ui.add_space(space::S);
+                controls::remark(ui, *subject);
+                ui.add_space(space::XS);
+            }
+        }
+        let text = files.iter().find(|(file, _)| *file == LESSON_FILE).map(|(_, text)| *text);
+        let title = text.and_then(|text| text.lines().next()?.strip_prefix("# ")).unwrap_or(name);
+        let (icon, remark) = match (is_done(name), next == Some(name)) {
+            (true, _) => (Icon::CircleCheck, "finished"),
+            (false, true) => (Icon::CirclePlay, "next"),
+            (false, false) => (Icon::Circle, ""),
+        };
+        if is_shown
+            && Button::item(format!("{number}. {title}")).icon(icon).remark(remark).clicked(ui)
+        {
+            chosen = Some(LessonChoice::BuiltIn(name));
+        }
+    }
+    chosen
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_second_half_has_the_lessons_with_more_than_one_broker() {
+        let mut half = None;
+        for (name, files) in builtin::LESSONS {
+            half =
+                SUBJECTS.iter().find(|(.., first)| first == name).map(|(half, ..)| *half).or(half);
+            let brokers =
+                files.iter().filter(|(file, _)| crate::conf::paths::is_conf(file.as_ref())).count();
+            assert_eq!(half, Some(usize::from(brokers > 1)), "{name}");
+        }
+    }
+}

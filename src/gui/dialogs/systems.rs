@@ -1,0 +1,271 @@
+//! The list of systems that can be opened: the user's own folder, unsaved work, the last folders, and the built-in systems.
+
+use std::sync::Arc;
+
+use egui::{Align2, Key, Rect, Role, Sense, Stroke, StrokeKind, Ui, WidgetInfo, vec2};
+use lucide_icons::Icon;
+
+use super::chooser::{Mode, Scenarios};
+use super::drafts;
+use super::folder_picker::FolderPicker;
+use crate::conf::builtin;
+use crate::conf::scenario::lesson::LESSON_FILE;
+use crate::folder::{Folder, draft_time};
+use crate::gui::map::Picture;
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::controls::typed_path;
+use crate::gui::widgets::text::{how_many, times};
+use crate::gui::widgets::tokens::{radius, space};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
+use crate::run::lesson;
+use crate::run::spec::RunSpec;
+use crate::saving::save;
+use crate::system::System;
+use crate::world::sim::World;
+
+/// The size of a picture, and the least width of a card; in points.
+const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
+const CARD_WIDTH: f32 = 380.0;
+
+#[derive(Debug)]
+pub(super) struct Systems {
+    cards: Vec<Card>,
+    mode: Mode,
+    /// The path that the user has typed.
+    folder: String,
+    picker: FolderPicker,
+    /// The last folders and the unsaved systems, each with the name of an unsaved one.
+    recent: Vec<(String, Option<String>)>,
+    /// The unsaved system whose *Discard* was clicked once.
+    doomed: Option<String>,
+    /// Why the folder cannot be opened.
+    error: Option<String>,
+}
+
+/// A built-in system.
+#[derive(Debug)]
+struct Card {
+    name: &'static str,
+    system: Arc<System>,
+    picture: Picture,
+}
+
+/// What the user knows an unsaved system by; none if the path is that of another folder.
+pub(super) fn draft_label(scenarios: &Scenarios, path: &str) -> Option<String> {
+    if IN_BROWSER {
+        return Some(path.to_owned());
+    }
+    let time = draft_time(path.as_ref())?;
+    Some(drafts::label(&(scenarios.read)(path).ok()?, &time))
+}
+
+/// The path of a folder, and how it is opened, if its files have no mistakes.
+pub(super) fn check(
+    scenarios: &Scenarios,
+    typed: &str,
+    mode: Mode,
+) -> Result<(String, Mode), String> {
+    let path = typed_path(typed).display().to_string();
+    let folder = (scenarios.read)(&path)?;
+    System::build(&folder.name, folder.open("lab").map_err(|error| error.to_string())?)?;
+    let is_lesson = folder.files.contains_key(LESSON_FILE) && lesson::read(&folder).is_ok();
+    Ok((path, if is_lesson { Mode::Lesson } else { mode }))
+}
+
+impl Systems {
+    pub(super) fn new(scenarios: &Scenarios, discarded: &[String]) -> Self {
+        let cards = builtin::NAMES.iter().filter_map(|name| {
+            let system = Arc::new(RunSpec::new(Folder::builtin(name)?, 1).to_system().ok()?);
+            let picture =
+                Picture::of(&World::with_fixed_latency(Arc::clone(&system), 1).ok()?.snapshot());
+            Some(Card { name, system, picture })
+        });
+        let recent = scenarios.recent.iter().filter(|path| !discarded.contains(path));
+        Self {
+            cards: cards.collect(),
+            mode: if IN_BROWSER { Mode::Simulated } else { Mode::Real },
+            folder: String::new(),
+            picker: FolderPicker::default(),
+            recent: recent.map(|path| (path.clone(), draft_label(scenarios, path))).collect(),
+            doomed: None,
+            error: None,
+        }
+    }
+
+    /// Shows why a folder cannot be opened.
+    pub(super) fn refuse(&mut self, path: &str, why: String) {
+        (self.folder, self.error) = (path.to_owned(), Some(why));
+    }
+
+    /// Returns what the user chooses. Unsaved systems that the user discards are added to `discarded`.
+    pub(super) fn show(
+        &mut self,
+        ui: &mut Ui,
+        scenarios: &Scenarios,
+        discarded: &mut Vec<String>,
+    ) -> Option<(String, Mode)> {
+        if !IN_BROWSER {
+            ui.horizontal_wrapped(|ui| {
+                button::choices(
+                    ui,
+                    &mut self.mode,
+                    [(Mode::Real, "Real time"), (Mode::Simulated, "Simulated time")],
+                );
+                let about = match self.mode {
+                    Mode::Real => "Real brokers on ports of this machine",
+                    Mode::Simulated | Mode::Lesson => "Pause, step, and go back in time",
+                };
+                ui.add(egui::Label::new(egui::RichText::new(about).weak()).extend());
+            });
+        }
+        dialog::scrolled(ui, 0.0, |ui| {
+            ui.label(theme::bold("Your files"));
+            let own = self.show_own(ui, scenarios).or(self.show_recent(ui, discarded));
+            if let Some(error) = &self.error {
+                dialog::error(ui, error);
+            }
+            ui.add_space(space::XS);
+            ui.label(theme::bold("Built-in systems"));
+            let built_in = self.show_cards(ui).map(|name| (name.to_owned(), self.mode));
+            let Some(path) = own else { return built_in };
+            if scenarios.choose_folder.is_some() || path == builtin::EMPTY {
+                return Some((path, self.mode));
+            }
+            check(scenarios, &path, self.mode).map_err(|why| self.refuse(&path, why)).ok()
+        })
+    }
+
+    /// The ways to a folder, and to an empty system. Returns the path that the user chooses.
+    fn show_own(&mut self, ui: &mut Ui, scenarios: &Scenarios) -> Option<String> {
+        let mut chosen = match self.picker.poll() {
+            Some(Ok(path)) => Some(path.display().to_string()),
+            Some(Err(why)) => self.error.replace(why).and(None),
+            None => None,
+        };
+        ui.horizontal_wrapped(|ui| {
+            let choose = Button::primary("Choose a folder…").icon(Icon::FolderOpen);
+            if choose.enabled(!self.picker.is_open()).clicked(ui) {
+                match scenarios.choose_folder {
+                    Some(choose) => choose(),
+                    None => self.picker.open(ui.ctx()),
+                }
+            }
+            let hint = "A map without boards. You add them, their sensors and the bridges.";
+            if Button::new("New system").icon(Icon::Plus).hint(hint).clicked(ui) {
+                chosen = Some(builtin::EMPTY.to_owned());
+            }
+            if scenarios.choose_folder.is_none() {
+                let edit = controls::field(
+                    ui,
+                    &mut self.folder,
+                    250.0,
+                    "or type a path",
+                    "Folder to open",
+                );
+                let has_folder = !self.folder.trim().is_empty();
+                let is_entered =
+                    edit.lost_focus() && ui.input(|input| input.key_pressed(Key::Enter));
+                if Button::new("Open").of("the path").enabled(has_folder).clicked(ui)
+                    || has_folder && is_entered
+                {
+                    chosen = Some(self.folder.clone());
+                }
+            }
+        });
+        let private = if IN_BROWSER { " The files do not leave this browser." } else { "" };
+        controls::remark(
+            ui,
+            format!(
+                "A folder needs config files or a scenario.toml. You can also drop it on this window.{private}"
+            ),
+        );
+        chosen
+    }
+
+    /// The last folders and the unsaved systems. Returns the one that is chosen.
+    fn show_recent(&mut self, ui: &mut Ui, discarded: &mut Vec<String>) -> Option<String> {
+        let mut chosen = None;
+        for (path, label) in self.recent.clone() {
+            let is_sure = self.doomed.as_ref() == Some(&path);
+            let discard = label.as_ref().map(|label| {
+                let button = Button::new("Discard for good").icon(Icon::Trash2);
+                if is_sure { button } else { Button::symbol(Icon::Trash2, "Discard") }.of(label)
+            });
+            ui.horizontal(|ui| {
+                let width = ui.available_width()
+                    - discard.as_ref().map_or(0.0, |own| own.size(ui).x + space::S);
+                let icon = if label.is_some() { Icon::FilePen } else { Icon::Folder };
+                let item = Button::item(label.as_ref().unwrap_or(&path)).icon(icon);
+                let item = ui.scope(|ui| {
+                    ui.set_width(width);
+                    item.clicked(ui)
+                });
+                chosen = item.inner.then(|| path.clone()).or(chosen.take());
+                if discard.is_some_and(|discard| discard.clicked(ui)) {
+                    self.doomed = Some(path.clone());
+                    if is_sure {
+                        save::forget(path.as_ref());
+                        self.recent.retain(|(other, _)| *other != path);
+                        discarded.push(path.clone());
+                    }
+                }
+            });
+        }
+        chosen
+    }
+
+    /// Returns the name of the built-in system that is chosen.
+    fn show_cards(&self, ui: &mut Ui) -> Option<&'static str> {
+        let (mut chosen, columns) = (None, how_many(ui.available_width(), CARD_WIDTH));
+        let step = (ui.available_width() - space::S) / times(columns);
+        for row in self.cards.chunks(columns) {
+            let texts: Vec<_> =
+                row.iter().map(|card| card.description(ui, step - space::S)).collect();
+            let height = texts.iter().map(|text| text.size().y).fold(0.0, f32::max)
+                + theme::sizes(ui).line();
+            let (_, all) =
+                ui.allocate_space(vec2(ui.available_width(), height.max(PICTURE.y) + space::XL));
+            for (index, (card, text)) in row.iter().zip(texts).enumerate() {
+                let rect = Rect::from_min_size(
+                    all.min + vec2(step * times(index), 0.0),
+                    vec2(step - space::S, all.height()),
+                );
+                chosen = card.show(ui, rect, text).then_some(card.name).or(chosen);
+            }
+        }
+        chosen
+    }
+}
+
+impl Card {
+    fn description(&self, ui: &Ui, width: f32) -> Arc<egui::Galley> {
+        let (font, colour) = (theme::sizes(ui).small_font(), theme::palette(ui).weak);
+        ui.painter().layout(
+            self.system.description.clone(),
+            font,
+            colour,
+            width - PICTURE.x - space::XL,
+        )
+    }
+
+    /// Returns whether the user chooses it.
+    fn show(&self, ui: &Ui, rect: Rect, description: Arc<egui::Galley>) -> bool {
+        let (palette, sizes, painter) = (theme::palette(ui), theme::sizes(ui), ui.painter());
+        let response = ui.interact(rect, ui.scope_id().with(self.name), Sense::click());
+        response.widget_info(|| {
+            WidgetInfo::labeled(Role::Button, true, format!("Open {}", self.system.title))
+        });
+        if response.gained_focus() {
+            response.scroll_to_me(None);
+        }
+        let edge = if response.hovered() { palette.accent } else { palette.edge };
+        painter.rect_stroke(rect, radius::M, Stroke::new(1.0, edge), StrokeKind::Inside);
+        self.picture.paint(ui, Rect::from_min_size(rect.min + vec2(space::XS, space::M), PICTURE));
+        let corner = rect.min + vec2(PICTURE.x + space::M, space::M);
+        let title =
+            text::line(painter, &self.system.title, sizes.bold_font(), rect.right() - corner.x);
+        text::put(painter, corner, Align2::LEFT_TOP, title, palette.text);
+        painter.galley(corner + vec2(0.0, sizes.line()), description, palette.weak);
+        response.on_hover_cursor(egui::CursorIcon::PointingHand).clicked()
+    }
+}

@@ -1,0 +1,264 @@
+//! The header of the Lab: the title, the verdict, the main buttons, and the menu with all others.
+
+use egui::{Align2, Rect, ThemePreference, Ui};
+use lucide_icons::Icon;
+
+use super::regions::paint_bar;
+use super::{Lab, LabRequest, Now, demo, findings};
+use crate::gui::build::SaveAction;
+use crate::gui::dialogs::why_restore::{self, WhyRestore};
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::outbox::AppRequest;
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{IN_BROWSER, text, theme};
+
+/// The room that the verdict needs at most, in points. The buttons lose their words before they come nearer.
+const VERDICT_WIDTH: f32 = 300.0;
+const MENU_WIDTH: f32 = 270.0;
+
+/// What a button of the header or of its menu does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Entry {
+    Demo,
+    Reset,
+    AddBoard,
+    Open,
+    Lessons,
+    Enlarge,
+    Undo(bool),
+    Save(SaveAction),
+    Share,
+    Why,
+    StoredData,
+    ArrangeMap,
+    ToggleWindows,
+    ArrangeWindows,
+    Help,
+}
+
+/// An entry with its icon, its text, and its hint or its key.
+type Item = (Entry, Icon, &'static str, &'static str);
+
+impl Lab {
+    pub(super) fn header(&mut self, ui: &Ui, rect: Rect, now: Now<'_>) -> Option<LabRequest> {
+        let (palette, sizes, snapshot) = (theme::palette(ui), theme::sizes(ui), now.snapshot);
+        paint_bar(ui, rect, palette.card, rect.bottom() - 0.5);
+        let (id, is_narrow) = (ui.scope_id().with("header"), rect.width() < NARROW);
+        let room = rect.with_min_x(rect.left() + space::L).with_max_x(rect.right() - space::S);
+        let title =
+            text::line(ui.painter(), &snapshot.system.title, sizes.heading_font(), f32::INFINITY);
+        let mut shown = self.main_items(ui, now);
+        let hidden =
+            shown.extract_if(.., |(entry, ..)| is_narrow && *entry != Entry::Lessons).collect();
+        let buttons = |with_text: bool| -> Vec<_> {
+            let all = shown.iter().map(|(entry, icon, text, hint)| {
+                let button = Button::quiet(*text).hint(*hint);
+                let button = match entry {
+                    // Its text is as small as an icon.
+                    Entry::Enlarge => button,
+                    _ => button.icon(*icon).with_text(with_text),
+                };
+                button.enabled(*entry != Entry::Demo || demo::can_play(snapshot))
+            });
+            all.chain([Button::symbol(Icon::Menu, "Menu")]).collect()
+        };
+        let badges = if self.is_teaching() { 0.0 } else { VERDICT_WIDTH };
+        let free = room.width() - title.size().x - badges - 2.0 * space::XL;
+        let buttons = buttons(button::row_width(ui, &buttons(true)) <= free);
+        let mut left = room.with_max_x(room.right() - button::row_width(ui, &buttons) - space::S);
+        // On a phone, the verdict matters more than the title.
+        if !is_narrow || self.is_teaching() {
+            let width = (left.width() - badges).max(left.width() / 3.0);
+            let title =
+                text::line(ui.painter(), &snapshot.system.title, sizes.heading_font(), width);
+            let place = text::put(
+                ui.painter(),
+                left.left_center(),
+                Align2::LEFT_CENTER,
+                title,
+                palette.text,
+            );
+            ui.interact(place, id.with("title"), egui::Sense::hover()).on_hover_text(
+                match &snapshot.run_status {
+                    None => format!("Data folder: {}", snapshot.data.display()),
+                    Some(run) => format!("Simulated time, seed {}: no data is saved", run.seed),
+                },
+            );
+            left.min.x = place.right() + space::L;
+        }
+        // They would tell a lesson's result before the messages do, and in other words.
+        if !self.is_teaching() {
+            let for_findings =
+                if snapshot.system.findings.is_empty() { 0.0 } else { sizes.control + space::S };
+            let verdict = self.verdict(ui, left.with_max_x(left.right() - for_findings), snapshot);
+            findings::show(
+                ui,
+                left.with_min_x(verdict.right() + space::S),
+                &snapshot.system.findings,
+            );
+        }
+        let responses = button::row_at_right(ui, id, room, buttons);
+        let clicked = shown.iter().zip(&responses).find(|(_, response)| response.clicked());
+        let in_menu = responses
+            .last()
+            .and_then(|menu| button::menu(menu, MENU_WIDTH, |ui| self.menu(ui, hidden, now)));
+        let entry = clicked.map(|((entry, ..), _)| *entry).or(in_menu.flatten())?;
+        self.carry_out(ui, entry, now)
+    }
+
+    /// The buttons that are in the header if it has room.
+    fn main_items(&self, ui: &Ui, now: Now<'_>) -> Vec<Item> {
+        let (is_lab, can_open) = (!self.is_teaching(), self.chooser.is_available());
+        let (size_icon, size_text) = if theme::is_enlarged(ui.ctx()) {
+            (Icon::AArrowDown, "A−")
+        } else {
+            (Icon::AArrowUp, "A+")
+        };
+        let reset = "Return to the original files, state and layout. This can be undone.";
+        let all = [
+            (
+                is_lab && !now.snapshot.system.steps.is_empty(),
+                (Entry::Demo, Icon::Play, "Play demo", "Play the scenario's script, step by step"),
+            ),
+            (is_lab, (Entry::Reset, Icon::Undo2, "Reset", reset)),
+            (is_lab && self.rules.can_build(), (Entry::AddBoard, Icon::Plus, "Add board", "")),
+            (
+                can_open,
+                (Entry::Open, Icon::FolderOpen, "Open", "Open another system instead of this one"),
+            ),
+            (
+                can_open,
+                (
+                    Entry::Lessons,
+                    Icon::GraduationCap,
+                    "Lessons",
+                    "Short lessons about MQTT and bridges",
+                ),
+            ),
+            (
+                theme::can_enlarge(ui.ctx()),
+                (
+                    Entry::Enlarge,
+                    size_icon,
+                    size_text,
+                    "The size for a projector, or the normal one",
+                ),
+            ),
+        ];
+        all.into_iter().filter_map(|(is_shown, item)| is_shown.then_some(item)).collect()
+    }
+
+    /// The groups of the menu.
+    fn menu_items(&self, now: Now<'_>) -> [Vec<Item>; 2] {
+        let is_lab = !self.is_teaching();
+        let (can_build, has_windows) = (is_lab && self.rules.can_build(), is_lab && !IN_BROWSER);
+        let windows = if now.is_only_window { "Separate windows" } else { "One window" };
+        let files = vec![
+            (is_lab, (Entry::Undo(true), Icon::Undo2, "Undo", "Ctrl+Z")),
+            (is_lab, (Entry::Undo(false), Icon::Redo2, "Redo", "Ctrl+Y")),
+            (can_build, (Entry::Save(SaveAction::Save), Icon::Save, "Save", "Ctrl+S")),
+            (can_build, (Entry::Save(SaveAction::SaveAs), Icon::FolderPlus, "Save as…", "")),
+            (can_build, (Entry::Save(SaveAction::Machines), Icon::Server, "Real machines…", "")),
+            (can_build, (Entry::Share, Icon::Link, "Copy link", "")),
+        ];
+        let others = vec![
+            (
+                is_lab && WhyRestore::fits(&now.snapshot.system),
+                (Entry::Why, Icon::Lightbulb, why_restore::TITLE, ""),
+            ),
+            (
+                now.snapshot.run_status.is_none(),
+                (Entry::StoredData, Icon::Database, "Stored data…", ""),
+            ),
+            (is_lab, (Entry::ArrangeMap, Icon::LayoutGrid, "Arrange the map", "")),
+            (has_windows, (Entry::ToggleWindows, Icon::AppWindow, windows, "F9")),
+            (
+                has_windows && !now.is_only_window,
+                (Entry::ArrangeWindows, Icon::LayoutDashboard, "Arrange the windows", ""),
+            ),
+            (true, (Entry::Help, Icon::Keyboard, "Help and keys", "?")),
+        ];
+        [files, others].map(|all| {
+            all.into_iter().filter_map(|(is_shown, item)| is_shown.then_some(item)).collect()
+        })
+    }
+
+    /// Shows the menu. `hidden` are the main buttons for which the header has no room.
+    fn menu(&self, ui: &mut Ui, hidden: Vec<Item>, now: Now<'_>) -> Option<Entry> {
+        let mut chosen = None;
+        let hidden =
+            hidden.into_iter().map(|(entry, icon, text, _)| (entry, icon, text, "")).collect();
+        for group in
+            [hidden].into_iter().chain(self.menu_items(now)).filter(|own: &Vec<_>| !own.is_empty())
+        {
+            for (entry, icon, text, key) in group {
+                let item = Button::item(text).icon(icon).remark(if theme::sizes(ui).is_touch() {
+                    ""
+                } else {
+                    key
+                });
+                let item = match entry {
+                    Entry::Undo(is_undo) => {
+                        let what = self.next_step(is_undo);
+                        item.enabled(what.is_some()).hint(what.unwrap_or_default().to_owned())
+                    }
+                    Entry::Demo => item.enabled(demo::can_play(now.snapshot)),
+                    _ => item,
+                };
+                chosen = item.clicked(ui).then_some(entry).or(chosen);
+            }
+            ui.add(egui::Separator::default().spacing(space::S));
+        }
+        ui.horizontal(|ui| {
+            let mut theme = ui.ctx().options(|options| options.theme_preference);
+            let all = [
+                (ThemePreference::System, "System"),
+                (ThemePreference::Light, "Light"),
+                (ThemePreference::Dark, "Dark"),
+            ];
+            if button::choices(ui, &mut theme, all) {
+                ui.ctx().set_theme(theme);
+                // The application then repaints the other windows.
+                ui.ctx().request_repaint();
+            }
+        });
+        chosen
+    }
+
+    fn carry_out(&mut self, ui: &Ui, entry: Entry, now: Now<'_>) -> Option<LabRequest> {
+        let Now { snapshot, outbox, .. } = now;
+        match entry {
+            Entry::Demo => self.play_demo(now),
+            Entry::Reset => self.reset(ui, now),
+            Entry::AddBoard => self.rules.open_new_board(),
+            Entry::Open => self.chooser.open(),
+            Entry::Lessons => self.chooser.open_lessons(),
+            Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
+            Entry::Undo(is_undo) => self.step(ui, is_undo, now),
+            Entry::Save(action) => self.rules.save(action),
+            Entry::Share if snapshot.run_status.is_some() => self.save_run.open(outbox),
+            Entry::Share => {
+                match self.rules.link() {
+                    Ok(link) => {
+                        ui.ctx().copy_text(link);
+                        self.line.confirm(ui, "Copied a link that opens this system in a browser, without its passwords.");
+                    }
+                    Err(why) => self.line.failure = Some(why),
+                }
+            }
+            Entry::Why => self.why_restore = Some(WhyRestore::new(snapshot, None)),
+            Entry::StoredData => self.fresh_start.open(),
+            Entry::ArrangeMap => {
+                self.map.rearrange(None);
+                self.line.confirm(ui, "Arranged the map.");
+            }
+            Entry::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
+            Entry::ArrangeWindows => {
+                self.line.confirm(ui, "Moved the windows to their first places.");
+                return Some(LabRequest::Arrange);
+            }
+            Entry::Help => self.shows_help = true,
+        }
+        None
+    }
+}

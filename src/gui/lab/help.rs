@@ -1,0 +1,45 @@
+//! The dialog that describes the system and lists the keys.
+
+use egui::{Label, Ui};
+
+use crate::gui::widgets::{IN_BROWSER, dialog, theme};
+use crate::system::System;
+
+const KEYS: [(&str, &str); 9] = [
+    ("1 to 6", "Click a sensor"),
+    ("C", "Cut or mend the selected bridge, or else the first one"),
+    ("R", "Restart the selected part, or the program of a window"),
+    ("S", "Replay the last message slowly"),
+    ("Ctrl+Z, Y", "Undo the last change of the system, or redo it"),
+    ("Ctrl+S", "Save the system"),
+    ("Ctrl+C, V", "Copy the selected board, or add the copy"),
+    ("Up, Down", "Select the previous or the next packet"),
+    ("?", "Show this list"),
+];
+
+const DESKTOP_KEYS: [(&str, &str); 2] = [
+    ("F5", "Switch to the size for a projector, and back"),
+    ("F9", "Switch between one window and separate ones"),
+];
+
+/// Returns whether it stays open.
+pub(super) fn show(ui: &Ui, system: &System) -> bool {
+    let shown = dialog::show(ui, &system.title, dialog::SMALL + 60.0, |ui| {
+        dialog::scrolled(ui, 0.0, |ui| {
+            ui.add(Label::new(&system.description).wrap());
+            ui.separator();
+            for (key, text) in
+                KEYS.into_iter().chain(DESKTOP_KEYS.into_iter().filter(|_| !IN_BROWSER))
+            {
+                ui.horizontal_top(|ui| {
+                    ui.scope(|ui| {
+                        ui.set_width(theme::sizes(ui).text * 6.0);
+                        ui.label(theme::bold(key));
+                    });
+                    ui.add(Label::new(text).wrap());
+                });
+            }
+        });
+    });
+    !shown.is_closed
+}

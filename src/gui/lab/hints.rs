@@ -1,0 +1,124 @@
+//! What the line at the bottom tells a user who has just started: unsaved work, what was found in a folder, and two hints
+//! that go away when they were followed.
+
+use lucide_icons::Icon;
+
+use super::demo::can_play;
+use super::notice::Notice;
+use super::notice_line::Action;
+use crate::cable::CableCommand;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::names;
+use crate::program::Origin;
+use crate::trace::Event;
+use crate::world::Snapshot;
+use crate::world::snapshot::ProgramView;
+
+#[derive(Debug, Default)]
+pub(crate) struct Hints {
+    /// Whether the user has followed the hints or closed them, now or at an earlier start.
+    pub(super) are_done: bool,
+    /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
+    pub(super) has_copies: bool,
+    /// Whether to say that the programs have no windows of their own here, and how to open them.
+    pub tells_of_one_window: bool,
+    /// The path and the name of the newest unsaved system, and the path of the last one that the user has declined.
+    pub(super) draft: Option<(String, String)>,
+    pub(super) declined_draft: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Hint {
+    Draft,
+    OneWindow,
+    Copies,
+    NextStep,
+}
+
+impl Hints {
+    /// Offers the unsaved work of an earlier start.
+    pub(super) fn offer(&self) -> Option<Notice> {
+        let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
+        let notice = Notice::new(Level::Normal, name).titled("You have unsaved work.");
+        let notice =
+            notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
+        Some(notice.closable("Not now: it stays in the list of Open", Action::Close(Hint::Draft)))
+    }
+
+    pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+        self.tells_of_one_window &= snapshot.commands_done == 0;
+        if self.has_copies {
+            let mut lines = snapshot.system.description.lines();
+            let ends: Vec<_> = [lines.next(), lines.next_back()].into_iter().flatten().collect();
+            let more = Button::quiet("More…").icon(Icon::Info).of("about the copies");
+            let mut notice = Notice::new(Level::Normal, ends.join(" ")).with(more, Action::Help);
+            if can_play(snapshot) {
+                notice = notice
+                    .with(Button::primary("Send messages").icon(Icon::Play), Action::PlayDemo);
+            }
+            return Some(notice.closable("Close what was found", Action::Close(Hint::Copies)));
+        }
+        let next = if self.are_done { None } else { next_hint(snapshot) };
+        self.are_done = next.is_none();
+        let windows =
+            "Separate windows would cover each other on this screen; F9 opens them anyway.";
+        let (text, name, hint) = match (next, self.tells_of_one_window) {
+            (Some(next), true) => (format!("{next} {windows}"), "Close the hints", Hint::NextStep),
+            (Some(next), false) => (next, "Close the hints", Hint::NextStep),
+            (None, true) => (windows.to_owned(), "Close the note", Hint::OneWindow),
+            (None, false) => return None,
+        };
+        Some(Notice::new(Level::Normal, text).closable(name, Action::Close(hint)))
+    }
+
+    pub(super) fn close(&mut self, hint: Hint) {
+        match hint {
+            Hint::Draft => self.declined_draft = self.draft.take().unwrap_or_default().0,
+            Hint::OneWindow => self.tells_of_one_window = false,
+            Hint::Copies => self.has_copies = false,
+            Hint::NextStep => (self.are_done, self.tells_of_one_window) = (true, false),
+        }
+    }
+}
+
+/// What the user has not tried yet; none if all was tried.
+fn next_hint(snapshot: &Snapshot) -> Option<String> {
+    if snapshot.hosts.is_empty() {
+        return Some(
+            "Add two boards with \"Add board\". Then drag from one board's \"Bridge\" button to the other board."
+                .to_owned(),
+        );
+    }
+    let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
+    let programs = || snapshot.programs().map(|(_, program)| program);
+    let sensors = || programs().flat_map(|program| &program.state.own_sensors);
+    let counters = || snapshot.programs().filter(|(_, program)| program.setup.can("publish"));
+    let with_sensors = programs().find(|program| !program.state.own_sensors.is_empty());
+    let (first, again, was_tried) = match (with_sensors, counters().next()) {
+        (Some(program), _) => (
+            format!("Click a sensor of {}, here on the map.", name(program)),
+            "click a sensor again",
+            sensors().any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
+        ),
+        (None, Some((host, counter))) => (
+            format!("In {}, click \"{}\", and then \"Publish one\".", host.title, name(counter)),
+            "publish again",
+            counters().any(|(_, program)| program.state.shown.number("published") != Some(0)),
+        ),
+        (None, None) => (
+            "Click a broker, and then \"Add client\".".to_owned(),
+            "publish a message",
+            programs().next().is_some() || snapshot.run_status.is_some(),
+        ),
+    };
+    if !was_tried {
+        return Some(first);
+    }
+    let has_bridges = snapshot.brokers().any(|(_, broker)| !broker.bridges.is_empty());
+    let mut events = snapshot.trace.iter().map(|entry| &entry.event);
+    let is_mended =
+        events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));
+    (has_bridges && !is_mended)
+        .then(|| format!("Click \"Cut\" at a bridge, {again}, and then \"Mend\"."))
+}

@@ -1,0 +1,132 @@
+//! What the line at the bottom of the Lab shows: a text first, and its buttons last.
+
+use std::sync::Arc;
+
+use egui::text::LayoutJob;
+use egui::{Galley, Rect, Role, Sense, TextFormat, Ui, WidgetInfo, pos2, vec2};
+use lucide_icons::Icon;
+
+use super::notice_line::Action;
+use super::regions::{bar_height, paint_bar};
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{text, theme};
+
+#[derive(Debug, Default)]
+pub(super) struct Notice {
+    /// None for a text that needs no attention.
+    pub level: Option<Level>,
+    /// The first words, which are bold.
+    pub title: String,
+    pub text: String,
+    pub buttons: Vec<(Button<'static>, Action)>,
+}
+
+/// The parts of a notice in a line of some width.
+struct Parts {
+    text: Arc<Galley>,
+    buttons: Vec<Button<'static>>,
+    /// Whether the buttons have a row of their own, below the text.
+    are_below: bool,
+    height: f32,
+}
+
+impl Notice {
+    pub(super) fn new(level: Level, text: impl Into<String>) -> Self {
+        Self { level: Some(level), text: text.into(), ..Self::default() }
+    }
+
+    pub(super) fn titled(self, title: impl Into<String>) -> Self {
+        Self { title: title.into(), ..self }
+    }
+
+    pub(super) fn with(mut self, button: Button<'static>, action: Action) -> Self {
+        self.buttons.push((button, action));
+        self
+    }
+
+    /// Adds the button that closes it. `name` is its accessible name.
+    pub(super) fn closable(self, name: impl Into<String>, action: Action) -> Self {
+        self.with(Button::symbol(Icon::X, name.into()), action)
+    }
+
+    /// The line has room for the usual texts, so that nothing above it moves.
+    pub(super) fn usual_height(ui: &Ui, width: f32) -> f32 {
+        let lines = if width < NARROW { 3.0 } else { 2.0 };
+        bar_height(ui).max(lines * (theme::sizes(ui).text * 1.25).ceil() + space::S + 2.0)
+    }
+
+    /// For a longer text it grows.
+    pub(super) fn height(&self, ui: &Ui, width: f32) -> f32 {
+        self.parts(ui, width).height
+    }
+
+    /// The room left of the text, which has the icon.
+    fn indent(ui: &Ui, width: f32) -> f32 {
+        if width < NARROW {
+            space::M
+        } else {
+            space::L + theme::sizes(ui).icon_font().size + space::S
+        }
+    }
+
+    fn parts(&self, ui: &Ui, width: f32) -> Parts {
+        let (sizes, colour) = (theme::sizes(ui), theme::palette(ui).text);
+        let buttons = self.buttons.iter().map(|(button, _)| button.clone());
+        let buttons: Vec<_> =
+            buttons.map(|own| if width < NARROW { own.compact() } else { own }).collect();
+        let (room, beside) =
+            (width - Self::indent(ui, width) - space::M, button::row_width(ui, &buttons));
+        let are_below = beside > room * 0.45;
+        let mut job = LayoutJob::default();
+        job.append(&self.title, 0.0, TextFormat::simple(sizes.bold_font(), colour));
+        let gap = if self.title.is_empty() { 0.0 } else { space::XS };
+        job.append(&self.text, gap, TextFormat::simple(sizes.font(), colour));
+        job.wrap.max_width = if are_below { room } else { room - beside - space::XS };
+        let text = ui.painter().layout_job(job);
+        let needed =
+            text.size().y + space::S + if are_below { sizes.control + space::XS } else { 0.0 };
+        Parts { text, buttons, are_below, height: needed.ceil().max(Self::usual_height(ui, width)) }
+    }
+
+    /// Shows it in `rect`. Returns the action of the button that was clicked.
+    pub(super) fn show(self, ui: &Ui, rect: Rect) -> Option<Action> {
+        let (palette, sizes, id) =
+            (theme::palette(ui), theme::sizes(ui), ui.scope_id().with("notice"));
+        let (fill, colour) = match self.level {
+            None => (palette.card, palette.weak),
+            Some(Level::Normal) => (palette.accent_fill, palette.accent),
+            Some(level) => event_text::tint(palette, level),
+        };
+        paint_bar(ui, rect, fill, rect.top() + 0.5);
+        let Parts { text, buttons, are_below, .. } = self.parts(ui, rect.width());
+        let row = rect.with_max_x(rect.right() - space::S);
+        let (above, row) = if are_below {
+            row.split_top_bottom_at_y(row.bottom() - sizes.control - space::XS)
+        } else {
+            (row, row)
+        };
+        if rect.width() >= NARROW && !text.text().is_empty() {
+            let (font, icon) =
+                (sizes.icon_font(), self.level.map_or(Icon::Activity, event_text::icon));
+            let centre = above.left_center() + vec2(space::L + font.size / 2.0, 0.0);
+            text::icon(ui.painter(), centre, icon, font, colour);
+        }
+        let top = above.top() + ((above.height() - text.size().y) / 2.0).max(space::XS);
+        let place = Rect::from_min_size(
+            pos2(rect.left() + Self::indent(ui, rect.width()), top),
+            text.size(),
+        );
+        ui.painter().with_clip_rect(above).galley(place.min, text, palette.text);
+        for (index, words) in
+            [&self.title, &self.text].into_iter().enumerate().filter(|(_, own)| !own.is_empty())
+        {
+            let response = ui.interact(place, id.with(("text", index)), Sense::hover());
+            response.widget_info(|| WidgetInfo::labeled(Role::Label, true, words));
+        }
+        let responses = button::row_at_right(ui, id, row, buttons);
+        let clicked = responses.iter().position(egui::Response::clicked)?;
+        self.buttons.into_iter().nth(clicked).map(|(_, action)| action)
+    }
+}

@@ -1,0 +1,119 @@
+//! Divides the Lab's window.
+//!
+//! ```text
+//! +------------------+     +-------------------+     +-----------+
+//! | header           |     | header            |     | header    |
+//! | map              |     | map      | tabs   |     | Map, tabs |
+//! | tabs             |     | time bar          |     |           |
+//! | time bar         |     | line              |     | time bar  |
+//! | line             |     +-------------------+     | line      |
+//! +------------------+       wide and low            +-----------+
+//! ```
+
+use egui::{Color32, Rangef, Rect, Ui, Vec2};
+
+use super::notice::Notice;
+use super::{Lab, Now};
+use crate::gui::map::Room;
+use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::{NARROW, space};
+
+/// The least size of the map, and of the tabs with their names; in points.
+pub(super) const MIN_MAP: Vec2 = egui::vec2(400.0, 150.0);
+const MIN_TABS: Vec2 = egui::vec2(440.0, 176.0);
+/// The part of the width or the height that the map has at first.
+const MAP_PART: f32 = 0.6;
+
+/// The bars of the window, and the room between them.
+#[derive(Debug)]
+pub(super) struct Bars {
+    pub header: Rect,
+    pub body: Rect,
+    pub time: Rect,
+    pub line: Rect,
+    /// How much of the body a long notice has taken. The map does not rearrange itself for that.
+    borrowed: f32,
+}
+
+/// How the user has divided the room between the map and the tabs.
+#[derive(Debug, Default)]
+pub(super) struct Split {
+    /// The part that the map has.
+    part: Option<f32>,
+    /// Whether the tabs have the room of the map, too.
+    pub is_large: bool,
+}
+
+/// The height of a bar with one row of buttons.
+pub(super) fn bar_height(ui: &Ui) -> f32 {
+    let sizes = theme::sizes(ui);
+    sizes.control + if sizes.is_touch() { space::XS } else { space::M }
+}
+
+pub(super) fn bars(ui: &Ui, notice: Option<&Notice>, has_time: bool) -> Bars {
+    let all = ui.available_rect_before_wrap();
+    let usual = notice.map_or(0.0, |_| Notice::usual_height(ui, all.width()));
+    let needed = notice.map_or(0.0, |notice| notice.height(ui, all.width()));
+    let (header, rest) = all.split_top_bottom_at_y(all.top() + bar_height(ui).max(2.0 * space::XL));
+    let (rest, line) = rest.split_top_bottom_at_y(rest.bottom() - needed.min(rest.height() / 2.0));
+    let time = if has_time { bar_height(ui) } else { 0.0 };
+    let (body, time) = rest.split_top_bottom_at_y(rest.bottom() - time);
+    Bars { header, body, time, line, borrowed: line.height() - usual }
+}
+
+/// Fills a bar, and draws a line along its edge at `y`.
+pub(super) fn paint_bar(ui: &Ui, rect: Rect, fill: Color32, y: f32) {
+    ui.painter().rect_filled(rect, 0.0, fill);
+    ui.painter().hline(rect.x_range(), y, (1.0, theme::palette(ui).edge));
+}
+
+impl Lab {
+    /// Shows the tabs below the map or beside it. Where there is no room for both, the map is one of the tabs.
+    pub(super) fn show_map_and_tabs(&mut self, ui: &mut Ui, bars: &Bars, now: Now<'_>) {
+        let (body, size) = (bars.body, bars.body.size() + egui::vec2(0.0, bars.borrowed));
+        self.map.can_build = self.rules.can_build() && !self.is_teaching();
+        let is_beside = size.x >= 1150.0 && size.x > 2.9 * size.y;
+        let is_small = size.x < NARROW || size.y < 2.0 * MIN_TABS.y && !is_beside;
+        let room = |width, heights| Room { width, heights };
+        if is_small || self.is_teaching() {
+            let (names, content) = body.split_top_bottom_at_y(body.top() + bar_height(ui));
+            self.tab_names(ui, names, true, None);
+            let height = Rangef::point(size.y - names.height());
+            let arranged = self.map.arrange(ui, now.snapshot, room(size.x, height));
+            if self.covers_map {
+                self.tab_content(ui, content, now);
+            } else {
+                self.show_map(ui, content, arranged, now);
+            }
+            return;
+        }
+        self.covers_map = false;
+        let axis = usize::from(!is_beside);
+        let most = (size[axis] - MIN_TABS[axis]).max(MIN_MAP[axis]);
+        let chosen =
+            self.split.part.map(|part| (part * size[axis]).clamp(MIN_MAP[axis], most).round());
+        let usual = chosen.unwrap_or((MAP_PART * size[axis]).min(most).round());
+        let (arranged, (map, tabs)) = if is_beside {
+            let arranged = self.map.arrange(ui, now.snapshot, room(usual, Rangef::point(size.y)));
+            (arranged, body.split_left_right_at_x(body.left() + usual))
+        } else {
+            let heights =
+                Rangef::new(chosen.unwrap_or((usual * 1.1).min(most)), chosen.unwrap_or(most));
+            let arranged = self.map.arrange(ui, now.snapshot, room(size.x, heights));
+            let height = arranged.height.clamp(usual, heights.max.max(usual));
+            (arranged, body.split_top_bottom_at_y(body.top() + height))
+        };
+        let tabs = if self.split.is_large { body } else { tabs };
+        if !self.split.is_large {
+            self.show_map(ui, map, arranged, now);
+        }
+        let (names, content) = tabs.split_top_bottom_at_y(tabs.top() + bar_height(ui));
+        let dragged = self.tab_names(ui, names, false, Some(axis));
+        if dragged != 0.0 && !self.split.is_large {
+            self.split.part = Some((map.size()[axis] + dragged) / size[axis]);
+        }
+        self.tab_content(ui, content, now);
+        let edge = if is_beside { tabs.left_bottom() } else { tabs.right_top() };
+        ui.painter().line_segment([tabs.left_top(), edge], (1.0, theme::palette(ui).edge));
+    }
+}

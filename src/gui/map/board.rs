@@ -1,0 +1,189 @@
+//! The card of a board: its title and its buttons, with the cards of its nodes inside.
+
+use std::collections::BTreeSet;
+
+use egui::{Rect, Response, Sense, vec2};
+use lucide_icons::Icon;
+
+use super::Selection;
+use super::canvas::{Canvas, take_top};
+use super::look::{Detail, Look};
+use super::new_bridge::NewBridge;
+use super::node::NodeCard;
+use super::traffic::Traffic;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::tokens::space;
+use crate::system::{Command, HostName};
+use crate::text::counted;
+use crate::world::Snapshot;
+use crate::world::snapshot::HostView;
+
+#[derive(Debug)]
+pub(super) struct BoardCard {
+    pub id: HostName,
+    pub title: String,
+    power: bool,
+    has_broker: bool,
+    nodes: Vec<NodeCard>,
+}
+
+/// What the cards of all boards are made of.
+pub(super) struct Sources<'a> {
+    pub snapshot: &'a Snapshot,
+    pub traffic: &'a Traffic,
+    /// The ids of the cables that let nothing pass.
+    pub cut: BTreeSet<&'a str>,
+    /// Whether the boards are only tiles, which need no details.
+    pub are_tiles: bool,
+}
+
+impl BoardCard {
+    /// With `with_clients`, it has a card for the clients that are not part of the system.
+    pub(super) fn new(sources: &Sources<'_>, host: &HostView, with_clients: bool) -> Self {
+        let nodes = host.nodes.iter().map(|node| NodeCard::new(sources, host, node));
+        let clients = with_clients.then(|| NodeCard::of_clients(sources.snapshot, host));
+        Self {
+            id: host.name.clone(),
+            title: host.title.clone(),
+            power: host.power,
+            has_broker: host.broker().is_some(),
+            nodes: nodes.chain(clients).collect(),
+        }
+    }
+
+    pub(super) fn has_sensors(&self) -> bool {
+        self.nodes.iter().any(|node| !node.sensors.is_empty())
+    }
+
+    pub(super) fn height(&self, look: Look, width: f32) -> f32 {
+        if look.detail == Detail::Tile {
+            return look.sizes.target + look.sizes.line() + space::M;
+        }
+        let rect = Rect::from_min_size(egui::Pos2::ZERO, vec2(width, 0.0));
+        let bottom = self.nodes(rect, look).last().map_or(look.head(), |(_, last)| last.bottom());
+        bottom + look.padding()
+    }
+
+    /// The nodes that are shown and their places, if the board is at `rect`.
+    pub(super) fn nodes(&self, rect: Rect, look: Look) -> impl Iterator<Item = (&NodeCard, Rect)> {
+        let mut room = rect.shrink2(vec2(look.padding(), 0.0)).with_min_y(rect.top() + look.head());
+        let shown = self.nodes.iter().enumerate().filter(move |(index, node)| match look.detail {
+            Detail::Tile => false,
+            Detail::Least => *index == 0 || !node.sensors.is_empty(),
+            _ => true,
+        });
+        shown.map(move |(_, node)| {
+            let height = node.height(look, room.width());
+            let place = take_top(&mut room, height);
+            room.min.y += look.gap();
+            (node, place)
+        })
+    }
+
+    /// Shows the board in `rect`. `new_bridge` is there if bridges can be added. Returns the response of its title, by
+    /// which it is dragged.
+    pub(super) fn show(
+        &self,
+        canvas: &mut Canvas<'_>,
+        rect: Rect,
+        new_bridge: Option<&mut NewBridge>,
+    ) -> Response {
+        let (look, palette, part) = (canvas.look, canvas.palette, Selection::Host(self.id.clone()));
+        let is_tile = look.detail == Detail::Tile;
+        let head = if is_tile { rect } else { rect.with_max_y(rect.top() + look.head()) };
+        let state = if self.power { "has power" } else { "no power" };
+        // A finger that drags scrolls the map.
+        let sense =
+            if is_tile || look.sizes.is_touch() { Sense::click() } else { Sense::click_and_drag() };
+        let response = canvas.select(&part, head, sense, (&self.title, state));
+        if is_tile && !canvas.ui.is_rect_visible(rect) {
+            return response;
+        }
+        canvas.card(&part, rect, palette.board, response.hovered());
+        let colour = if self.power { palette.text } else { palette.weak };
+        let mut room = head.with_min_x(head.left() + space::M).with_max_x(head.right() - space::XS);
+        if is_tile {
+            room.min.y += space::XS;
+            let title = take_top(&mut room, look.sizes.target);
+            canvas.text(
+                title.with_max_x(title.right() - rect.width() / 3.0),
+                &[&self.title],
+                look.sizes.bold_font(),
+                colour,
+            );
+            self.summary(canvas, take_top(&mut room, look.sizes.line()));
+            return response;
+        }
+        let (power, beside) =
+            canvas.square_at_right(room.with_max_x(head.right() - look.padding()));
+        room = if canvas.has_buttons { beside } else { room };
+        if let Some(new_bridge) = new_bridge.filter(|_| self.has_broker) {
+            room.max.x -= new_bridge.button(canvas, self, room);
+        }
+        if canvas.has_buttons {
+            self.power_button(canvas, power);
+        }
+        let font = egui::FontId { size: look.sizes.text + 1.0, ..look.sizes.bold_font() };
+        let beside = canvas.text(room, &[&self.title], font, colour);
+        let hidden = self.nodes.len() - self.nodes(rect, look).count();
+        if !self.power {
+            canvas.remark(beside, &["No power"], palette.weak);
+        } else if hidden > 0 {
+            canvas.remark(
+                beside,
+                &[counted(hidden, "more program"), format!("+{hidden}")],
+                palette.weak,
+            );
+        }
+        for (node, place) in self.nodes(rect, look) {
+            node.show(canvas, place);
+        }
+        response
+    }
+
+    fn power_button(&self, canvas: &Canvas<'_>, rect: Rect) {
+        let (button, hint) = if self.power {
+            (
+                Button::quiet("Power off"),
+                "Its broker and programs end at once. What is on its disk stays.",
+            )
+        } else {
+            (Button::primary("Power on"), "Its broker and programs start with what is on its disk.")
+        };
+        let button = button.icon(Icon::Power).with_text(false).of(&self.title).hint(hint);
+        let id = canvas.id(&Selection::Host(self.id.clone())).with("power");
+        let response = button.sized(canvas.look.button_sizes()).show_at(canvas.ui, id, rect);
+        if response.clicked() && !response.double_clicked() {
+            canvas.outbox.send(Command::Power { board: self.id.clone(), on: !self.power });
+        }
+    }
+
+    /// The line of a tile: what is wrong, or else the first values.
+    fn summary(&self, canvas: &Canvas<'_>, room: Rect) {
+        let wrong = self.nodes.iter().find(|node| node.state.1 != Level::Good);
+        let sensors = self.nodes.iter().flat_map(|node| &node.sensors).take(2);
+        let values: Vec<_> = sensors.map(|(sensor, _)| sensor.words()).collect();
+        let (words, level) = match wrong {
+            Some(node) => node.state.clone(),
+            None if values.is_empty() => ("Running".to_owned(), Level::Good),
+            None => (values.join(" · "), Level::Good),
+        };
+        canvas.dot(room.left_center() + vec2(space::XS, 0.0), level);
+        let colour = event_text::state_colour(canvas.palette, level);
+        canvas.text(
+            room.with_min_x(room.left() + space::L),
+            &[words],
+            canvas.look.sizes.small_font(),
+            colour,
+        );
+    }
+}
+
+/// The boards on the map: all except spare ones without power.
+pub(crate) fn shown_hosts(snapshot: &Snapshot) -> Vec<&HostView> {
+    let is_spare = |host: &HostView| {
+        snapshot.system.hosts.iter().any(|known| known.name == host.name && known.spare)
+    };
+    snapshot.hosts.iter().filter(|host| host.power || !is_spare(host)).collect()
+}

@@ -1,0 +1,335 @@
+//! The card of a cable between two boards: that of a bridge, of a balancer, or of a program that connects to another
+//! board.
+
+use std::collections::BTreeMap;
+
+use egui::{Rect, Sense, Vec2, vec2};
+use lucide_icons::Icon;
+
+use super::Selection;
+use super::canvas::{Canvas, take_top};
+use super::grid::Link;
+use super::look::{Detail, Look};
+use super::traffic::Traffic;
+use crate::broker::status::Role;
+use crate::gui::boards::keys::cut_or_mend;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::part_text::{Rule, queued_text};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{names, text};
+use crate::system::{self, BridgeName, CableName, NodeName, Target};
+use crate::trace::Endpoint;
+use crate::world::Snapshot;
+use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, HostView};
+
+/// A bridge with more rules than this shows how many more it has.
+const MAX_RULES: usize = 4;
+
+#[derive(Debug)]
+pub(super) struct CableCard {
+    pub id: CableName,
+    /// The cable of the bridge in the other direction, between two peers. They share the card.
+    pub opposite: Option<CableName>,
+    name: String,
+    /// The config file that defines its bridge.
+    file: Option<String>,
+    pub is_cut: bool,
+    /// Whether packets can pass now.
+    pub works: bool,
+    /// The indexes of the board that connects and of the other one, and their titles.
+    pub from: usize,
+    pub to: Option<usize>,
+    ends: [String; 2],
+    rules: Vec<Rule>,
+    /// Its state in ever fewer words.
+    state: (Vec<String>, Level),
+    /// How many packets it holds, and how many messages it has lost.
+    packets: (usize, u64),
+}
+
+/// The cables that leave one of these boards for another one.
+pub(super) fn cables(
+    snapshot: &Snapshot,
+    hosts: &[&HostView],
+    traffic: &Traffic,
+) -> Vec<CableCard> {
+    let nodes = hosts.iter().enumerate().flat_map(|(index, host)| {
+        let nodes = host.nodes.iter().map(|node| node.name().as_str());
+        nodes.chain([host.name.as_str()]).map(move |id| (id, index))
+    });
+    let nodes: BTreeMap<_, _> = nodes.collect();
+    let host_of = |end: &Endpoint| match end {
+        Endpoint::Client(_) | Endpoint::Outside(_) => None,
+        _ => nodes.get(end.name()).copied(),
+    };
+    let cards = snapshot.cables.iter().filter_map(|cable| {
+        let (from, to) = (host_of(cable.dialer.as_ref()?)?, host_of(&cable.target));
+        let bridges = hosts[from].broker().map_or(&[][..], |broker| &broker.bridges);
+        let bridge = bridges.iter().find(|bridge| bridge.name.as_str() == cable.name.as_str());
+        let leads_to_spare = to.is_none() && cable.target.as_board().is_some();
+        let is_shown = !leads_to_spare && (bridge.is_some() || to != Some(from));
+        is_shown.then(|| CableCard::new(snapshot, hosts, (cable, bridge), (from, to), traffic))
+    });
+    let mut all: Vec<CableCard> = Vec::new();
+    for card in cards {
+        let opposite = snapshot.system.opposite_bridge(&BridgeName::new(card.id.as_str()));
+        let same =
+            opposite.and_then(|id| all.iter_mut().find(|own| own.id.as_str() == id.as_str()));
+        match same {
+            Some(other) => other.add_opposite(card),
+            None => all.push(card),
+        }
+    }
+    all
+}
+
+fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeView>) -> bool {
+    if let Some(bridge) = bridge {
+        return matches!(bridge.state, BridgeState::Connected { .. });
+    }
+    if let Some((_, program)) = snapshot.program(&NodeName::new(cable.name.as_str())) {
+        return program.is_online();
+    }
+    match (&cable.dialer, &cable.target) {
+        // The cable of a standby.
+        (Some(Endpoint::Board(one)), Endpoint::Board(other)) => snapshot.hosts.iter().any(|host| {
+            let role = host.broker().filter(|broker| broker.run.is_alive()).and_then(|b| b.role);
+            [one, other].contains(&&host.name) && role == Some(Role::Primary { is_copied: true })
+        }),
+        _ => true,
+    }
+}
+
+/// The links of all cables, to each broker that a program may connect to: the boards stay where they are when it changes
+/// from one to the other.
+pub(super) fn possible_links(
+    snapshot: &Snapshot,
+    hosts: &[&HostView],
+    cables: &[CableCard],
+) -> Vec<Link> {
+    let mut links = Vec::new();
+    for cable in cables {
+        links.push((cable.from, cable.to));
+        let node = snapshot.system.find(&NodeName::new(cable.id.as_str()));
+        if let Some(system::Role::Program(program)) = node.map(|node| &node.role) {
+            links.extend(program.targets().filter_map(|target| {
+                let Target::Node(name) = target else { return None };
+                Some((
+                    cable.from,
+                    Some(hosts.iter().position(|host| host.name.as_str() == name.as_str())?),
+                ))
+            }));
+        }
+    }
+    links
+}
+
+impl CableCard {
+    fn new(
+        snapshot: &Snapshot,
+        hosts: &[&HostView],
+        (cable, bridge): (&CableView, Option<&BridgeView>),
+        (from, to): (usize, Option<usize>),
+        traffic: &Traffic,
+    ) -> Self {
+        let state = bridge.map_or(cable.state, |bridge| bridge.cable);
+        let is_connected = is_connected(snapshot, cable, bridge);
+        let (words, level) = match (state, is_connected) {
+            (CableState::Cut, _) => ("Cut", Level::Bad),
+            (CableState::Silent, _) => ("Cut silently", Level::Bad),
+            (CableState::Whole, true) if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
+            (CableState::Whole, true) => ("Connected", Level::Good),
+            (CableState::Whole, false) => ("Not connected", Level::Warn),
+        };
+        let queued = queued_text(bridge.map_or(0, |bridge| snapshot.waiting_at(bridge)));
+        let mut texts = vec![format!("{words}{queued}"), words.to_owned()];
+        if state == CableState::Whole && is_connected && !cable.faults.is_empty() {
+            texts.insert(0, text::capitalized(&cable.faults_text()));
+        }
+        let settings = bridge.and_then(|_| {
+            snapshot.system.find(&NodeName::new(hosts[from].name.as_str()))?.as_broker()
+        });
+        let file = settings.and_then(|broker| broker.conf.file.rsplit(['/', '\\']).next());
+        Self {
+            id: cable.name.clone(),
+            opposite: None,
+            name: names::part(&snapshot.system, cable.name.as_str()),
+            file: file.filter(|file| !file.is_empty()).map(str::to_owned),
+            is_cut: state != CableState::Whole,
+            works: state == CableState::Whole && is_connected,
+            from,
+            to,
+            ends: [
+                hosts[from].title.clone(),
+                to.map_or("the remote broker", |to| &hosts[to].title).to_owned(),
+            ],
+            rules: bridge
+                .iter()
+                .flat_map(|bridge| &bridge.rules)
+                .map(|line| Rule::new(line))
+                .collect(),
+            state: (texts, level),
+            packets: (cable.held.len(), traffic.lost(&cable.name)),
+        }
+    }
+
+    /// Adds the bridge in the other direction. What is worse of both is shown.
+    fn add_opposite(&mut self, other: Self) {
+        (self.name, self.file) = (self.ends.join(" and "), None);
+        // Nobody has written the rules between peers.
+        self.rules.clear();
+        self.works &= other.works;
+        self.is_cut |= other.is_cut;
+        if self.state.1 == Level::Good {
+            self.state = other.state;
+        }
+        self.packets = (self.packets.0 + other.packets.0, self.packets.1 + other.packets.1);
+        self.opposite = Some(other.id);
+    }
+
+    /// The height of a bridge with two rules.
+    pub(super) fn usual_height(look: Look) -> f32 {
+        Self::height_with(2, look)
+    }
+
+    pub(super) fn height(&self, look: Look) -> f32 {
+        Self::height_with(self.rules.len(), look)
+    }
+
+    fn height_with(rules: usize, look: Look) -> f32 {
+        let more = if rules > MAX_RULES { look.sizes.line() } else { 0.0 };
+        let rules = text::times(rules.min(MAX_RULES)) * Self::rule_height(look);
+        Self::head_height(look) + look.sizes.line() + rules + more + space::S
+    }
+
+    fn head_height(look: Look) -> f32 {
+        look.sizes.control + if look.sizes.is_touch() { 0.0 } else { space::S + look.gap() / 2.0 }
+    }
+
+    fn rule_height(look: Look) -> f32 {
+        match look.detail {
+            Detail::Full => 2.0 * look.sizes.line() + space::S,
+            _ => look.sizes.line(),
+        }
+    }
+
+    /// Shows the card in `rect`. `direction` leads from the board that connects to the other one; without one, the card
+    /// does not tell where messages go.
+    pub(super) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect, direction: Option<Vec2>) {
+        let (look, palette, part) =
+            (canvas.look, canvas.palette, Selection::Cable(self.id.clone()));
+        if !rect.is_positive() {
+            return;
+        }
+        let response = canvas.select(&part, rect, Sense::click(), (&self.name, &self.state.0[0]));
+        if look.detail == Detail::Tile {
+            let colour = event_text::state_colour(palette, self.state.1);
+            canvas.card(&part, rect, palette.card, response.hovered());
+            let icon = if self.is_cut { Icon::Unplug } else { Icon::Cable };
+            text::icon(canvas.ui.painter(), rect.center(), icon, look.sizes.icon_font(), colour);
+            response.on_hover_text(format!("{}: {}", self.name, self.state.0[0]));
+            return;
+        }
+        canvas.card(&part, rect, palette.card, response.hovered());
+        let mut room = rect.shrink2(vec2(look.padding(), 0.0));
+        self.show_head(canvas, take_top(&mut room, Self::head_height(look)));
+        self.show_name(canvas, take_top(&mut room, look.sizes.line()));
+        for rule in self.rules.iter().take(MAX_RULES) {
+            self.show_rule(canvas, rule, take_top(&mut room, Self::rule_height(look)), direction);
+        }
+        if self.rules.len() > MAX_RULES {
+            let more = format!("and {} more", self.rules.len() - MAX_RULES);
+            canvas.remark(take_top(&mut room, look.sizes.line()), &[more], palette.weak);
+        }
+    }
+
+    /// What it is, its state, and the button that cuts and mends.
+    fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
+        let (sizes, (texts, level)) = (canvas.look.sizes, &self.state);
+        let mend = Button::primary("Mend").icon(Icon::Plug).sized(sizes);
+        let place =
+            egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), mend.size(canvas.ui));
+        let button =
+            if self.is_cut { mend } else { Button::new("Cut").icon(Icon::Scissors).sized(sizes) };
+        let id = canvas.id(&Selection::Cable(self.id.clone())).with("cut");
+        let response = button
+            .of(&format!("cable {}", self.name))
+            .hint("The key C does the same")
+            .show_at(canvas.ui, id, place);
+        // Both have the same place, so the second click of a double click does nothing.
+        if response.clicked() && !response.double_clicked() {
+            cut_or_mend(canvas.snapshot, &self.id, canvas.outbox);
+        }
+        room.max.x = place.left() - space::XS;
+        if room.width() > sizes.text * 16.0 {
+            let kind =
+                if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
+            room = canvas.text(room, &[kind], sizes.bold_font(), canvas.palette.text);
+        }
+        canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
+        let colour = event_text::state_colour(canvas.palette, *level);
+        canvas.text(room.with_min_x(room.left() + space::M + 2.0), texts, sizes.font(), colour);
+    }
+
+    /// Its name, and beside it the packets that it holds or has lost, or else the file of its bridge.
+    fn show_name(&self, canvas: &Canvas<'_>, room: Rect) {
+        let (palette, font) = (canvas.palette, canvas.look.sizes.small_font());
+        let (held, lost) = self.packets;
+        let counts = [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (lost, "lost")];
+        let counts = counts.iter().filter(|(count, _)| *count > 0);
+        let counts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
+        if counts.is_empty() {
+            let long = self.file.iter().flat_map(|file| {
+                [
+                    format!("{}, defined in {}'s {file}", self.name, self.ends[0]),
+                    format!("{}, in {file}", self.name),
+                ]
+            });
+            let texts: Vec<_> = long.chain([self.name.clone()]).collect();
+            canvas.text(room, &texts, font, palette.weak);
+        } else {
+            let counts = counts.join(", ");
+            canvas.text(room, &[format!("{}: {counts}", self.name), counts], font, palette.warn);
+        }
+    }
+
+    /// The line of the config file, with an arrow, and in a large card its meaning.
+    fn show_rule(&self, canvas: &Canvas<'_>, rule: &Rule, mut room: Rect, direction: Option<Vec2>) {
+        let (look, palette) = (canvas.look, canvas.palette);
+        let colour = if self.works { palette.accent } else { palette.weak };
+        let with_arrow =
+            |room: Rect| direction.map_or(room, |way| canvas.icon(room, arrow(rule, way), colour));
+        let texts = [rule.line.as_str(), rule.line.trim_start_matches("topic ")];
+        if look.detail < Detail::Full {
+            canvas.text(with_arrow(room), &texts, look.sizes.code_font(), palette.text);
+            return;
+        }
+        let gap = take_top(&mut room, space::S);
+        canvas.ui.painter().hline(gap.x_range(), gap.center().y, (1.0, palette.edge));
+        canvas.text(
+            take_top(&mut room, look.sizes.line()),
+            &texts,
+            look.sizes.code_font(),
+            palette.text,
+        );
+        if direction.is_some() {
+            let way = text::capitalized(&rule.way(&self.ends[0], &self.ends[1]));
+            let texts = [format!("{way}, {}", rule.guarantee()), way, rule.guarantee().to_owned()];
+            canvas.remark(with_arrow(room), &texts, palette.weak);
+        }
+    }
+}
+
+/// The arrow of a rule, if `way` leads from the broker that has the bridge to the remote one.
+fn arrow(rule: &Rule, way: Vec2) -> Icon {
+    let (way, is_both) = (if rule.goes_out { way } else { -way }, rule.goes_out && rule.comes_in);
+    match (way.x.abs() > 1.0, is_both) {
+        (true, true) => Icon::ArrowLeftRight,
+        (false, true) => Icon::ArrowUpDown,
+        (true, false) if way.x > 0.0 => Icon::ArrowRight,
+        (true, false) => Icon::ArrowLeft,
+        (false, false) if way.y > 0.0 => Icon::ArrowDown,
+        (false, false) => Icon::ArrowUp,
+    }
+}

@@ -1,0 +1,506 @@
+//! The card of a broker, a program or a balancer. Its size depends on the system's files, and not on its state: so nothing
+//! moves while the system runs.
+
+use std::time::Duration;
+
+use egui::{Rect, Role as AccessRole, Sense, WidgetInfo, pos2, vec2};
+use lucide_icons::Icon;
+
+use super::Selection;
+use super::board::Sources;
+use super::canvas::{Canvas, take_top};
+use super::look::{Detail, Look};
+use super::traffic::Received;
+use crate::broker::status::Role;
+use crate::gui::boards::sensor::SensorFace;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::outbox::AppRequest;
+use crate::gui::widgets::text::{how_many, times};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{controls, names, text};
+use crate::mqtt::Filter;
+use crate::program::fence::is_internal;
+use crate::program::{self, SensorState};
+use crate::system::{Action, BridgeName, CableName, Command, NodeName};
+use crate::text::counted;
+use crate::world::Snapshot;
+use crate::world::snapshot::{BrokerView, HostView, NodeView, ProgramView, RunState, SessionView};
+
+/// A broker with more retained messages than this shows only their number.
+const MAX_RETAINED: usize = 4;
+
+#[derive(Debug)]
+pub(super) struct NodeCard {
+    pub id: NodeName,
+    part: Selection,
+    icon: Icon,
+    /// Its title on the card, and its name everywhere else. They differ for a broker, whose board is around it.
+    title: String,
+    name: String,
+    /// Beside the title, while all is well: the longest of these that fits.
+    remarks: Vec<String>,
+    pub state: (String, Level),
+    /// Whether it works, and what its button does. That of other clients has no button.
+    runs: bool,
+    action: Option<Action>,
+    /// What a broker retains and has queued.
+    holdings: Option<Holdings>,
+    /// What a program shows of sensors, its own first; each with the time since which it may be out of date.
+    pub sensors: Vec<(SensorState, Option<Duration>)>,
+    /// The lines below them.
+    lines: Vec<Line>,
+}
+
+#[derive(Debug)]
+struct Holdings {
+    /// The first topics with a retained message, and the number of all.
+    topics: Vec<String>,
+    retained: usize,
+    queued: usize,
+}
+
+#[derive(Debug)]
+enum Line {
+    /// The numbers of a program, in ever fewer words.
+    Numbers(Vec<String>, Level),
+    /// What a program received last. A click shows its way.
+    Received(Option<Received>),
+    /// Its session and its subscriptions, in ever fewer words.
+    Session(Vec<String>),
+}
+
+impl Line {
+    /// Zero if this look does not show it.
+    fn height(&self, look: Look) -> f32 {
+        match self {
+            Self::Received(_) if look.detail >= Detail::Brief && !look.sizes.is_touch() => {
+                look.sizes.target
+            }
+            Self::Numbers(..) | Self::Received(_) => look.sizes.line(),
+            Self::Session(_) if look.detail == Detail::Full => look.sizes.line(),
+            Self::Session(_) => 0.0,
+        }
+    }
+}
+
+impl NodeCard {
+    pub(super) fn new(sources: &Sources<'_>, host: &HostView, node: &NodeView) -> Self {
+        let id = node.name().clone();
+        let mut card = Self::plain(Selection::Node(id.clone()), &id, names::in_words(id.as_str()));
+        match node {
+            NodeView::Broker(broker) => card.describe_broker(host, broker),
+            NodeView::Program(program) => card.describe_program(sources, host, program),
+            NodeView::Balancer(balancer) => {
+                let clients = balancer.targets.iter().map(|target| target.clients).sum::<usize>();
+                let port = format!("port {}", balancer.port);
+                card.icon = Icon::Split;
+                card.state.0 = format!("{} forwarded", counted(clients, "connection"));
+                card.remarks = vec![format!("{port}, {}", counted(clients, "client")), port];
+            }
+        }
+        if let Some((words, level)) = controls::run_state(host.power, node.run()) {
+            (card.state, card.runs) = ((words.to_owned(), level), false);
+        }
+        card.action = host.power.then(|| match node.run() {
+            RunState::Running => Action::Restart,
+            RunState::Frozen => Action::Thaw,
+            _ => Action::Start,
+        });
+        card
+    }
+
+    /// The clients that connect to the public ports of the board's broker.
+    pub(super) fn of_clients(snapshot: &Snapshot, host: &HostView) -> Self {
+        let clients: Vec<_> = outside_clients(snapshot, host).collect();
+        let ids: Vec<_> = clients.iter().map(|client| client.client.as_str()).collect();
+        let (part, id) = (
+            Selection::Cable(CableName::new(host.name.as_str())),
+            NodeName::new(host.name.as_str()),
+        );
+        let state = match (ids.is_empty(), clients.iter().any(|client| client.connected)) {
+            (true, _) => ("None now".to_owned(), Level::Normal),
+            (false, true) => (ids.join(", "), Level::Good),
+            (false, false) => ("Not connected".to_owned(), Level::Warn),
+        };
+        let lines =
+            vec![Line::Numbers(vec![ids.join(", "), counted(ids.len(), "client")], Level::Normal)];
+        Self {
+            icon: Icon::Wifi,
+            state,
+            lines,
+            ..Self::plain(part, &id, "Other clients".to_owned())
+        }
+    }
+
+    fn plain(part: Selection, id: &NodeName, name: String) -> Self {
+        Self {
+            id: id.clone(),
+            part,
+            icon: Icon::Cpu,
+            title: name.clone(),
+            name,
+            remarks: Vec::new(),
+            state: ("Running".to_owned(), Level::Good),
+            runs: true,
+            action: None,
+            holdings: None,
+            sensors: Vec::new(),
+            lines: Vec::new(),
+        }
+    }
+
+    fn describe_broker(&mut self, host: &HostView, broker: &BrokerView) {
+        (self.icon, self.title) = (Icon::Database, "Broker".to_owned());
+        self.name = format!("{}'s broker", host.title);
+        self.remarks = vec![format!("port {}", broker.port)];
+        if let Some(role) = broker.role {
+            let is_well = matches!(
+                role,
+                Role::Primary { is_copied: true } | Role::Standby { can_take_over: true }
+            );
+            self.state = (role.to_string(), if is_well { Level::Good } else { Level::Warn });
+            self.lines.push(Line::Numbers(vec![role.to_string()], self.state.1));
+        }
+        let topics = broker
+            .retained
+            .iter()
+            .map(|message| &message.topic)
+            .filter(|topic| !is_internal(topic));
+        self.holdings = broker.reports_status.then(|| Holdings {
+            topics: topics.take(MAX_RETAINED).map(ToString::to_string).collect(),
+            retained: broker.counts.retained,
+            queued: broker.counts.queued,
+        });
+    }
+
+    fn describe_program(&mut self, sources: &Sources<'_>, host: &HostView, program: &ProgramView) {
+        let (state, facts) = (&program.state, &program.setup.facts);
+        self.name = names::fill_in(&facts.window.heading, &host.title, program.name.as_str());
+        self.title.clone_from(&self.name);
+        let sensors = state.own_sensors.iter().chain(&state.remote_sensors).map(|sensor| {
+            let shown =
+                sources.traffic.earlier_state(&program.name, &sensor.name).unwrap_or(sensor);
+            let old = (!sources.are_tiles).then(|| sources.snapshot.old_since(program, sensor));
+            (shown.clone(), old.flatten())
+        });
+        self.sensors = sensors.collect();
+        if state.own_sensors.is_empty() && facts.publishes.is_empty() {
+            self.icon = Icon::Monitor;
+        }
+        // The cable of a program has its id.
+        self.state =
+            match (sources.cut.contains(program.name.as_str()), state.connection.is_online()) {
+                (true, _) => ("Cable cut".to_owned(), Level::Bad),
+                (false, true) => ("Connected".to_owned(), Level::Good),
+                (false, false) => ("Not connected".to_owned(), Level::Warn),
+            };
+        if let Some((numbers, level)) = state.shown.summary() {
+            let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
+            let parts: Vec<_> = numbers.split(" · ").collect();
+            let texts = (1..=parts.len()).rev().map(|count| parts[..count].join(" · "));
+            self.lines.push(Line::Numbers(texts.collect(), level));
+        }
+        let is_own = |filter: &Filter| {
+            facts.publishes.iter().any(|(topic, _)| Filter::from(topic) == *filter)
+        };
+        if self.sensors.is_empty() && facts.subscribes.iter().any(|(filter, _)| !is_own(filter)) {
+            let received = sources.traffic.received(&CableName::new(program.name.as_str()));
+            self.lines.push(Line::Received(received.cloned()));
+        }
+        let session =
+            if facts.session.clean_session { "Clean session" } else { "Persistent session" };
+        let filters: Vec<_> = facts.subscribes.iter().map(|(filter, _)| filter.as_str()).collect();
+        let texts = [
+            format!("{session}, subscribed to {}", filters.join(", ")),
+            format!("{session}: {}", filters.join(", ")),
+            format!("{session}, {}", counted(filters.len(), "subscription")),
+            session.to_owned(),
+        ];
+        self.lines.push(Line::Session(texts[if filters.is_empty() { 3 } else { 0 }..].to_vec()));
+    }
+
+    /// On a small touch screen, the title has no button, and so needs less room.
+    fn has_button(look: Look) -> bool {
+        !look.sizes.is_touch() || look.detail >= Detail::Brief
+    }
+
+    fn head_height(look: Look) -> f32 {
+        if Self::has_button(look) { look.head() } else { look.sizes.line() + space::S }
+    }
+
+    fn shows_chips(&self, look: Look) -> bool {
+        self.holdings.is_some() && look.detail >= Detail::Brief
+    }
+
+    pub(super) fn height(&self, look: Look, width: f32) -> f32 {
+        let chips = if self.shows_chips(look) { look.sizes.line() } else { 0.0 };
+        let room = Rect::from_min_size(egui::Pos2::ZERO, vec2(width - 2.0 * look.padding(), 0.0));
+        let sensors = self.sensor_places(room, look).last().map_or(0.0, Rect::bottom);
+        let lines: f32 = self.lines.iter().map(|line| line.height(look)).sum();
+        let below = if lines > 0.0 {
+            space::XS + space::XS.min(sensors)
+        } else {
+            look.padding().min(space::S)
+        };
+        let content = chips + sensors + lines;
+        (Self::head_height(look) + content + if content > 0.0 { below } else { 0.0 })
+            .max(look.sizes.target)
+    }
+
+    /// The places of the sensors, from the top of `room` down. Its own begin a row, and so do the others.
+    fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
+        let (own, others) =
+            self.sensors.split_at(self.sensors.partition_point(|(own, _)| own.of.is_none()));
+        let lines = match look.detail {
+            Detail::Full if others.is_empty() => (3, 2),
+            Detail::Full => (2, 2),
+            Detail::Brief => (2, 1),
+            _ => (1, 1),
+        };
+        let raised = (SensorFace::height(look.sizes, lines.0) + 2.0).max(look.sizes.target);
+        let mut places = Vec::new();
+        for (group, lines, height) in
+            [(own, lines.0, raised), (others, lines.1, SensorFace::height(look.sizes, lines.1))]
+        {
+            let widths =
+                group.iter().map(|(sensor, _)| SensorFace::width(sensor, look.sizes, lines));
+            let most = how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
+            let columns = group.len().div_ceil(group.len().div_ceil(most).max(1)).max(1);
+            let step = (room.width() + space::XS) / times(columns);
+            for row in group.chunks(columns) {
+                let top = take_top(&mut room, height + space::XS).top();
+                places.extend((0..row.len()).map(|index| {
+                    let corner = pos2(room.left() + step * times(index), top);
+                    Rect::from_min_size(corner, vec2(step - space::XS, height))
+                }));
+            }
+        }
+        places
+    }
+
+    pub(super) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect) {
+        let (look, palette) = (canvas.look, canvas.palette);
+        let numbers = self.lines.iter().find_map(|line| match line {
+            Line::Numbers(texts, _) if self.state.1 == Level::Good => texts.first(),
+            _ => None,
+        });
+        let response = canvas.select(
+            &self.part,
+            rect,
+            Sense::click(),
+            (&self.name, numbers.unwrap_or(&self.state.0)),
+        );
+        let fill = if self.runs { palette.card } else { palette.board };
+        canvas.card(&self.part, rect, fill, response.hovered());
+        let mut room = rect.shrink2(vec2(look.padding(), 0.0));
+        let head = if rect.height() <= look.sizes.target {
+            room
+        } else {
+            take_top(&mut room, Self::head_height(look))
+        };
+        self.show_head(canvas, head);
+        if let Some(holdings) = self.holdings.as_ref().filter(|_| self.shows_chips(look)) {
+            let place = take_top(&mut room, look.sizes.line());
+            holdings.show(canvas, place, self.runs);
+        }
+        let places = self.sensor_places(room, look);
+        room.min.y = places.last().map_or(room.top(), |last| last.bottom() + space::XS);
+        for ((sensor, old_since), place) in self.sensors.iter().zip(places) {
+            self.show_sensor(canvas, sensor, *old_since, place);
+        }
+        for line in self.lines.iter().filter(|line| line.height(look) > 0.0) {
+            self.show_line(canvas, line, take_top(&mut room, line.height(look)));
+        }
+    }
+
+    /// The icon and the title, and at the right edge the state and a button.
+    fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
+        let (look, palette, (state, level)) = (canvas.look, canvas.palette, &self.state);
+        if canvas.has_buttons && Self::has_button(look) {
+            let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
+            self.action.into_iter().for_each(|action| self.show_button(canvas, action, square));
+            room = rest;
+        }
+        canvas.dot(room.right_center() - vec2(space::S, 0.0), *level);
+        room.max.x -= space::L + 2.0;
+        let (colour, font) =
+            (if self.runs { palette.text } else { palette.weak }, look.sizes.bold_font());
+        // The title comes first, then the state, and then the icon.
+        let title =
+            text::line(canvas.ui.painter(), &self.title, font.clone(), f32::INFINITY).size().x;
+        let words =
+            text::line(canvas.ui.painter(), state, look.sizes.small_font(), f32::INFINITY).size().x;
+        let is_told = *level == Level::Good || self.holdings.is_some() && self.runs;
+        let spare = room.width() - title - look.sizes.icon_font().size - space::L;
+        if spare >= if is_told { -space::S } else { words } {
+            room = canvas.icon(room, self.icon, palette.weak);
+        }
+        let rest = canvas.text(room, &[&self.title], font, colour);
+        match self.holdings.as_ref().filter(|_| !self.shows_chips(look)) {
+            _ if !is_told => {
+                canvas.remark(rest, &[state], event_text::state_colour(palette, *level));
+            }
+            Some(holdings) if holdings.queued > 0 => {
+                let queued = format!("{} queued", holdings.queued);
+                canvas.remark(
+                    rest,
+                    &[format!("{} retained, {queued}", holdings.retained), queued],
+                    palette.warn,
+                );
+            }
+            Some(holdings) => {
+                let retained = format!("{} retained", holdings.retained);
+                canvas.remark(
+                    rest,
+                    &[format!("{}, {retained}", self.remarks[0]), retained],
+                    palette.weak,
+                );
+            }
+            None => canvas.remark(rest, &self.remarks, palette.weak),
+        }
+    }
+
+    fn show_button(&self, canvas: &Canvas<'_>, action: Action, rect: Rect) {
+        let button = match action {
+            Action::Restart => Button::quiet("Restart").icon(Icon::RotateCcw),
+            Action::Thaw => Button::primary("Thaw").icon(Icon::Play),
+            _ => Button::primary("Start").icon(Icon::Play),
+        };
+        let name = format!("{} {} on the map", text::capitalized(&action.to_string()), self.name);
+        let button = button
+            .with_text(false)
+            .named(name)
+            .hint(self.name.as_str())
+            .sized(canvas.look.button_sizes());
+        let response = button.show_at(canvas.ui, canvas.id(&self.part).with("button"), rect);
+        if response.clicked() && !response.double_clicked() {
+            canvas.outbox.send(Command::Node { node: self.id.clone(), action });
+            canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
+        }
+    }
+
+    /// A click is the same as in the program's own window. If the program does not run, it selects the program.
+    fn show_sensor(
+        &self,
+        canvas: &mut Canvas<'_>,
+        sensor: &SensorState,
+        old_since: Option<Duration>,
+        rect: Rect,
+    ) {
+        let (title, now) =
+            (sensor.name.title(), if self.runs { sensor.words() } else { "nothing" });
+        let label = match (&sensor.of, old_since) {
+            (None, _) => format!("Click {title} of {}, now {now}", self.name),
+            (Some(_), None) => format!("{} shows {title} as {now}", self.name),
+            (Some(_), Some(_)) => {
+                format!("{} shows {title} as {now}; this may be out of date", self.name)
+            }
+        };
+        let face = SensorFace {
+            sensor,
+            clock: canvas.clock,
+            old_since,
+            runs: self.runs,
+            sizes: canvas.look.sizes,
+        };
+        if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
+            return;
+        }
+        if self.runs {
+            canvas
+                .outbox
+                .send(Command::Toggle { program: self.id.clone(), sensor: sensor.name.clone() });
+        } else {
+            canvas.clicked = Some(self.part.clone());
+        }
+    }
+
+    fn show_line(&self, canvas: &mut Canvas<'_>, line: &Line, room: Rect) {
+        let (palette, sizes) = (canvas.palette, canvas.look.sizes);
+        let strong =
+            |level| if self.runs { event_text::colour(palette, level) } else { palette.weak };
+        match line {
+            Line::Numbers(texts, level) => {
+                canvas.text(room, texts, sizes.font(), strong(*level));
+            }
+            Line::Session(texts) => canvas.remark(room, texts, palette.weak),
+            Line::Received(None) => canvas.remark(room, &["Nothing received yet"], palette.weak),
+            Line::Received(Some(received)) => {
+                let (texts, id) = (received.texts(), canvas.id(&self.part).with("received"));
+                let is_target = room.height() >= sizes.target;
+                let (sense, role) = if is_target {
+                    (Sense::click(), AccessRole::Button)
+                } else {
+                    (Sense::hover(), AccessRole::Label)
+                };
+                let response = canvas.ui.interact(room, id, sense);
+                response.widget_info(|| {
+                    WidgetInfo::labeled(role, true, format!("{} received {}", self.name, texts[0]))
+                });
+                let colour = if is_target && response.hovered() {
+                    palette.accent
+                } else {
+                    strong(Level::Normal)
+                };
+                canvas.text(
+                    canvas.icon(room, Icon::Inbox, palette.weak),
+                    &texts,
+                    sizes.font(),
+                    colour,
+                );
+                if is_target
+                    && response
+                        .on_hover_text(format!("Received {}. Click to see its way.", texts[0]))
+                        .clicked()
+                {
+                    canvas.followed = Some(CableName::new(self.id.as_str()));
+                }
+            }
+        }
+    }
+}
+
+impl Holdings {
+    /// Shows the retained topics, or their number if they do not fit, and the number of queued messages.
+    fn show(&self, canvas: &Canvas<'_>, mut room: Rect, runs: bool) {
+        let palette = canvas.palette;
+        let pale = event_text::tint(palette, Level::Normal);
+        let queued = (self.queued > 0).then(|| format!("{} queued", self.queued));
+        let widths =
+            self.topics.iter().chain(&queued).map(|words| canvas.chip_width(words) + space::XS);
+        let count = [format!("{} retained", self.retained)];
+        let are_named = self.topics.len() == self.retained && widths.sum::<f32>() <= room.width();
+        if self.retained == 0 && queued.is_none() {
+            canvas.remark(room, &["Nothing retained or queued", "Nothing stored"], palette.weak);
+        }
+        for words in if are_named { &self.topics[..] } else { &count[..] } {
+            let tint = if runs { (palette.accent_fill, palette.accent) } else { pale };
+            room = canvas.chip(room, Icon::Pin, words, tint);
+        }
+        if let Some(queued) = queued {
+            canvas.chip(
+                room,
+                Icon::Mail,
+                &queued,
+                if runs { event_text::tint(palette, Level::Warn) } else { pale },
+            );
+        }
+    }
+}
+
+/// The sessions of clients that are not part of the system.
+fn outside_clients<'a>(
+    snapshot: &'a Snapshot,
+    host: &'a HostView,
+) -> impl Iterator<Item = &'a SessionView> {
+    let sessions = host.broker().into_iter().flat_map(|broker| &broker.sessions);
+    sessions.filter(|session| {
+        snapshot.program(&NodeName::new(&session.client)).is_none()
+            && snapshot.bridge(&BridgeName::new(&session.client)).is_none()
+    })
+}
+
+pub(super) fn has_clients(snapshot: &Snapshot, host: &HostView) -> bool {
+    outside_clients(snapshot, host).next().is_some()
+}

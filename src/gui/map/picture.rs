@@ -1,0 +1,51 @@
+//! A small picture of a system, without text: its boards and the cables between them.
+
+use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
+
+use super::Cards;
+use super::grid::Grid;
+use super::traffic::Traffic;
+use crate::gui::widgets::text::times;
+use crate::gui::widgets::theme;
+use crate::gui::widgets::tokens::space;
+use crate::world::Snapshot;
+
+#[derive(Debug)]
+pub(crate) struct Picture {
+    /// The middles of the boards, between 0 and 1.
+    boards: Vec<Vec2>,
+    links: Vec<(usize, usize)>,
+}
+
+impl Picture {
+    pub(crate) fn of(snapshot: &Snapshot) -> Self {
+        let cards = Cards::new(snapshot, &Traffic::default(), |_| false);
+        let ids: Vec<_> = cards.boards.iter().map(|board| board.id.as_str()).collect();
+        let grid = Grid::plan(3, &ids, &cards.links);
+        let cells = ids.iter().filter_map(|id| grid.boards.get(*id));
+        let rows = times(cells.clone().map(|cell| cell.row + 1).max().unwrap_or(1));
+        let boards = cells
+            .map(|cell| vec2((times(cell.column) + 0.5) / 3.0, (times(cell.row) + 0.5) / rows));
+        let links = cards.links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
+        Self { boards: boards.collect(), links: links.collect() }
+    }
+
+    pub(crate) fn paint(&self, ui: &Ui, rect: Rect) {
+        let (painter, palette) = (ui.painter(), theme::palette(ui));
+        let at = |board: usize| rect.lerp_inside(self.boards[board]);
+        for (from, to) in &self.links {
+            painter.line_segment([at(*from), at(*to)], Stroke::new(1.5, palette.accent));
+        }
+        for board in 0..self.boards.len() {
+            let place =
+                Rect::from_center_size(at(board), vec2(space::L + space::XS, space::M + 2.0));
+            painter.rect(
+                place,
+                space::XS,
+                palette.accent_fill,
+                Stroke::new(1.5, palette.accent),
+                StrokeKind::Inside,
+            );
+        }
+    }
+}

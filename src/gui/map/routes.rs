@@ -1,0 +1,131 @@
+//! The lines of the cables, along which packets move. They run between the cards, so they cover no text.
+
+use std::collections::BTreeMap;
+
+use egui::{Painter, Pos2, Rect, Shape, Stroke, pos2};
+
+use super::Cards;
+use super::layout::Places;
+use super::look::Detail;
+use crate::gui::widgets::text::times;
+use crate::gui::widgets::tokens::space;
+use crate::system::CableName;
+
+/// With more cards than this, only a line between two neighbours is straight. The search for obstacles would be slow.
+const MAX_OBSTACLES: usize = 100;
+
+/// The way through a cable, from the end that connects. The cable's card lies between two legs.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Route(Vec<Vec<Pos2>>);
+
+pub(super) type Routes = BTreeMap<CableName, Route>;
+
+impl Route {
+    /// The point after this part of the way; 0 is the start, 1 the end.
+    pub(super) fn along(&self, part: f32) -> Pos2 {
+        let lines = || self.0.iter().flat_map(|leg| leg.windows(2));
+        let mut left = lines().map(|ends| ends[0].distance(ends[1])).sum::<f32>() * part;
+        for ends in lines() {
+            let length = ends[0].distance(ends[1]);
+            if left <= length && length > 0.0 {
+                return ends[0].lerp(ends[1], left / length);
+            }
+            left -= length;
+        }
+        self.0.last().and_then(|leg| leg.last()).copied().unwrap_or_default()
+    }
+
+    pub(super) fn paint(&self, painter: &Painter, stroke: Stroke, is_dashed: bool) {
+        for leg in &self.0 {
+            if is_dashed {
+                painter.extend(Shape::dashed_line(leg, stroke, 6.0, 4.0));
+            } else {
+                painter.line(leg.clone(), stroke);
+            }
+        }
+    }
+
+    fn reversed(&self) -> Self {
+        Self(self.0.iter().rev().map(|leg| leg.iter().rev().copied().collect()).collect())
+    }
+}
+
+/// The routes of all cables between boards, and of those from each program to the broker of its own board.
+pub(super) fn routes(cards: &Cards, places: &Places) -> Routes {
+    let mut routes = Routes::new();
+    for (index, (cable, card)) in cards.cables.iter().zip(&places.cables).enumerate() {
+        let (from, to) = (places.boards[cable.from], cable.to.map(|to| places.boards[to]));
+        let ends = if places.look.detail == Detail::Tile {
+            vec![to.map(|to| (from, to))]
+        } else {
+            vec![Some((from, *card)), to.map(|to| (*card, to))]
+        };
+        // Lines in the same gap run side by side.
+        let shift = (times(index % 3) - 1.0) * places.gap.y / 6.0;
+        let legs = ends.into_iter().flatten().map(|(from, to)| leg(from, to, places, shift));
+        let route = Route(legs.collect());
+        routes.extend(cable.opposite.clone().map(|opposite| (opposite, route.reversed())));
+        routes.insert(cable.id.clone(), route);
+    }
+    for (board, rect) in cards.boards.iter().zip(&places.boards) {
+        let mut nodes = board.nodes(*rect, places.look);
+        // The broker is the first node of its board.
+        let Some((_, broker)) = nodes.next() else { continue };
+        let port = |node: Rect| pos2(node.left(), node.top() + space::L);
+        for (node, place) in nodes {
+            let (start, end) = (port(place), port(broker));
+            let lane = f32::midpoint(rect.left(), place.left());
+            let leg = vec![start, pos2(lane, start.y), pos2(lane, end.y), end];
+            routes.entry(CableName::new(node.id.as_str())).or_insert(Route(vec![leg]));
+        }
+    }
+    routes
+}
+
+/// A line from one card to another: straight if nothing is between them, and otherwise through the gaps.
+fn leg(from: Rect, to: Rect, places: &Places, shift: f32) -> Vec<Pos2> {
+    let shared = from.intersect(to);
+    let height = |rect: Rect| (rect.top() + 1.5 * places.look.head()).min(rect.center().y);
+    let straight = if shared.height() >= space::L {
+        let (y, goes_right) = (height(shared), from.left() < to.left());
+        let (start, end) =
+            if goes_right { (from.right(), to.left()) } else { (from.left(), to.right()) };
+        Some([pos2(start, y), pos2(end, y)])
+    } else if shared.width() >= space::L {
+        let (x, goes_down) = (shared.center().x, from.top() < to.top());
+        let (start, end) =
+            if goes_down { (from.bottom(), to.top()) } else { (from.top(), to.bottom()) };
+        Some([pos2(x, start), pos2(x, end)])
+    } else {
+        None
+    };
+    let is_clear = |[start, end]: &[Pos2; 2]| {
+        let line = Rect::from_two_pos(*start, *end);
+        start.distance(*end) <= places.gap.max_elem() + 1.0
+            || places.boards.len() <= MAX_OBSTACLES
+                && !places.cards().any(|card| card.shrink(1.0).intersects(line))
+    };
+    if let Some(line) = straight.filter(is_clear) {
+        return line.to_vec();
+    }
+    // The edge that faces the other card, and the middle of the gap there. The outer margin is narrower than a gap.
+    let side = |own: Rect, other: Rect| {
+        let half = places.gap.x / 2.0 + shift;
+        if own.left() < other.left() - 1.0 {
+            (own.right(), own.right() + half)
+        } else if own.left() > other.left() + 1.0 {
+            (own.left(), own.left() - places.gap.x + half)
+        } else {
+            (own.left(), own.left() - half / 2.0 - 2.0)
+        }
+    };
+    let ((start, first), (end, second)) = (side(from, to), side(to, from));
+    let (y_from, y_to) = (height(from) + shift, height(to) + shift);
+    let mut line = vec![pos2(start, y_from), pos2(first, y_from)];
+    if (first - second).abs() > 1.0 {
+        let across = places.row_top(from.top().max(to.top())) - places.gap.y / 2.0 + shift;
+        line.extend([pos2(first, across), pos2(second, across)]);
+    }
+    line.extend([pos2(second, y_to), pos2(end, y_to)]);
+    line
+}

@@ -1,0 +1,278 @@
+//! Walks through every tab, dialog and lesson on a phone, a laptop and a large screen, and looks for faults of the layout.
+
+use std::collections::BTreeMap;
+
+use egui::{Pos2, Rect, Vec2};
+
+use super::layout_faults::{FINGER, MOUSE, faults};
+use super::*;
+use crate::conf::builtin;
+use crate::conf::scenario::lesson::Answer;
+use crate::edit::Template;
+use crate::gui::app::arrangement::{self, Screen};
+use crate::gui::widgets::names;
+use crate::run::lesson;
+use crate::world::sim::World;
+use crate::world::snapshot::{NodeView, RunState};
+
+/// The faults on one screen, each with the first place where it was seen.
+struct Walk {
+    screen: Vec2,
+    faults: BTreeMap<String, String>,
+}
+
+impl Walk {
+    fn on_all_screens(steps: impl Fn(&mut Self)) {
+        let lines = [PHONE, LAPTOP, DESKTOP].into_iter().flat_map(|screen| {
+            let mut walk = Self { screen, faults: BTreeMap::new() };
+            steps(&mut walk);
+            walk.faults
+                .into_iter()
+                .map(move |(fault, place)| format!("\n{screen} {place}: {fault}"))
+        });
+        let report = lines.collect::<Vec<_>>().concat();
+        assert!(report.is_empty(), "{report}");
+    }
+
+    fn look(&mut self, app: &TestApp, place: &str) {
+        for fault in faults(&app.harness, if self.screen == PHONE { FINGER } else { MOUSE }) {
+            self.faults.entry(fault).or_insert_with(|| place.to_owned());
+        }
+    }
+
+    /// Looks at the window, and at all that scrolling down shows in its lower right part.
+    fn look_down(&mut self, app: &mut TestApp, place: &str) {
+        self.look(app, place);
+        app.harness.hover_at((self.screen * 0.8).to_pos2());
+        for _ in 0..3 {
+            let before = app.painted().concat();
+            let (unit, phase, modifiers) =
+                (egui::MouseWheelUnit::Point, egui::TouchPhase::Move, egui::Modifiers::NONE);
+            app.harness.event(egui::Event::MouseWheel {
+                source: egui::MouseWheelSource::Trackpad,
+                unit,
+                delta: vec2(0.0, -self.screen.y / 2.0),
+                phase,
+                modifiers,
+            });
+            app.frames(2);
+            self.look(app, place);
+            if app.painted().concat() == before {
+                break;
+            }
+        }
+        app.harness.remove_cursor();
+    }
+
+    /// The map, each tab, and the details of each kind of part.
+    fn tabs(&mut self, app: &mut TestApp, system: &str) {
+        app.frames(12);
+        self.look_down(app, system);
+        let snapshot = app.snapshot();
+        let host = snapshot.hosts.iter().rfind(|host| host.power).expect("a board");
+        let nodes =
+            host.nodes.iter().map(|node| names::part(&snapshot.system, node.name().as_str()));
+        let mut parts: Vec<_> = nodes.chain([host.title.clone()]).collect();
+        app.show_map();
+        parts.extend(
+            app.names().iter().find_map(|name| Some(name.strip_prefix("Cut cable ")?.to_owned())),
+        );
+        for part in parts {
+            if app.find(&format!("Select {part}: *")).is_some() {
+                app.select(&part);
+                self.look_down(app, &format!("{system}, {part}"));
+                app.show_map();
+            }
+        }
+        for tab in ["Topics", "Events", "Packets", "Files"] {
+            app.click(tab);
+            self.look(app, &format!("{system}, {tab}"));
+        }
+    }
+
+    fn lesson(&mut self, name: &str) {
+        let mut app = TestApp::playing(name, self.screen);
+        let lesson =
+            lesson::read(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
+        for (index, part) in lesson.parts.iter().enumerate() {
+            let place = format!("{name}, page {}", index + 1);
+            self.look(&app, &place);
+            app.click("Next");
+            self.look(&app, &place);
+            match part.task.as_ref().map(|task| &task.answer) {
+                None => continue,
+                Some(Answer::Choice(answers, right)) => {
+                    app.click(&answers[*right].replace(['`', '*'], ""));
+                }
+                Some(Answer::Place(places, right)) => {
+                    let name = names::place(&app.snapshot().system, &places[*right]);
+                    app.click(&name);
+                }
+                Some(Answer::Number(number)) => {
+                    app.write("Your answer", &number.to_string());
+                    app.click("Answer");
+                }
+                Some(Answer::Change(_)) => app.click("Try it"),
+            }
+            self.look(&app, &place);
+            for button in ["Skip", "Show the answer"] {
+                if app.find(button).is_some() {
+                    app.click(button);
+                    self.look(&app, &place);
+                }
+            }
+            if app.find("And otherwise?").is_some() {
+                app.click("And otherwise?");
+                self.look(&app, &format!("{place}, otherwise"));
+                app.click("Close");
+            }
+        }
+        app.click("Next");
+        self.look(&app, &format!("{name}, the answers"));
+    }
+}
+
+/// The dual board with more boards, in a ring.
+fn ring(boards: usize) -> Folder {
+    let mut folder = Folder::builtin("dual-board").expect("a scenario");
+    let mut last = "board2".to_owned();
+    for title in ["Garden", "Pump house", "Cellar"].into_iter().take(boards - 2) {
+        let new = folder.add_board(Template::Sensors, title).expect("a board");
+        folder.add_bridge(&new, &last, None).expect("a bridge");
+        last = new;
+    }
+    folder.add_bridge(&last, "board1", None).expect("a bridge");
+    folder
+}
+
+#[test]
+fn all_tabs_of_the_built_in_systems() {
+    Walk::on_all_screens(|walk| {
+        for name in builtin::NAMES {
+            walk.tabs(&mut TestApp::playing(name, walk.screen), name);
+        }
+    });
+}
+
+#[test]
+fn all_tabs_with_three_and_five_boards() {
+    Walk::on_all_screens(|walk| {
+        for boards in [3, 5] {
+            let mut app = TestApp::playing_files(ring(boards), walk.screen, None);
+            walk.tabs(&mut app, &format!("{boards} boards"));
+        }
+    });
+}
+
+#[test]
+fn all_dialogs_and_menus() {
+    let ways: [&[&str]; 12] = [
+        &["Menu"],
+        &["Open"],
+        &["Lessons"],
+        &["Add board"],
+        &["Add board", "Cloud broker…"],
+        &["Save as…"],
+        &["Save as…", "TLS, my certificates"],
+        &["Real machines…"],
+        &["Why does it restore?"],
+        &["Help and keys"],
+        &["What if"],
+        &["Save run"],
+    ];
+    let walk_through = |walk: &mut Walk, app: &mut TestApp, way: &[&str]| {
+        app.choose(way[0]);
+        app.click_all(&way[1..]);
+        walk.look_down(app, &way.join(", "));
+        for _ in way {
+            app.press(Key::Escape);
+        }
+    };
+    Walk::on_all_screens(move |walk| {
+        for folder in [Folder::builtin("dual-board").expect("a scenario"), ring(5)] {
+            let mut app = TestApp::playing_files(folder, walk.screen, None);
+            app.frames(20);
+            for way in ways {
+                walk_through(walk, &mut app, way);
+            }
+        }
+        let mut app = TestApp::sized(&fixtures::dual_board(), walk.screen);
+        walk_through(walk, &mut app, &["Stored data…"]);
+    });
+}
+
+#[test]
+fn the_first_half_of_the_lessons() {
+    Walk::on_all_screens(|walk| {
+        builtin::LESSONS.iter().step_by(2).for_each(|(name, _)| walk.lesson(name));
+    });
+}
+
+#[test]
+fn the_second_half_of_the_lessons() {
+    Walk::on_all_screens(|walk| {
+        builtin::LESSONS[1..].iter().step_by(2).for_each(|(name, _)| walk.lesson(name));
+    });
+}
+
+/// A system before its start, with its bridges cut, with a failed broker, and after a power loss.
+fn states(name: &str) -> [(&'static str, Snapshot); 4] {
+    let mut lab = SimLab::builtin(name);
+    let healthy = lab.snapshot();
+    let unknown = World::new(Arc::clone(&healthy.system), 1).expect("a world").snapshot();
+    let mut cut = lab.clone();
+    for cable in healthy
+        .cables
+        .iter()
+        .filter(|cable| cable.dialer.as_ref().is_some_and(|end| end.as_board().is_some()))
+    {
+        cut.0.execute(Command::Cable { cable: cable.name.clone(), command: CableCommand::cut() });
+    }
+    cut.0.run_until(cut.0.now() * 2);
+    let (host, _) = healthy.brokers().filter(|(host, _)| host.power).last().expect("a broker");
+    let host = host.name.as_str();
+    let mut failed = lab.act(host, Action::Kill).snapshot();
+    for node in failed.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
+        if let NodeView::Broker(broker) = node
+            && broker.run == RunState::Killed
+        {
+            let why = "port 1883 on 127.0.0.1 is taken by mosquitto (process 12345); end the program that listens \
+                       there, or choose another port, or let `--ports auto` choose";
+            broker.run = RunState::Failed(why.to_owned());
+        }
+    }
+    let restored = lab.power(host, false).power(host, true).snapshot();
+    [("unknown", unknown), ("cut", cut.snapshot()), ("failed", failed), ("restored", restored)]
+}
+
+#[test]
+fn all_windows_of_the_built_in_systems_after_faults() {
+    Walk::on_all_screens(|walk| {
+        let screen = Some(Screen::plain(walk.screen));
+        for name in builtin::NAMES {
+            for (state, snapshot) in states(name) {
+                let place = format!("{name}, {state}");
+                if !arrangement::can_separate(&snapshot, screen) {
+                    walk.look(&TestApp::sized(&snapshot, arrangement::alone(screen).size), &place);
+                    continue;
+                }
+                let arranged = arrangement::arrange(&snapshot, screen);
+                walk.look(&TestApp::sized(&snapshot, arranged.lab.size), &place);
+                let mut windows = vec![arranged.lab.outer_rect()];
+                for (program, geometry) in &arranged.monitors {
+                    let rect = geometry.outer_rect();
+                    assert!(
+                        Rect::from_min_size(Pos2::ZERO, walk.screen).contains_rect(rect),
+                        "{place}"
+                    );
+                    assert!(
+                        windows.iter().all(|other| !other.intersect(rect).is_positive()),
+                        "{place}"
+                    );
+                    windows.push(rect);
+                    walk.look(&TestApp::window(&snapshot, program.as_str(), geometry.size), &place);
+                }
+            }
+        }
+    });
+}

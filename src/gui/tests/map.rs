@@ -1,0 +1,212 @@
+//! What the map shows, and where.
+
+use std::cmp::Ordering::{Equal, Greater, Less};
+use std::collections::BTreeMap;
+
+use egui::Rect;
+
+use super::*;
+use crate::gui::fixtures::MemoryStorage;
+use crate::world::sim::World;
+use crate::world::snapshot::SessionView;
+
+/// The upper left corners of all boards and bridges, with their right edges.
+fn corners(app: &TestApp, parts: &[&str]) -> BTreeMap<String, Rect> {
+    let places =
+        parts.iter().map(|part| ((*part).to_owned(), app.place(&format!("Select {part}: *"))));
+    places.map(|(part, place)| (part, place.with_max_y(place.top()))).collect()
+}
+
+fn add_board(app: &mut TestApp, name: &str) {
+    app.choose("Add board");
+    app.write("Name of the board", name);
+    app.click("Sensor board");
+}
+
+#[test]
+fn a_ring_is_built_with_the_mouse_and_nothing_moves() {
+    for size in [LAPTOP, DESKTOP] {
+        let mut app = TestApp::playing("dual-board", size);
+        let mut parts = vec!["Board 1", "Board 2", "bridge_to_broker1"];
+        let mut before = corners(&app, &parts);
+        add_board(&mut app, "Garden");
+        assert_eq!(corners(&app, &parts), before, "{size}");
+        parts.push("Garden");
+        for (other, bridge) in [("Board 1", "garden_to_board1"), ("Board 2", "garden_to_board2")] {
+            before = corners(&app, &parts);
+            app.drag(
+                app.place("Bridge from Garden").center(),
+                before[other].left_top() + vec2(30.0, 10.0),
+            );
+            assert_eq!(corners(&app, &parts), before, "{size}");
+            parts.push(bridge);
+        }
+        // The cards stand around the middle, in the order of the ring.
+        let ring = [
+            "Board 1",
+            "bridge_to_broker1",
+            "Board 2",
+            "garden_to_board2",
+            "Garden",
+            "garden_to_board1",
+        ];
+        let all = corners(&app, &ring);
+        let corners = ring.map(|part| all[part].left_top());
+        let steps = (0..6).map(|at| corners[(at + 1) % 6] - corners[at]);
+        let steps: Vec<_> =
+            steps.map(|step| (step.x.total_cmp(&0.0), step.y.total_cmp(&0.0))).collect();
+        let (right, down, left, up) =
+            ((Greater, Equal), (Equal, Greater), (Less, Equal), (Equal, Less));
+        assert_eq!(steps, [right, right, down, left, left, up], "{all:?}");
+    }
+}
+
+#[test]
+fn the_map_fills_its_room_and_a_plus_enlarges_it() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    let (left, right) = (app.place("Select Board 1: *"), app.place("Select Board 2: *"));
+    assert!(right.right() - left.left() > 0.95 * DESKTOP.x, "{left} {right}");
+    // In pixels.
+    let size_of_title = |app: &TestApp| {
+        let found = app.harness.output().shapes.iter().find_map(|clipped| match &clipped.shape {
+            egui::Shape::Text(text) if text.galley.text() == "Card 1 monitor" => {
+                Some(text.galley.size().y)
+            }
+            _ => None,
+        });
+        found.expect("a title") * app.harness.ctx.zoom_factor()
+    };
+    let before = size_of_title(&app);
+    app.click("A+");
+    app.harness.set_size(DESKTOP / app.harness.ctx.zoom_factor());
+    app.frames(4);
+    assert!(size_of_title(&app) > before, "{before}");
+}
+
+#[test]
+fn a_moved_board_stays_there_at_the_next_start() {
+    let (mut app, mut storage) = (TestApp::new(&fixtures::dual_board()), MemoryStorage::default());
+    let (left, right) = (app.place("Select Board 1: *"), app.place("Select Board 2: *"));
+    app.drag(left.center(), right.center());
+    app.harness.state().save(&mut storage);
+    let files = Folder::builtin("dual-board").expect("a scenario");
+    let mut again = TestApp::playing_files(files, DESKTOP, Some(&storage));
+    let is_swapped = |app: &TestApp| {
+        app.place("Select Board 1: *").left() > app.place("Select Board 2: *").left()
+    };
+    assert!(is_swapped(&again));
+    again.choose("Arrange the map");
+    assert!(!is_swapped(&again));
+}
+
+#[test]
+fn cause_and_effect_are_visible_together() {
+    for size in
+        [vec2(970.0, 560.0), vec2(1280.0, 650.0), vec2(844.0, 720.0), PHONE, LAPTOP, DESKTOP]
+    {
+        let app = TestApp::sized(&fixtures::dual_board(), size);
+        let lowest = app
+            .place("Close the hints")
+            .top()
+            .min(app.find("Map").map_or(app.place("Topics").top(), |_| size.y));
+        for part in ["Click sensor 2*", "Cut cable*", "Select Global display: *"] {
+            assert!(app.place(part).bottom() <= lowest, "{part} at {size}");
+        }
+    }
+}
+
+#[test]
+fn cards_show_what_is_retained_queued_and_subscribed() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.cut("bridge_to_broker1").click("card1_monitor", 1).click("card2_monitor", 4);
+    let app = TestApp::new(&lab.snapshot());
+    let painted = app.painted();
+    for text in [
+        "sensors/card1",
+        "1 queued",
+        "Cut, 2 queued",
+        "Persistent session, subscribed to sensors/all",
+    ] {
+        assert!(painted.contains(&text), "{text} in {painted:?}");
+    }
+}
+
+#[test]
+fn the_map_shows_which_cables_are_in_use() {
+    let system = fixtures::builtin_system("primary-backup");
+    let mut world = World::with_fixed_latency(system, 1).expect("a valid system");
+    world.run_until(Duration::from_secs(5));
+    let mut app = TestApp::new(&world.snapshot());
+    for cable in ["backup_to_primary", "Sensor", "Worker"] {
+        app.expect(&[&format!("Select {cable}: Connected")]);
+    }
+    for node in ["primary", "sensor"] {
+        world.execute(Command::Node { node: NodeName::new(node), action: Action::Kill });
+    }
+    world.run_until(Duration::from_secs(15));
+    app.update(&world.snapshot());
+    for cable in ["backup_to_primary", "Sensor"] {
+        assert!(app.shows(&format!("Select {cable}: Not connected")), "{cable}");
+    }
+    assert!(app.shows("Select Worker: Connected"), "to the backup");
+}
+
+#[test]
+fn the_cluster_gets_more_and_fewer_nodes() {
+    let system = fixtures::builtin_system("cluster");
+    let mut world = World::with_fixed_latency(system, 1).expect("a valid system");
+    world.run_until(Duration::from_secs(5));
+    let mut app = TestApp::new(&world.snapshot());
+    let shows_node = |app: &TestApp| app.shows("Select Node 4: has power");
+    assert!(app.shows("3") && !shows_node(&app));
+    // The two bridges between two nodes share a card, and its button cuts both.
+    app.click("Cut cable Node 1 and Node 2");
+    let cut = |cable| Command::Cable { cable: CableName::new(cable), command: CableCommand::cut() };
+    assert_eq!(app.take_commands(), [cut("node1_from_node2"), cut("node2_from_node1")]);
+
+    app.click("Start Node 4");
+    let power = |on| Command::Power { board: HostName::new("node4"), on };
+    assert_eq!(app.take_commands(), [power(true)]);
+    world.execute(power(true));
+    world.run_until(Duration::from_secs(8));
+    app.update(&world.snapshot());
+    assert!(app.shows("4") && shows_node(&app));
+
+    app.click("Stop Node 4");
+    let stop = Command::Node { node: NodeName::new("node4"), action: Action::Stop };
+    assert_eq!(app.take_commands(), [stop, power(false)]);
+}
+
+#[test]
+fn clients_from_outside_have_a_row_on_the_map() {
+    let mut snapshot = fixtures::dual_board();
+    let mut app = TestApp::new(&snapshot);
+    assert!(!app.shows_part("Other clients"));
+    // The bridge of board 2 is no client from outside.
+    let sessions = &mut broker_mut(&mut snapshot, 0).sessions;
+    sessions.push(SessionView::connected("bridge_to_broker1".to_owned()));
+    app.update(&snapshot);
+    assert!(!app.shows_part("Other clients"));
+    let sessions = &mut broker_mut(&mut snapshot, 0).sessions;
+    sessions.push(SessionView::connected("phone".to_owned()));
+    app.update(&snapshot);
+    app.expect(&["Select Other clients: phone"]);
+    broker_mut(&mut snapshot, 0).sessions.pop();
+    app.update(&snapshot);
+    assert!(app.shows("Select Other clients: None now"), "the map does not jump");
+}
+
+#[test]
+fn no_window_size_causes_a_panic() {
+    for snapshot in [fixtures::dual_board(), fixtures::counting()] {
+        for size in [
+            vec2(1.0, 1.0),
+            vec2(320.0, 200.0),
+            vec2(600.0, 700.0),
+            vec2(808.0, 238.0),
+            vec2(1300.0, 300.0),
+        ] {
+            TestApp::sized(&snapshot, size).expect(&["Menu"]);
+        }
+    }
+}

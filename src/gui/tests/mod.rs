@@ -1,0 +1,26 @@
+//! Tests of whole windows. They need no display: see [`TestApp`].
+
+mod controls;
+mod layout;
+mod layout_faults;
+mod map;
+mod notices;
+mod opening;
+mod programs;
+mod time;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use egui::{Key, vec2};
+
+use super::app::test_app::{DESKTOP, LAPTOP, PHONE, TestApp};
+use super::fixtures::{self, SimLab, bridge_mut, broker_mut, program_mut};
+use crate::cable::CableCommand;
+use crate::folder::Folder;
+use crate::system::{Action, CableName, Command, HostName, NodeName};
+use crate::world::Snapshot;
+
+fn program(name: &str) -> NodeName {
+    NodeName::new(name)
+}

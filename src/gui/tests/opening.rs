@@ -1,0 +1,117 @@
+//! Opening other systems and lessons, unsaved work, and *Reset*.
+
+use egui::ThemePreference;
+
+use super::*;
+use crate::gui::app::test_app::scenarios;
+use crate::gui::fixtures::{Dropped, MemoryStorage};
+use crate::gui::{Choice, Mode, Scenarios};
+
+#[test]
+fn another_scenario_is_chosen_and_the_windows_close() {
+    let mut app = TestApp::new(&fixtures::dual_board());
+    assert!(!app.shows("Open"), "there is nothing to choose from");
+    let next = app.offer(scenarios());
+    app.choose("Dark");
+    app.click_all(&["Open", "gone"]);
+    app.expect(&["no folder gone"]);
+    app.click_all(&["Simulated time", "Open Counting"]);
+    let theme = ThemePreference::Dark;
+    let choice = Choice { scenario: "counting".to_owned(), mode: Mode::Simulated, theme };
+    assert_eq!(next.get(), Some(&choice));
+    assert_eq!(app.take_commands(), [Command::Quit]);
+}
+
+#[test]
+fn a_folder_is_typed_or_dropped() {
+    let drop = |app: &mut TestApp, path| {
+        app.harness.input_mut().dropped_files = vec![Arc::new(Dropped(path, ""))];
+        app.frames(4);
+    };
+    for is_typed in [false, true] {
+        let mut app = TestApp::new(&fixtures::dual_board());
+        let next = app.offer(scenarios());
+        drop(&mut app, "holidays");
+        app.expect(&["no folder holidays"]);
+        if is_typed {
+            app.write("Folder to open", "counting");
+            app.click("Open the path");
+        } else {
+            drop(&mut app, "counting");
+        }
+        assert_eq!(next.get().map(|choice| &*choice.scenario), Some("counting"));
+    }
+}
+
+#[test]
+fn a_laptop_shows_all_lessons_without_scrolling() {
+    let mut app = TestApp::sized(&fixtures::dual_board(), LAPTOP);
+    let next = app.offer(scenarios());
+    app.click("Lessons");
+    let lessons = crate::conf::builtin::LESSONS;
+    for number in 1..=lessons.len() {
+        let start = format!("{number}. ");
+        assert!(app.painted().iter().any(|text| text.starts_with(&start)), "{number}");
+    }
+    app.click(&format!("{}. *", lessons.len()));
+    let chosen = next.get().map(|choice| (&*choice.scenario, choice.mode));
+    assert_eq!(chosen, lessons.last().map(|(name, _)| (*name, Mode::Lesson)));
+}
+
+#[test]
+fn the_next_start_offers_unsaved_work_until_it_is_declined() {
+    let root = tempfile::tempdir().expect("a folder");
+    let draft = root.path().join(crate::folder::DRAFT);
+    Folder::builtin("counting").expect("a scenario").keep(&draft).expect("a draft");
+    let start = |storage: &MemoryStorage| {
+        let mut app = TestApp::new(&fixtures::dual_board());
+        app.harness.state_mut().lab = crate::gui::lab::Lab::load(Some(storage));
+        let read = |path: &str| Folder::read(path.as_ref()).map_err(|why| why.to_string());
+        let next =
+            app.offer(Scenarios { recent: vec![draft.display().to_string()], read, ..scenarios() });
+        (app, next)
+    };
+    let mut storage = MemoryStorage::default();
+    let (mut app, next) = start(&storage);
+    app.expect(&["You have unsaved work."]);
+    app.click("Continue the unsaved work");
+    assert_eq!(next.get().map(|choice| choice.scenario.as_ref()), Some(draft.as_path()));
+    let (mut app, _) = start(&storage);
+    app.click("Not now*");
+    app.harness.state().save(&mut storage);
+    assert!(!start(&storage).0.shows_part("You have unsaved work."));
+}
+
+#[test]
+fn reset_returns_to_the_original_system_and_can_be_undone() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    app.frames(30);
+    let state = |app: &mut TestApp| {
+        app.frames(30);
+        let is_ko = app.shows("Global display shows sensor 2 as KO");
+        (app.snapshot().hosts.len(), is_ko, app.place("Select Board 1: *"))
+    };
+    let original = state(&mut app);
+    app.click_all(&["Click sensor 2*", "Add board", "Sensor board"]);
+    app.drag(app.place("Select Board 1: *").center(), app.place("Select Board 2: *").center());
+    let changed = state(&mut app);
+    assert!(changed.0 == 3 && changed.1 && changed.2 != original.2, "{changed:?}");
+    app.click("Reset");
+    app.expect(&["Reset the system to its original files, state and layout."]);
+    assert_eq!(state(&mut app), original);
+    app.click("Undo the last change");
+    assert_eq!(state(&mut app), changed);
+}
+
+#[test]
+fn in_real_time_reset_archives_the_state_and_its_undo_restores_it() {
+    let mut snapshot = fixtures::dual_board();
+    snapshot.archived_states = vec!["older".into()];
+    let mut app = TestApp::new(&snapshot);
+    app.click("Reset");
+    assert_eq!(app.take_commands(), [Command::FreshStart]);
+    snapshot.archived_states.insert(0, "newer".into());
+    app.update(&snapshot);
+    app.choose("Undo");
+    assert_eq!(app.take_commands(), [Command::RestoreState { aside: "newer".into() }]);
+}

@@ -1,0 +1,306 @@
+//! The windows of the programs.
+
+use super::*;
+use crate::gui::app::arrangement::{self, Screen};
+use crate::gui::boards::program_window::ProgramWindow;
+use crate::gui::fixtures::set_count;
+use crate::program::state::Line;
+use crate::program::{ConnectionState, IgnoredMessage, Level, SensorName};
+use crate::world::snapshot::RunState;
+
+fn window(snapshot: &Snapshot, program: &str) -> TestApp {
+    TestApp::window(snapshot, program, vec2(520.0, 420.0))
+}
+
+#[test]
+fn a_click_sends_a_command_and_does_not_change_the_window() {
+    let mut app = window(&fixtures::dual_board(), "card1_monitor");
+    app.click("Sensor 1: OK, clicked here 12:00:04");
+    let toggle = Command::Toggle { program: program("card1_monitor"), sensor: SensorName::from(1) };
+    assert_eq!(app.take_commands(), [toggle]);
+    // The window changes only after a new snapshot.
+    app.expect(&["Sensor 1: OK, clicked here 12:00:04"]);
+    let mut changed = fixtures::dual_board();
+    program_mut(&mut changed, "card1_monitor").state.own_sensors[0].state = Some(false);
+    app.update(&changed);
+    app.expect(&["Sensor 1: KO, clicked here 12:00:04"]);
+}
+
+#[test]
+fn the_keys_work_in_every_window() {
+    let snapshot = fixtures::dual_board();
+    let toggle =
+        |name, number: u8| Command::Toggle { program: program(name), sensor: number.into() };
+    let cut =
+        Command::Cable { cable: CableName::new("bridge_to_broker1"), command: CableCommand::cut() };
+    let mut lab = TestApp::new(&snapshot);
+    lab.select("Card 1 monitor");
+    let windows = ["card1_monitor", "card2_monitor", "global_display"]
+        .map(|name| (window(&snapshot, name), name));
+    for (mut app, name) in windows.into_iter().chain([(lab, "card1_monitor")]) {
+        for key in [Key::Num2, Key::Num6, Key::C, Key::R] {
+            app.press(key);
+        }
+        let restart = Command::Node { node: program(name), action: Action::Restart };
+        let expected =
+            [toggle("card1_monitor", 2), toggle("card2_monitor", 6), cut.clone(), restart];
+        assert_eq!(app.take_commands(), expected, "{name}");
+    }
+}
+
+#[test]
+fn a_key_does_nothing_in_a_field_or_behind_a_dialog() {
+    let mut app = TestApp::new(&fixtures::dual_board());
+    app.click("Filter topics");
+    app.press(Key::Num2);
+    app.choose("Help and keys");
+    app.press(Key::C);
+    assert_eq!(app.take_commands(), []);
+}
+
+#[test]
+fn a_focused_sensor_is_toggled_by_space_and_enter() {
+    let mut app = window(&fixtures::dual_board(), "card2_monitor");
+    for key in [Key::Space, Key::Enter] {
+        app.target("Sensor 5: OK*").focus();
+        app.frames(4);
+        app.press(key);
+        let sensor = SensorName::from(5);
+        let expected = Command::Toggle { program: program("card2_monitor"), sensor };
+        assert_eq!(app.take_commands(), [expected], "{key:?}");
+    }
+}
+
+#[test]
+fn a_click_without_a_connection_is_shown_as_not_sent() {
+    let mut snapshot = fixtures::dual_board();
+    let state = &mut program_mut(&mut snapshot, "card1_monitor").state;
+    state.own_sensors[0].unsent = true;
+    state.connection =
+        ConnectionState::Offline { since: Duration::from_secs(5), reason: String::from("cut off") };
+    state.note = String::from("Waits for its broker.");
+    let app = window(&snapshot, "card1_monitor");
+    app.expect(&["Sensor 1: OK, clicked here 12:00:04, not sent yet"]);
+    app.expect(&["Not connected", "cut off", "Waits for its broker."]);
+}
+
+#[test]
+fn monitors_show_ignored_messages_and_the_last_update() {
+    let mut snapshot = fixtures::dual_board();
+    let state = &mut program_mut(&mut snapshot, "card2_monitor").state;
+    state.updated = Some(Duration::from_secs(7));
+    state.ignored_count = 3;
+    state.ignored = Some(IgnoredMessage {
+        at: Duration::from_secs(9),
+        topic: String::from("sensors/card1"),
+        reason: String::from("not JSON"),
+    });
+    let app = window(&snapshot, "card2_monitor");
+    app.expect(&["Updated: 12:00:07"]);
+    app.expect(&["3 messages ignored, the last at 12:00:09 on sensors/card1: not JSON"]);
+    app.expect(&["Received from Board 1"]);
+}
+
+#[test]
+fn totals_and_captions_are_there_at_every_size() {
+    let snapshot = fixtures::dual_board();
+    let least =
+        arrangement::min_size(snapshot.program(&program("card2_monitor")).expect("a program").1);
+    for size in [least, vec2(least.x, 900.0), vec2(900.0, least.y), DESKTOP] {
+        let app = TestApp::window(&snapshot, "card2_monitor", size);
+        for text in
+            ["Card 2 monitor", "Publish", "Received from Board 1", "OK: 5", "KO: 1", "Unknown: 0"]
+        {
+            assert!(app.painted().contains(&text), "{text} at {size}: {:?}", app.painted());
+        }
+    }
+}
+
+#[test]
+fn publish_sends_the_present_states_again() {
+    let mut lab = SimLab::builtin("dual-board");
+    let before = lab.click("card1_monitor", 2).snapshot();
+    let mut app = window(&before, "card1_monitor");
+    app.click("Publish the states of Card 1 monitor");
+    let after = lab.execute(app.take_commands().remove(0)).snapshot();
+    let [before, after] = [&before, &after].map(|snapshot| {
+        let state = &snapshot.program(&program("global_display")).expect("a program").1.state;
+        (state.sensors().map(|sensor| sensor.state).collect::<Vec<_>>(), state.updated)
+    });
+    assert!(after.0 == before.0 && after.1 > before.1, "{before:?} {after:?}");
+    assert!(!window(&lab.snapshot(), "global_display").shows_part("Publish"));
+}
+
+#[test]
+fn the_display_shows_the_age_of_board_1_while_the_bridge_is_down() {
+    let mut snapshot = fixtures::dual_board();
+    assert!(!window(&snapshot, "global_display").shows_part("as of"));
+    program_mut(&mut snapshot, "global_display").state.bridge =
+        Some((false, Duration::from_secs(9)));
+    let app = window(&snapshot, "global_display");
+    app.expect(&["Received from Board 1: may be out of date"]);
+    for (text, expected) in [
+        ("Sensor 1: OK, arrived live 12:00:04, as of 12:00:09", true),
+        ("Sensor 2: KO, arrived live 12:00:04, as of 12:00:09", true),
+        ("Sensor 4: OK, arrived live 12:00:04, as of 12:00:09", false),
+        ("Sensor 4: OK, arrived live 12:00:04", true),
+    ] {
+        assert_eq!(app.shows(text), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_board_without_power_has_a_power_on_button() {
+    let mut snapshot = fixtures::dual_board();
+    snapshot.hosts[0].power = false;
+    let mut app = window(&snapshot, "card1_monitor");
+    app.expect(&["Board 1 has no power"]);
+    assert!(!app.shows("Sensor 1: OK, clicked here 12:00:04"));
+    let on = Command::Power { board: HostName::new("board1"), on: true };
+    app.click("Power on");
+    assert_eq!(app.take_commands(), [on]);
+}
+
+#[test]
+fn the_window_of_a_stopped_program_has_a_start_button() {
+    let mut snapshot = fixtures::dual_board();
+    program_mut(&mut snapshot, "global_display").run = RunState::Stopped;
+    let mut app = window(&snapshot, "global_display");
+    app.expect(&["Global display is stopped"]);
+    app.click("Start");
+    let start = Command::Node { node: program("global_display"), action: Action::Start };
+    assert_eq!(app.take_commands(), [start]);
+}
+
+#[test]
+fn a_program_says_that_its_broker_does_not_run() {
+    let snapshot = SimLab::builtin("dual-board").act("board1", Action::Stop).snapshot();
+    window(&snapshot, "card1_monitor").expect(&["Not connected: its broker does not run"]);
+}
+
+#[test]
+fn a_window_is_painted_again_when_its_states_get_old() {
+    let mut lab = SimLab::builtin("dual-board");
+    let snapshots = [lab.snapshot(), lab.act("card2_monitor", Action::Kill).snapshot()];
+    let [before, after] = snapshots.each_ref().map(|snapshot| {
+        ProgramWindow::find(snapshot, fixtures::clock(snapshot), &program("global_display"))
+            .expect("a program")
+    });
+    assert_eq!(before.program.state, after.program.state);
+    assert!(before.looks_like(&before) && !before.looks_like(&after));
+}
+
+#[test]
+fn a_counter_shows_its_numbers_and_publishes_on_a_click() {
+    let mut snapshot = fixtures::counting();
+    let mut app = TestApp::new(&snapshot);
+    app.select("Counter");
+    app.expect(&[
+        "count · QoS 2 · 10 a second",
+        "Published: 1,000",
+        "Acknowledged: 1,000",
+        "Unacknowledged: 0",
+        "Waiting: 234",
+        "Run 00003f9a",
+        "Select Counter: 1,000 published",
+    ]);
+    for (button, count) in [("Publish one", 1), ("Publish 100", 100)] {
+        app.click(button);
+        assert_eq!(app.take_commands(), [Command::Publish { program: program("counter"), count }]);
+    }
+    let open = &mut program_mut(&mut snapshot, "counter").state.shown.counts[2];
+    (open.number, open.level) = (30, Level::Pending);
+    set_count(&mut snapshot, "counter", "waiting", 0);
+    app.update(&snapshot);
+    assert!(
+        app.shows("Unacknowledged: 30") && app.shows_part("1,000 published · 30 unacknowledged")
+    );
+    assert!(!app.shows_part("Waiting"), "there is nothing to wait for");
+    program_mut(&mut snapshot, "counter").run = RunState::Stopped;
+    app.update(&snapshot);
+    assert!(app.shows("Counter is stopped") && !app.shows("Publish one"));
+}
+
+#[test]
+fn a_tally_shows_received_missing_and_doubled_numbers() {
+    let mut snapshot = fixtures::counting();
+    let mut app = TestApp::new(&snapshot);
+    app.select("Tally");
+    app.expect(&[
+        "count · QoS 2",
+        "Received: 1,000",
+        "Missing: 0",
+        "Doubled: 0",
+        "Out of order: 0",
+        "Refreshed: 0",
+        "Run 00003f9a on count: 1 to 1,000",
+        "Select Tally: 1,000 received",
+    ]);
+    for (name, number) in [("missing", 3), ("doubled", 1), ("out of order", 2)] {
+        set_count(&mut snapshot, "tally", name, number);
+    }
+    let (at, text) = (Some(Duration::from_secs(4)), "17 came again".to_owned());
+    let lines = &mut program_mut(&mut snapshot, "tally").state.shown.lines;
+    lines.push(Line { at, text, level: Level::Bad });
+    app.update(&snapshot);
+    app.expect(&[
+        "Missing: 3",
+        "Doubled: 1",
+        "Out of order: 2",
+        "12:00:04: 17 came again",
+        "Select Tally: 1,000 received · 3 missing · 1 doubled · 2 out of order",
+    ]);
+}
+
+#[test]
+fn each_program_has_a_window_until_f9_closes_them() {
+    let mut snapshot = fixtures::dual_board();
+    snapshot.hosts[0].title = String::from("Pump house");
+    snapshot.hosts[1].nodes.pop();
+    let mut app = TestApp::on(Screen::plain(DESKTOP), &snapshot);
+    app.expect(&["Pump house - Card 1 monitor", "Board 2 - Card 2 monitor"]);
+    assert!(!app.shows_part("Global display"));
+    app.press(Key::F9);
+    assert!(!app.shows("Board 2 - Card 2 monitor"));
+    app.choose("Separate windows");
+    app.expect(&["Board 2 - Card 2 monitor"]);
+    assert_eq!(app.take_commands(), []);
+}
+
+#[test]
+fn where_windows_cannot_be_placed_the_lab_starts_alone_and_says_so() {
+    let (title, note) = ("Board 2 - Global display", "F9 opens them anyway");
+    let app = TestApp::on(Screen::plain(DESKTOP), &fixtures::dual_board());
+    assert!(app.shows(title) && !app.shows_part(note));
+    let mut app =
+        TestApp::on(Screen { can_place: false, ..Screen::plain(DESKTOP) }, &fixtures::dual_board());
+    assert!(!app.shows(title) && app.shows_part(note));
+    app.press(Key::F9);
+    assert!(app.shows(title) && !app.shows_part(note));
+}
+
+#[test]
+fn closing_a_window_stops_its_program_and_the_lab_offers_to_start_it() {
+    let mut lab = SimLab::builtin("dual-board");
+    let mut app = TestApp::new(&lab.snapshot());
+    app.close_window("card1_monitor");
+    app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
+    app.expect(&[
+        "Card 1 monitor is stopped.",
+        "Closing a window stops its program.",
+        "Select Card 1 monitor: Stopped",
+    ]);
+    // Its last states are not shown as if they were true.
+    app.expect(&["Click sensor 1 of Card 1 monitor, now nothing"]);
+    app.click("Start Card 1 monitor again");
+    app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
+    assert!(app.shows("Select Card 1 monitor: Connected") && !app.shows_part("Closing a window"));
+}
+
+#[test]
+fn quit_is_sent_once() {
+    let mut app = TestApp::new(&fixtures::dual_board());
+    app.harness.state_mut().quit();
+    app.harness.state_mut().quit();
+    assert_eq!(app.take_commands(), [Command::Quit]);
+}
