@@ -51,7 +51,7 @@ impl Waker {
     /// Lets the windows look for new snapshots.
     pub fn wake(&self) {
         self.feed.receive(&self.ctx);
-        self.ctx.request_repaint_of(ViewportId::ROOT);
+        self.ctx.request_repaint_after_for(self.feed.delay_of_lab(), ViewportId::ROOT);
     }
 }
 

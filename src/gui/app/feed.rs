@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, TryRecvError};
 use egui::Context;
@@ -29,6 +29,8 @@ struct State {
     /// The programs that have a window of their own. Only these may be repainted: egui would open an empty window for
     /// any other.
     windows: BTreeSet<NodeName>,
+    /// When the user last clicked in one of these windows.
+    clicked: Option<Instant>,
 }
 
 impl Feed {
@@ -81,6 +83,20 @@ impl Feed {
     /// Call this in each frame of the Lab, with the windows that it shows.
     pub(crate) fn set_windows(&self, windows: BTreeSet<NodeName>) {
         self.state().windows = windows;
+    }
+
+    /// Notes a click in a program's window.
+    pub(crate) fn note_click(&self) {
+        self.state().clicked = Some(Instant::now());
+    }
+
+    /// How long the Lab waits before it shows a new snapshot.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub(crate) fn delay_of_lab(&self) -> Duration {
+        /// One thread paints all windows, and a frame of the Lab takes longest. So the programs' windows get this time to show
+        /// the result of a click first.
+        const HEAD_START: Duration = Duration::from_millis(120);
+        self.state().clicked.map_or(Duration::ZERO, |at| HEAD_START.saturating_sub(at.elapsed()))
     }
 
     /// Waits until there is a newer snapshot than `shown`. Returns false after `timeout`.

@@ -54,8 +54,7 @@ use crate::conf::scenario::lesson::Lesson;
 use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
 
-/// After a click, a program's window waits so long for the result, and shows it in the same frame. Otherwise it would
-/// come after a frame of the Lab, which takes several times as long.
+/// After a click, a program's window waits so long for the result, and shows it in the same frame.
 const CLICK_WAIT: Duration = Duration::from_millis(25);
 
 /// The state of all windows.
@@ -285,14 +284,16 @@ impl App {
                 (program.name.clone(), Arc::clone(&self.feed), self.outbox.clone());
             ctx.show_viewport_deferred(viewport(&program.name), builder, move |ui, class| {
                 let Some((snapshot, clock)) = feed.newest() else { return };
+                // A browser cannot wait, and there all windows are part of one frame.
+                let is_clicked =
+                    class == ViewportClass::Deferred && ui.input(|input| input.pointer.any_click());
+                if is_clicked {
+                    feed.note_click();
+                }
                 if let Some(window) = ProgramWindow::find(&snapshot, clock, &name) {
                     show_window(ui, &snapshot, &window, &outbox);
                 }
-                // A browser cannot wait, and there all windows are part of one frame.
-                if class == ViewportClass::Deferred
-                    && ui.input(|input| input.pointer.any_click())
-                    && feed.wait_for_newer(&snapshot, CLICK_WAIT)
-                {
+                if is_clicked && feed.wait_for_newer(&snapshot, CLICK_WAIT) {
                     ui.ctx().request_discard("the result of a click has come");
                 }
             });
