@@ -107,6 +107,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: The Twinboard authors <twinboard@localhost>
 Depends: libc6, libgcc-s1, libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0
+Recommends: libfontconfig1, xdg-desktop-portal | zenity
 Suggests: mosquitto, mosquitto-clients
 Section: net
 Priority: optional

@@ -24,14 +24,19 @@ click() {
     sleep "${3:-0.5}"
 }
 
-picture() {
-    xdotool mousemove 600 45
-    import -window root "$work/picture.png"
-    convert "$work/picture.png" +dither -colors 128 "$1"
+drag() {
+    xdotool mousemove "$1" "$2" sleep 0.3 mousedown 1 sleep 0.3 mousemove "$(($1 - 40))" "$2" sleep 0.3 \
+        mousemove "$3" "$4" sleep 0.3 mouseup 1 sleep 2
 }
 
-export DISPLAY=:$((200 + RANDOM % 200))
-start Xvfb "$DISPLAY" -screen 0 1280x720x24
+picture() {
+    xdotool mousemove 450 8
+    import -window root "$work/picture.png"
+    convert "$work/picture.png" +dither -colors 255 "$1"
+}
+
+export XDG_DATA_HOME=$work WINIT_X11_SCALE_FACTOR=1 DISPLAY=:$((200 + RANDOM % 200))
+start Xvfb "$DISPLAY" -screen 0 1366x768x24
 sleep 1
 start openbox
 sleep 0.5
@@ -40,9 +45,9 @@ sleep 0.5
 cp -r broker-configs/counting "$work/counting"
 sed -i 's/^topic count out 2/topic count out 0/' "$work/counting/board1.conf"
 sed -i 's/rate = 0/rate = 10/' "$work/counting/scenario.toml"
-start "$program" "$work/counting" --data "$work/data"
+TWINBOARD_THEME=Dark start "$program" "$work/counting" --data "$work/dark"
 sleep 4
-cut=(716 247)
+cut=(834 110)
 click "${cut[@]}" 2
 click "${cut[@]}" 6
 click "${cut[@]}" 2
@@ -50,24 +55,37 @@ picture assets/cut-bridge.png
 kill "${processes[-1]}"
 sleep 1
 
-XDG_DATA_HOME=$work start "$program" sim dual-board --seed 1 --windows
+start "$program" sim dual-board --seed 1 --windows
 sleep 8
 picture assets/simulated-time.png
 kill "${processes[-1]}"
 sleep 1
 
-# A click on sensor 2, and then on "Show again".
+# "Add board", and a bridge from the new board to each of the others.
+start "$program" dual-board --data "$work/ring" --one-window
+sleep 4
+click 1060 45 1
+xdotool type --delay 100 Garden
+xdotool key Return sleep 2
+drag 820 345 150 100
+drag 820 345 1050 100
+picture assets/ring.png
+kill "${processes[-1]}"
+sleep 1
+rm -rf "$work/twinboard"
+
+# A click on sensor 2, and then on "Replay slowly".
 start "$program" dual-board --data "$work/data"
 sleep 4
-click 1110 100 2
-click 60 665 0
+click 1200 90 2
+click 945 722 0
 for number in {10..54}; do
-    import -window root -crop 930x320+5+60 +repage "$work/click$number.ppm"
+    import -window root -crop 1026x400+2+68 +repage "$work/click$number.ppm"
     sleep 0.2
 done
-convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 48 -layers optimize assets/click.gif
+convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 64 -layers optimize assets/click.gif
 
-# "Restart" in the window of board 2.
+# "Restart" in the window of the card 2 monitor.
 sleep 18
-click 1234 250 2
+click 1346 238 2
 picture assets/dual-board.png

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use eframe::CreationContext;
@@ -270,24 +270,27 @@ fn use_the_page(address: &str, size: [u32; 2]) {
     assert_eq!(site.hosts.len(), 2);
 }
 
-/// Returns the address of the page, too.
-fn serve() -> (Server, String) {
+/// Returns the address of the page, and the turn of this test. Several browsers at once would have so few frames that a
+/// touch counts as a long press.
+fn serve() -> (Server, String, MutexGuard<'static, ()>) {
+    static TURN: Mutex<()> = Mutex::new(());
+    let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let program = env!("CARGO_BIN_EXE_twinboard");
     let server = Server::start(program, &["web", "--listen", "127.0.0.1:0"], "http://localhost:");
     let address = format!("http://localhost:{}/", server.port);
-    (server, address)
+    (server, address, turn)
 }
 
 #[test]
 fn the_page_works_by_touch_on_a_phone_and_with_a_mouse_on_a_large_screen() {
-    let (_server, address) = serve();
+    let (_server, address, _turn) = serve();
     use_the_page(&address, [1340, 1060]);
     use_the_page(&address, [390, 844]);
 }
 
 #[test]
 fn a_reload_keeps_the_edits_and_the_size() {
-    let (_server, address) = serve();
+    let (_server, address, _turn) = serve();
     let chromium = Chromium::start([1340, 1060]);
     let reload = || {
         chromium.ask("POST", "/refresh", &json!({}));
@@ -318,7 +321,7 @@ fn a_reload_keeps_the_edits_and_the_size() {
 
 #[test]
 fn the_page_shows_how_far_it_has_loaded_and_why_it_cannot_start() {
-    let (_server, address) = serve();
+    let (_server, address, _turn) = serve();
     let chromium = Chromium::start([390, 844]);
     let devtools = |command: &str, parameters: Value| {
         chromium.ask("POST", "/goog/cdp/execute", &json!({ "cmd": command, "params": parameters }));

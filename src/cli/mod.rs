@@ -88,7 +88,7 @@ const ONE_WINDOW: &str = "TWINBOARD_ONE_WINDOW";
 /// the clipboard is missing.
 const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off,sctk_adwaita=off,\
                                   arboard=error,egui_winit::clipboard=error,\
-                                  egui_system_font_provider=error";
+                                  egui_system_font_provider=error,rfd=off";
 
 #[derive(Debug, Subcommand)]
 enum Command {

@@ -131,6 +131,13 @@ impl Folder {
         self.path.as_deref()
     }
 
+    /// Lets it read the files that it does not have from another folder, or from none.
+    pub(crate) fn set_path(&mut self, path: Option<PathBuf>) {
+        self.prefix =
+            path.as_ref().map(|path| path.join("").display().to_string()).unwrap_or_default();
+        self.path = path;
+    }
+
     /// The name of a file in messages.
     #[must_use]
     pub fn shown_name(&self, file: &str) -> String {

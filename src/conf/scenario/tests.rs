@@ -267,7 +267,7 @@ fn mistakes_in_steps_are_reported_with_line_and_help() {
     );
     step("publish = { program = 'n', count = 0 }", "`count` is 1 to 10000, not 0");
     step("publish = { program = 't', count = 1 }", "`t` is not a counter\n    publish");
-    step("publish = { program = 'c1', count = 1 }", "help: there is `n`");
+    step("publish = { program = 'all', count = 1 }", "help: there is `n`");
     step("message = { program = 'm', topic = 'a' }", "there is no program `m`");
     step("message = { program = 'n', topic = 'a/#' }", "must not contain + or #");
     step("message = { program = 'n', topic = 'a', qos = 3 }", "`qos` is 0, 1 or 2, not 3");

@@ -29,8 +29,6 @@ use crate::world::snapshot::ProgramView;
 pub(crate) struct Screen {
     /// The whole size, in points without zoom.
     pub size: Vec2,
-    /// The desktop's scale: 2 for 200 %.
-    pub scale: f32,
     /// The part that panels and taskbars leave free, in points.
     pub area: Rect,
     /// False where the desktop chooses the positions of windows: on Wayland, and with tiling window managers.
@@ -41,7 +39,7 @@ pub(crate) struct Screen {
 impl Screen {
     /// A screen without panels, on which windows can be placed.
     pub(crate) fn plain(size: Vec2) -> Self {
-        Self { size, scale: 1.0, area: Rect::from_min_size(Pos2::ZERO, size), can_place: true }
+        Self { size, area: Rect::from_min_size(Pos2::ZERO, size), can_place: true }
     }
 }
 
@@ -80,10 +78,6 @@ const GAP: f32 = 6.0;
 const COLUMN_WIDTH: f32 = 330.0;
 /// A work area that is lower than this has no room for the Lab below the monitors.
 const HIGH: f32 = 1000.0;
-/// From this size on, one window shows the whole map of the dual board above the tabs.
-const SMALLEST_WINDOW: Vec2 = vec2(970.0, 560.0);
-/// The usual height of a panel, for desktops that do not tell it.
-const PANEL: f32 = 32.0;
 const LAB_MAX: Vec2 = vec2(1918.0, 800.0);
 /// A window above the Lab gets at most so many times the width that its program asks for.
 const MAX_STRETCH: f32 = 1.5;
@@ -114,14 +108,6 @@ pub(crate) fn alone(screen: Option<Screen>) -> Geometry {
         pos: area.map(|area| pos2((area.center().x - size.x / 2.0).floor(), area.top())),
         size,
     }
-}
-
-/// A smaller zoom than `zoom`, if a scaled screen has too few points to show everything in one window. Text gets no
-/// smaller than it is at a scale of 100 %.
-pub(crate) fn zoom_to_fit(screen: Screen, zoom: f32) -> Option<f32> {
-    let panel = vec2(0.0, if screen.can_place { 0.0 } else { PANEL });
-    let fit = ((alone(Some(screen)).size - panel) / SMALLEST_WINDOW).min_elem();
-    Some((zoom * fit).max(1.0 / screen.scale)).filter(|smaller| *smaller < zoom)
 }
 
 /// Arranges all windows on a screen. Without a screen, it sets only the sizes.
@@ -250,15 +236,6 @@ mod tests {
         for screen in [Screen { can_place: false, ..large }, Screen::plain(vec2(960.0, 540.0))] {
             assert!(!can_separate(&fixtures::dual_board(), Some(screen)), "{screen:?}");
         }
-    }
-
-    #[test]
-    fn only_a_small_scaled_screen_is_zoomed_out() {
-        let zoom = |x, y, scale| zoom_to_fit(Screen { scale, ..Screen::plain(vec2(x, y)) }, 1.0);
-        assert_eq!(zoom(1280.0, 800.0, 2.0), None);
-        assert_eq!(zoom(800.0, 480.0, 1.0), None);
-        assert_eq!(zoom(960.0, 540.0, 2.0), Some(496.0 / 560.0));
-        assert_eq!(zoom(400.0, 240.0, 2.0), Some(0.5));
     }
 
     #[test]

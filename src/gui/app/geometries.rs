@@ -144,10 +144,6 @@ impl Geometries {
             return self.move_lab(ctx, arrangement.lab);
         }
         self.fill_screen(ctx);
-        let zoom = ctx.zoom_factor();
-        if let Some(zoom) = self.screen.and_then(|screen| arrangement::zoom_to_fit(screen, zoom)) {
-            ctx.set_zoom_factor(zoom);
-        }
     }
 
     /// Makes the Lab large enough to be the only window.

@@ -34,7 +34,7 @@ impl Platform {
         let area = known.map_or_else(|| work_area(whole, scale), |(_, area)| area);
         self.monitor.set(Some((whole, area)));
         let area = area / (scale * ctx.zoom_factor());
-        whole.is_positive().then_some(Screen { size: whole.size() / scale, scale, area, can_place })
+        whole.is_positive().then_some(Screen { size: whole.size() / scale, area, can_place })
     }
 }
 
@@ -85,10 +85,9 @@ impl Platform {
             DisplayServer::X11 { can_place } => self.screen_of_window(ctx, frame, can_place),
             DisplayServer::XWayland { .. } => self.screen_of_window(ctx, frame, true),
             DisplayServer::Wayland(monitor) => {
-                let (size, scale) =
-                    monitor.map_or((vec2(1366.0, 768.0), 1.0), |known| (known.size, known.scale));
+                let size = monitor.map_or(vec2(1366.0, 768.0), |known| known.size);
                 let area = Rect::from_min_size(egui::Pos2::ZERO, size / ctx.zoom_factor());
-                Some(Screen { size, scale, area, can_place: false })
+                Some(Screen { size, area, can_place: false })
             }
         }
     }

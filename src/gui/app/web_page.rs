@@ -157,6 +157,7 @@ impl Page {
     ) -> Result<Self, String> {
         let folder = spec.scenario.folder().map_err(|why| why.to_string())?;
         let project = folder.project.clone();
+        let running = drafts.shown().map(|_| folder.clone());
         let mut folder = drafts.shown().unwrap_or(folder);
         folder.project = project;
         let folder = folder.in_language(&(browser.language)());
@@ -173,6 +174,9 @@ impl Page {
             page: page.to_owned(),
             ..Source::new(folder, HOST)
         });
+        if let Some(running) = running {
+            app.lab.rules.set_running(&running);
+        }
         if let Some(lesson) = lesson {
             app.teach(lesson);
         }
@@ -359,7 +363,8 @@ impl eframe::App for Page {
         self.show(ui);
         // A page can end at any time, and it saves by itself only while it paints frames.
         let now = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
-        let is_changed = std::mem::replace(&mut self.saved, now) != now;
+        // The run has an edit only after its command.
+        let is_changed = self.commands.is_empty() && std::mem::replace(&mut self.saved, now) != now;
         if let Some(storage) =
             frame.storage_mut().filter(|_| self.app.lab.note_answers() || is_changed)
         {

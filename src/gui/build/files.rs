@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::origin::Origin;
 use crate::conf::EngineOverride;
-use crate::copies::originals::Originals;
 use crate::folder::Folder;
+use crate::folder::home::Home;
 use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::lint;
@@ -19,6 +19,7 @@ const MAX_UNDO: usize = 100;
 
 /// The change by which typed text runs, and that text while it does not run yet.
 pub(crate) const TEXT: &str = "Change the text";
+const RESET: &str = "Reset";
 const TYPED: &str = "The typed text";
 /// The error of everything that needs a disk.
 const NO_DISK: &str = "there is no disk here";
@@ -92,6 +93,8 @@ pub(crate) struct Files {
     /// Its folder has the texts that the user edits.
     pub source: Source,
     pub(super) origin: Option<Origin>,
+    /// Whether the system was opened as a draft.
+    pub is_resumed: bool,
     /// The texts that run now.
     running: Texts,
     /// Their system; none before the first change.
@@ -124,20 +127,23 @@ enum Did {
 struct Change {
     what: String,
     texts: Texts,
-    /// The real files of the brokers there. A pasted broker brings its own, with its passwords.
-    originals: Originals,
-    /// Whether the texts were only typed, and have never run.
-    is_typed: bool,
+    /// What the folder had for the real machines there. A pasted broker brings its own real files, with its passwords.
+    home: Arc<Home>,
+    kind: Kind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Kind {
+    Edit,
+    /// The texts were only typed, and have never run.
+    Typed,
+    /// It has replaced all of `home`, and these typed texts, which may have mistakes.
+    Reset(Option<Texts>),
 }
 
 impl Change {
     fn new(what: &str, texts: Texts, folder: &Folder) -> Self {
-        Self {
-            what: what.to_owned(),
-            texts,
-            originals: folder.home.originals.clone(),
-            is_typed: false,
-        }
+        Self { what: what.to_owned(), texts, home: Arc::clone(&folder.home), kind: Kind::Edit }
     }
 }
 
@@ -164,12 +170,14 @@ impl Files {
     }
 
     pub(crate) fn new(mut source: Source) -> Self {
-        let (running, origin) = (source.folder.files.clone(), Origin::of(&source.folder));
-        if let Some(origin) = origin.as_ref().filter(|_| source.folder.is_draft()) {
-            source.folder.originals.clone_from(&origin.originals);
+        let (origin, is_resumed) = (Origin::of(&source.folder), source.folder.is_draft());
+        if let Some(origin) = origin.as_ref().filter(|_| is_resumed) {
+            origin.resume(&mut source.folder);
         }
+        let running = source.folder.files.clone();
         Self {
             origin,
+            is_resumed,
             source,
             running,
             running_system: None,
@@ -181,6 +189,11 @@ impl Files {
         }
     }
 
+    /// Says that these texts run, and not those of the source.
+    pub(crate) fn set_running(&mut self, texts: Texts) {
+        self.running = texts;
+    }
+
     /// Whether the user has edited texts that do not run yet.
     pub(crate) fn is_edited(&self) -> bool {
         self.source.folder.files != self.running
@@ -189,7 +202,8 @@ impl Files {
     /// Goes back to the texts that run.
     pub(crate) fn revert(&mut self) {
         let texts = std::mem::replace(&mut self.source.folder.files, self.running.clone());
-        self.redo.push(Change { is_typed: true, ..Change::new(TYPED, texts, &self.source.folder) });
+        self.redo
+            .push(Change { kind: Kind::Typed, ..Change::new(TYPED, texts, &self.source.folder) });
     }
 
     /// The system of the edited texts.
@@ -274,10 +288,17 @@ impl Files {
         else {
             return Ok(false);
         };
-        self.change("Reset", outbox, |folder| {
-            (folder.files, folder.home) = (original.files, original.home);
-            Ok(true)
-        })
+        let mut source = self.source.clone();
+        (source.folder.files, source.folder.home) = (original.files, original.home);
+        let system = Arc::new(source.system()?);
+        let kind = Kind::Reset(self.is_edited().then(|| self.source.folder.files.clone()));
+        self.remember(Change {
+            kind,
+            ..Change::new(RESET, self.running.clone(), &self.source.folder)
+        });
+        self.source = source;
+        self.send(Did::Change, RESET, &system, outbox);
+        Ok(true)
     }
 
     pub(crate) fn undo_depth(&self) -> usize {
@@ -303,7 +324,9 @@ impl Files {
                 self.revert();
             }
             return Ok(());
-        } else if let Some(typed) = self.redo.pop_if(|change| !is_undo && change.is_typed) {
+        } else if let Some(typed) =
+            self.redo.pop_if(|change| !is_undo && change.kind == Kind::Typed)
+        {
             self.source.folder.files = typed.texts;
             return Ok(());
         }
@@ -311,7 +334,13 @@ impl Files {
         let Some(change) = changes.pop() else { return Ok(()) };
         let mut source = self.source.clone();
         source.folder.files.clone_from(&change.texts);
-        Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.originals);
+        match change.kind {
+            Kind::Reset(_) => source.folder.home = Arc::clone(&change.home),
+            // The user may have chosen passwords since, which is no change that can be undone.
+            _ => {
+                Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.home.originals);
+            }
+        }
         let system = match source.system() {
             Ok(system) => Arc::new(system),
             Err(why) => {
@@ -320,9 +349,20 @@ impl Files {
             }
         };
         let others = if is_undo { &mut self.redo } else { &mut self.undo };
-        others.push(Change::new(&change.what, self.running.clone(), &self.source.folder));
+        let (kind, typed) = match change.kind {
+            Kind::Reset(typed) => (Kind::Reset(None), typed),
+            kind => (kind, None),
+        };
+        others.push(Change {
+            kind,
+            ..Change::new(&change.what, self.running.clone(), &self.source.folder)
+        });
         self.source = source;
         self.send(if is_undo { Did::Undo } else { Did::Redo }, &change.what, &system, outbox);
+        if let Some(typed) = typed {
+            self.source.folder.files = typed;
+            self.keep_draft();
+        }
         Ok(())
     }
 

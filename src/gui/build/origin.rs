@@ -9,7 +9,7 @@ use super::files::Texts;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::text_file;
 use crate::folder::Folder;
-use crate::folder::home::ORIGIN_FILE;
+use crate::folder::home::{HOME_FILE, ORIGIN_FILE};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Origin {
@@ -18,6 +18,8 @@ pub(super) struct Origin {
     pub place: Option<PathBuf>,
     /// The folder with the user's config files, if the system's files are copies of them.
     pub originals: Option<PathBuf>,
+    /// Whether it may be a built-in system. A link or a browser may have opened one with changes.
+    may_be_built_in: bool,
     /// The files as they were opened, or last saved.
     files: Texts,
 }
@@ -29,19 +31,38 @@ impl Origin {
             Some(path) if folder.is_draft() => {
                 serde_json::from_str(&text_file::read(&path.join(ORIGIN_FILE)).ok()?).ok()
             }
-            path => Some(Self::at(
-                path.filter(|_| !folder.files.contains_key(LESSON_FILE)).map(PathBuf::from),
-                folder,
-            )),
+            path => {
+                let place = path.filter(|_| !folder.files.contains_key(LESSON_FILE));
+                let may_be_built_in =
+                    path.is_none() && folder.originals.is_none() && folder.project.is_none();
+                Some(Self { may_be_built_in, ..Self::saved(place.map(PathBuf::from), folder) })
+            }
         }
     }
 
     /// That of a system that was just saved.
-    pub(super) fn at(place: Option<PathBuf>, folder: &Folder) -> Self {
+    pub(super) fn saved(place: Option<PathBuf>, folder: &Folder) -> Self {
         let absolute =
             |path: Option<PathBuf>| path.map(|path| std::path::absolute(&path).unwrap_or(path));
         let (place, originals) = (absolute(place), absolute(folder.originals.clone()));
-        Self { name: folder.name.clone(), place, originals, files: folder.own_files() }
+        Self {
+            name: folder.name.clone(),
+            place,
+            originals,
+            may_be_built_in: false,
+            files: folder.own_files(),
+        }
+    }
+
+    /// Lets a draft depend on its origin again, and not on its own folder, which is removed when nothing is unsaved.
+    pub(super) fn resume(&self, draft: &mut Folder) {
+        let others = draft
+            .all_files()
+            .into_iter()
+            .filter(|(name, _)| self.files.contains_key(name) && name != HOME_FILE);
+        draft.files.extend(others.collect::<Texts>());
+        draft.originals.clone_from(&self.originals);
+        draft.set_path(self.place.clone().filter(|place| place.is_dir()));
     }
 
     /// The system as it was there.
@@ -51,10 +72,9 @@ impl Origin {
         Some(folder)
     }
 
-    /// The system to which *Reset* returns. A link or a browser may have opened a built-in one with changes.
+    /// The system to which *Reset* returns.
     pub(super) fn original(&self) -> Option<Folder> {
-        let is_own = self.place.is_some() || self.originals.is_some();
-        Folder::builtin(&self.name).filter(|_| !is_own).or_else(|| self.folder())
+        Folder::builtin(&self.name).filter(|_| self.may_be_built_in).or_else(|| self.folder())
     }
 
     /// The files of a draft of `folder`.

@@ -39,7 +39,7 @@ pub(crate) enum SaveAction {
 impl Saving {
     pub(crate) fn new(files: &Files) -> Self {
         let (folder, origin) = (&files.source.folder, files.origin.as_ref());
-        let before_draft = origin.filter(|_| folder.is_draft()).and_then(Origin::folder);
+        let before_draft = origin.filter(|_| files.is_resumed).and_then(Origin::folder);
         Self {
             saved: before_draft.unwrap_or_else(|| folder.clone()),
             place: origin.and_then(|origin| origin.place.clone()),
@@ -162,7 +162,7 @@ impl Saving {
     fn done(&mut self, message: String, files: &mut Files) {
         self.saved = files.source.folder.clone();
         files.message = Some(Message { text: message, can_undo: false });
-        files.origin = Some(Origin::at(self.place.clone(), &self.saved));
+        files.origin = Some(Origin::saved(self.place.clone(), &self.saved));
         files.forget_draft();
     }
 

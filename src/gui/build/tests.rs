@@ -391,3 +391,48 @@ fn a_sensor_with_other_values_does_not_show_its_old_one() {
         );
     }
 }
+
+#[test]
+fn a_reset_can_be_undone_after_a_typing_mistake_and_keeps_the_passwords() {
+    let mut builder = Builder::garden();
+    let folder = &mut builder.files.source.folder;
+    let mut security = folder.home.security.clone();
+    security.has_passwords = true;
+    folder.secure(security).expect("passwords");
+    builder.type_in("garden.conf", "out 2", "out oops");
+    let before = builder.files.source.folder.clone();
+    assert_eq!(builder.files.reset(&builder.outbox), Ok(true));
+    assert!(builder.files.source.folder.boards().is_empty());
+    builder.files.step(true, &builder.outbox).expect("a step");
+    assert_eq!(builder.files.source.folder, before);
+    for _ in 0..2 {
+        builder.files.step(true, &builder.outbox).expect("a step");
+    }
+    assert!(
+        !builder.text("garden.conf").contains("connection"),
+        "earlier changes can still be undone"
+    );
+}
+
+#[test]
+fn resumed_work_keeps_its_password_files_when_its_draft_is_removed() {
+    let root = tempfile::tempdir().expect("a folder");
+    let (draft, gateway) =
+        (root.path().join(crate::folder::DRAFT), Folder::builtin("gateway").expect("a scenario"));
+    gateway.save_as(&root.path().join("own")).expect("the files");
+    for (index, folder) in
+        [gateway.clone(), Folder::read(&root.path().join("own")).expect("a folder")]
+            .into_iter()
+            .enumerate()
+    {
+        Builder::with_draft(folder, Some(draft.clone()))
+            .change(|folder| folder.add_board(Template::Broker, "New"));
+        let mut next =
+            Builder::with_draft(Folder::read(&draft).expect("a draft"), Some(draft.clone()));
+        assert_eq!(next.files.reset(&next.outbox), Ok(true));
+        assert!(!draft.exists());
+        next.files.step(true, &next.outbox).expect("a step");
+        next.save_with(Some(&root.path().join(index.to_string())), |_| {});
+        assert_eq!(read(&root, &format!("{index}/users")), gateway.files["users"]);
+    }
+}

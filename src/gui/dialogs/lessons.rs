@@ -63,8 +63,23 @@ impl Lessons {
         });
         let afresh = Button::quiet("Forget my progress").icon(Icon::Eraser);
         let afresh = afresh.hint("For the next learner: no lesson is begun or finished then");
-        afresh.clicked(ui).then_some(LessonChoice::Afresh).or(chosen)
+        let in_footer = ui.horizontal(|ui| {
+            let next = next_lesson(&scenarios.lessons_done).filter(|(number, _)| {
+                Button::primary(format!("Start lesson {number}")).icon(Icon::Play).clicked(ui)
+            });
+            afresh
+                .clicked(ui)
+                .then_some(LessonChoice::Afresh)
+                .or(next.map(|(_, name)| LessonChoice::BuiltIn(name)))
+        });
+        in_footer.inner.or(chosen)
     }
+}
+
+/// The number and the name of the first lesson that is not finished.
+fn next_lesson(done: &[String]) -> Option<(usize, &'static str)> {
+    let mut all = (1..).zip(builtin::LESSONS.iter().map(|(name, _)| *name));
+    all.find(|(_, name)| done.iter().all(|done| done != name))
 }
 
 fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
@@ -78,14 +93,14 @@ fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
 
 fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> {
     let is_done = |name: &str| done.iter().any(|done| done == name);
-    let next = builtin::LESSONS.iter().map(|(name, _)| *name).find(|name| !is_done(name));
+    let next = next_lesson(done).map(|(_, name)| name);
     let (mut chosen, mut is_shown) = (None, false);
     ui.spacing_mut().item_spacing.y = 0.0;
     for (number, (name, files)) in (1..).zip(builtin::LESSONS) {
         if let Some((own, subject, _)) = SUBJECTS.iter().find(|(.., first)| first == name) {
             is_shown = *own == half;
             if is_shown {
-                ui.add_space(space::S);
+                ui.add_space(space::M);
                 controls::remark(ui, *subject);
                 ui.add_space(space::XS);
             }
@@ -94,8 +109,8 @@ fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> 
         let title = text.and_then(|text| text.lines().next()?.strip_prefix("# ")).unwrap_or(name);
         let (icon, remark) = match (is_done(name), next == Some(name)) {
             (true, _) => (Icon::CircleCheck, "finished"),
-            (false, true) => (Icon::CirclePlay, "next"),
-            (false, false) => (Icon::Circle, ""),
+            (false, true) => (Icon::CirclePlay, ""),
+            (false, false) => (Icon::BookOpen, ""),
         };
         if is_shown
             && Button::item(format!("{number}. {title}")).icon(icon).remark(remark).clicked(ui)

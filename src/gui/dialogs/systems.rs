@@ -119,12 +119,13 @@ impl Systems {
             });
         }
         dialog::scrolled(ui, 0.0, |ui| {
+            ui.add_space(space::XS);
             ui.label(theme::bold("Your files"));
             let own = self.show_own(ui, scenarios).or(self.show_recent(ui, discarded));
             if let Some(error) = &self.error {
                 dialog::error(ui, error);
             }
-            ui.add_space(space::XS);
+            ui.add_space(space::S);
             ui.label(theme::bold("Built-in systems"));
             let built_in = self.show_cards(ui).map(|name| (name.to_owned(), self.mode));
             let Some(path) = own else { return built_in };

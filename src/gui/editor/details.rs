@@ -65,7 +65,9 @@ impl RuleEditor {
             editor.follow(ui, snapshot, selected);
         }
         let (all, mut result) = (ui.available_rect_before_wrap(), Ok(None));
-        let columns = COLUMNS[how_many(all.width() + space::XL, MIN_COLUMN).min(COLUMNS.len()) - 1];
+        // Without a selected part, there are no settings for a column of their own.
+        let most = if selected.is_some() { COLUMNS.len() } else { 2 };
+        let columns = COLUMNS[how_many(all.width() + space::XL, MIN_COLUMN).min(most) - 1];
         let step = (all.width() + space::XL) / times(columns.len());
         let mut show = |ui: &mut Ui, block: Block| match (block, &mut editor) {
             (Block::State(section), _) => state(ui, section),
@@ -91,7 +93,7 @@ impl RuleEditor {
                     .min_scrolled_height(0.0);
                 area.show(ui, |ui| {
                     blocks.iter().for_each(|block| show(ui, *block));
-                    ui.add_space(space::XS);
+                    ui.add_space(space::S);
                 });
             });
         }

@@ -175,6 +175,25 @@ impl RuleEditor {
         Ok(has_changed)
     }
 
+    /// Whether the system was opened as unsaved work.
+    pub(crate) fn is_resumed(&self) -> bool {
+        self.editor.as_ref().is_some_and(|editor| editor.files.is_resumed)
+    }
+
+    /// Whether the user has typed something that does not run yet.
+    pub(crate) fn is_edited(&self) -> bool {
+        self.editor.as_ref().is_some_and(|editor| editor.files.is_edited())
+    }
+
+    /// Says that the system of these files runs. Where the edited ones differ, they are not applied yet.
+    pub(crate) fn set_running(&mut self, running: &Folder) {
+        if let Some(editor) = &mut self.editor
+            && editor.files.source.folder.without_secrets().files != running.without_secrets().files
+        {
+            editor.files.set_running(running.files.clone());
+        }
+    }
+
     /// How many changes can be undone.
     pub(crate) fn undo_depth(&self) -> usize {
         self.editor.as_ref().map_or(0, |editor| editor.files.undo_depth())
@@ -411,11 +430,7 @@ impl Editor {
     fn show_bridges(&mut self, ui: &mut Ui) {
         let files = &self.reading.files;
         let mut chosen = self.chosen;
-        let selected = match (self.bridge(), files.get(chosen.0)) {
-            (Some((name, _)), _) => name.to_string(),
-            (None, Some(file)) => file.title_without_bridge(),
-            (None, None) => String::new(),
-        };
+        let selected = files.get(chosen.0).map_or("", |file| &file.name);
         let choice = ComboBox::from_id_salt("bridge to edit")
             .selected_text(selected)
             .show_ui(ui, |ui| {

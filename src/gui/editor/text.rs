@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use egui::text::LayoutJob;
+use egui::text::{LayoutJob, TextFormat};
 use egui::text_selection::CCursorRange;
 use egui::{
     Align, Align2, Galley, InputState, Label, Layout, Margin, Rect, RichText, Role, ScrollArea,
@@ -36,8 +36,14 @@ pub(crate) fn show<'a>(
     }
     let mut layouter = |ui: &Ui, text: &dyn TextBuffer, width: f32| {
         let font = TextStyle::Monospace.resolve(ui.style());
-        let colour = theme::palette(ui).text;
-        let mut job = LayoutJob::simple(text.as_str().to_owned(), font, colour, width);
+        let (palette, mut job) = (theme::palette(ui), LayoutJob::default());
+        // An empty text needs a format, too, for the height of its cursor.
+        for line in text.as_str().split_inclusive('\n').chain([""]) {
+            let colour =
+                if line.trim_start().starts_with('#') { palette.weak } else { palette.text };
+            job.append(line, 0.0, TextFormat::simple(font.clone(), colour));
+        }
+        job.wrap.max_width = width;
         job.keep_trailing_whitespace = true;
         make_room(&ui.fonts_mut(|fonts| fonts.layout_job(job)), &by_line)
     };
@@ -47,7 +53,7 @@ pub(crate) fn show<'a>(
         let edit = TextEdit::multiline(text)
             .id_salt(name)
             .layouter(&mut layouter)
-            .margin(Margin { left: NUMBERS_WIDTH, ..Margin::same(4) })
+            .margin(Margin { left: NUMBERS_WIDTH, right: 12, ..Margin::same(4) })
             .desired_width(f32::INFINITY)
             .min_size(ui.available_size())
             .show(ui);

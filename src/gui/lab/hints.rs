@@ -10,10 +10,11 @@ use crate::cable::CableCommand;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::names;
+use crate::gui::widgets::text::capitalized;
 use crate::program::Origin;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::snapshot::ProgramView;
+use crate::world::snapshot::{CableState, ProgramView};
 
 #[derive(Debug, Default)]
 pub(crate) struct Hints {
@@ -40,7 +41,7 @@ impl Hints {
     /// Offers the unsaved work of an earlier start.
     pub(super) fn offer(&self) -> Option<Notice> {
         let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
-        let notice = Notice::new(Level::Normal, name).titled("You have unsaved work.");
+        let notice = Notice::new(Level::Normal, name).titled("Continue your work?");
         let notice =
             notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
         Some(notice.closable("Not now: it stays in the list of Open", Action::Close(Hint::Draft)))
@@ -119,6 +120,8 @@ fn next_hint(snapshot: &Snapshot) -> Option<String> {
     let mut events = snapshot.trace.iter().map(|entry| &entry.event);
     let is_mended =
         events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));
-    (has_bridges && !is_mended)
-        .then(|| format!("Click \"Cut\" at a bridge, {again}, and then \"Mend\"."))
+    let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
+    let steps =
+        if is_cut { capitalized(again) } else { format!("Click \"Cut\" at a bridge, {again}") };
+    (has_bridges && !is_mended).then(|| format!("{steps}, and then click \"Mend\"."))
 }

@@ -137,8 +137,11 @@ impl Lab {
     /// Lets the user open one of these scenarios, and offers the newest unsaved system.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
         self.chooser.offer(scenarios);
-        let shows_draft = self.rules.folder().is_some_and(|(folder, _)| folder.is_draft());
-        self.hints.draft = self.chooser.newest_draft().filter(|_| !shows_draft);
+        self.hints.draft = self.chooser.newest_draft().filter(|_| !self.rules.is_resumed());
+        if self.rules.is_resumed() {
+            // New work on it is offered again.
+            self.hints.declined_draft.clear();
+        }
     }
 
     /// The names of the lessons that were finished.
@@ -236,5 +239,20 @@ impl Lab {
             // In a lesson, a click may be an answer, and the map then shows the result.
             (self.tab, self.covers_map) = (Tab::Details, !self.is_teaching());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gui::fixtures::MemoryStorage;
+
+    #[test]
+    fn settings_with_the_places_of_an_earlier_map_keep_all_else() {
+        let mut storage = MemoryStorage::default();
+        let old = r#"(places:{"board1":(x:3.0,y:4.0)},knows_hints:true,answers:{"Too late":(page:2,tries:{})})"#;
+        storage.set_string(KEY, old.to_owned());
+        let lab = Lab::load(Some(&storage));
+        assert!(lab.hints.are_done && lab.answers["Too late"].page == 2);
     }
 }

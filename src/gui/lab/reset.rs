@@ -18,31 +18,26 @@ pub(super) struct BeforeReset {
     has_changed_files: bool,
     /// How many changes of the files could be undone after the reset. Later ones are undone first.
     depth: usize,
+    /// How many commands were sent then.
+    sent: u64,
 }
 
 impl Lab {
     /// Returns the system to its original files, to an empty state, and to its first layout.
-    pub(super) fn reset(&mut self, ui: &Ui, Now { snapshot, clock, outbox, .. }: Now<'_>) {
-        // A simulated run is archived with its system. Real brokers must not keep anything from the old one.
-        let is_simulated = snapshot.run_status.is_some();
-        if is_simulated {
-            outbox.send(Command::FreshStart);
+    pub(super) fn reset(&mut self, ui: &Ui, now: Now<'_>) {
+        // A second click must not replace what the first one has archived.
+        let is_repeated = self.is_reset_last()
+            && self.map.custom_grid().is_none()
+            && self.before_reset.as_ref().is_some_and(|before| before.sent == now.outbox.sent());
+        if is_repeated && now.snapshot.run_status.is_none() {
+            // Clients from outside may have published since.
+            now.outbox.send(Command::FreshStart);
+            self.before_reset.iter_mut().for_each(|before| before.sent += 1);
+        } else if !is_repeated && let Err(why) = self.archive_and_reset(now) {
+            return self.command_failed(why);
         }
-        let has_changed_files = match self.rules.reset(outbox) {
-            Ok(has_changed) => has_changed,
-            Err(why) => return self.command_failed(why),
-        };
-        if !is_simulated {
-            outbox.send(Command::FreshStart);
-        }
-        self.before_reset = Some(BeforeReset {
-            grid: self.map.custom_grid().cloned(),
-            archived: snapshot.archived_states.first().cloned(),
-            has_changed_files,
-            depth: self.rules.undo_depth(),
-        });
         self.map.rearrange(None);
-        self.demos.act(DemoAction::End, clock);
+        self.demos.act(DemoAction::End, now.clock);
         (self.map.selected, self.line.failure, self.line.closed) = (None, None, None);
         self.rules.take_message();
         self.line.confirm_change(
@@ -52,8 +47,29 @@ impl Lab {
         );
     }
 
+    fn archive_and_reset(&mut self, Now { snapshot, outbox, .. }: Now<'_>) -> Result<(), String> {
+        // A simulated run is archived with its system. Real brokers must not keep anything from the old one.
+        let is_simulated = snapshot.run_status.is_some();
+        if is_simulated {
+            outbox.send(Command::FreshStart);
+        }
+        let has_changed_files = self.rules.reset(outbox)?;
+        if !is_simulated {
+            outbox.send(Command::FreshStart);
+        }
+        self.before_reset = Some(BeforeReset {
+            grid: self.map.custom_grid().cloned(),
+            archived: snapshot.archived_states.first().cloned(),
+            has_changed_files,
+            depth: self.rules.undo_depth(),
+            sent: outbox.sent(),
+        });
+        Ok(())
+    }
+
     fn is_reset_last(&self) -> bool {
-        self.before_reset.as_ref().is_some_and(|before| before.depth == self.rules.undo_depth())
+        let depth = self.before_reset.as_ref().map(|before| before.depth);
+        depth == Some(self.rules.undo_depth()) && !self.rules.is_edited()
     }
 
     /// The last change that can be undone, or done again.
@@ -63,15 +79,21 @@ impl Lab {
 
     /// Undoes the last change of the system, or does it again.
     pub(super) fn step(&mut self, ui: &Ui, is_undo: bool, Now { snapshot, outbox, .. }: Now<'_>) {
-        let undoes_reset = is_undo && self.is_reset_last();
-        let before = self.before_reset.take_if(|_| undoes_reset);
-        if before.as_ref().is_none_or(|before| before.has_changed_files) {
-            self.line.failure = self.rules.step(is_undo, outbox).err();
+        let reset = self.before_reset.as_ref().filter(|_| is_undo && self.is_reset_last());
+        let undoes_reset = reset.is_some();
+        if reset.is_none_or(|before| before.has_changed_files) {
+            if let Err(why) = self.rules.step(is_undo, outbox) {
+                return self.command_failed(why);
+            }
+            self.line.failure = None;
         }
-        let Some(BeforeReset { grid, archived, .. }) = before else { return };
-        if let Some(aside) =
-            snapshot.archived_states.first().filter(|new| Some(*new) != archived.as_ref())
-        {
+        let Some(BeforeReset { grid, archived, .. }) = self.before_reset.take_if(|_| undoes_reset)
+        else {
+            return;
+        };
+        let newer =
+            snapshot.archived_states.iter().take_while(|own| Some(*own) != archived.as_ref());
+        if let Some(aside) = newer.last() {
             outbox.send(Command::RestoreState { aside: aside.clone() });
         }
         self.map.rearrange(grid);

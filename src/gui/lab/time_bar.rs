@@ -148,6 +148,7 @@ fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl 
     let palette = theme::palette(ui);
     ui.visuals_mut().widgets.inactive.bg_fill = palette.button;
     let slider = Slider::new(&mut at, 0.0..=known).show_value(false).smart_aim(false);
+    let slider = slider.handle_shape(egui::style::HandleShape::Rect { aspect_ratio: 0.4 });
     let slider = ui.add(slider.trailing_fill(true)).on_hover_text(format!(
         "Go to any time in the {known:.3} s that are simulated so far.\n{BRANCH_HINT}."
     ));
@@ -162,7 +163,7 @@ fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl 
     let behind = status.is_behind();
     let colour = if behind { palette.warn } else { palette.text };
     let time = ui.label(
-        RichText::new(if is_exact {
+        RichText::new(if is_exact && !status.playing {
             time_text(status)
         } else {
             format!("{:.1} s", status.at.as_secs_f64())

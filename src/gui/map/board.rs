@@ -70,7 +70,7 @@ impl BoardCard {
         let mut room = rect.shrink2(vec2(look.padding(), 0.0)).with_min_y(rect.top() + look.head());
         let shown = self.nodes.iter().enumerate().filter(move |(index, node)| match look.detail {
             Detail::Tile => false,
-            Detail::Least => *index == 0 || !node.sensors.is_empty(),
+            Detail::Least => *index == 0 || node.has_results(),
             _ => true,
         });
         shown.map(move |(_, node)| {

@@ -25,6 +25,8 @@ use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, Hos
 
 /// A bridge with more rules than this shows how many more it has.
 const MAX_RULES: usize = 4;
+/// The width of a letter of code, as a part of its size.
+const CODE_WIDTH: f32 = 0.61;
 
 #[derive(Debug)]
 pub(super) struct CableCard {
@@ -194,7 +196,22 @@ impl CableCard {
     }
 
     pub(super) fn height(&self, look: Look) -> f32 {
-        Self::height_with(self.rules.len(), look)
+        if self.is_one_line(look) {
+            Self::head_height(look)
+        } else {
+            Self::height_with(self.rules.len(), look)
+        }
+    }
+
+    /// The width that its longest rule needs.
+    pub(super) fn width(&self, look: Look) -> f32 {
+        let letters = self.rules.iter().map(|rule| rule.line.chars().count()).max().unwrap_or(0);
+        text::times(letters) * look.sizes.code_font().size * CODE_WIDTH + 2.0 * look.padding()
+    }
+
+    /// On a crowded map, a cable without rules has its name in its head.
+    fn is_one_line(&self, look: Look) -> bool {
+        self.rules.is_empty() && look.detail <= Detail::Compact
     }
 
     fn height_with(rules: usize, look: Look) -> f32 {
@@ -204,7 +221,7 @@ impl CableCard {
     }
 
     fn head_height(look: Look) -> f32 {
-        look.sizes.control + if look.sizes.is_touch() { 0.0 } else { space::S + look.gap() / 2.0 }
+        look.sizes.control + if look.sizes.is_touch() { 0.0 } else { space::M }
     }
 
     fn rule_height(look: Look) -> f32 {
@@ -234,6 +251,9 @@ impl CableCard {
         canvas.card(&part, rect, palette.card, response.hovered());
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
         self.show_head(canvas, take_top(&mut room, Self::head_height(look)));
+        if self.is_one_line(look) {
+            return;
+        }
         self.show_name(canvas, take_top(&mut room, look.sizes.line()));
         for rule in self.rules.iter().take(MAX_RULES) {
             self.show_rule(canvas, rule, take_top(&mut room, Self::rule_height(look)), direction);
@@ -262,9 +282,16 @@ impl CableCard {
             cut_or_mend(canvas.snapshot, &self.id, canvas.outbox);
         }
         room.max.x = place.left() - space::XS;
-        if room.width() > sizes.text * 16.0 {
-            let kind =
-                if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
+        let kind = if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
+        if self.is_one_line(canvas.look) && *level == Level::Good {
+            canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
+            let room = room.with_min_x(room.left() + space::L);
+            canvas.text(room, &[&self.name, kind], sizes.font(), canvas.palette.text);
+            return;
+        }
+        if room.width() > sizes.text * 12.0 && *level == Level::Good
+            || room.width() > sizes.text * 16.0
+        {
             room = canvas.text(room, &[kind], sizes.bold_font(), canvas.palette.text);
         }
         canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);

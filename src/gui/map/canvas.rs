@@ -71,7 +71,6 @@ impl Canvas<'_> {
         let stroke = match (self.selected.as_ref() == Some(part), is_hovered) {
             (true, _) => Stroke::new(2.0, self.palette.accent),
             (false, true) => Stroke::new(1.0, self.palette.field_edge),
-            (false, false) if is_board => Stroke::NONE,
             (false, false) => Stroke::new(1.0, self.palette.edge),
         };
         let radius = if is_board { radius::L } else { radius::M };

@@ -45,6 +45,8 @@ pub(super) type Link = (usize, Option<usize>);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Grid {
+    /// The name of the system for which the user has made it. A browser has one storage for all systems.
+    pub(super) system: String,
     pub(super) columns: usize,
     /// By their ids.
     pub(super) boards: BTreeMap<String, Cell>,
@@ -57,13 +59,13 @@ impl Grid {
     pub(super) fn plan(columns: usize, boards: &[&str], links: &[Link]) -> Self {
         let cells = Search::new(columns, boards.len(), links).run();
         let boards = boards.iter().map(|id| (*id).to_owned()).zip(cells).collect();
-        Self { columns, boards, cables: BTreeMap::new() }
+        Self { columns, boards, ..Self::default() }
     }
 
     /// Puts a board into every cell, in their order. This is for many boards, whose cables have no cards.
     pub(super) fn dense(columns: usize, boards: &[&str]) -> Self {
         let boards = boards.iter().map(|id| (*id).to_owned()).zip(cells(columns)).collect();
-        Self { columns, boards, cables: BTreeMap::new() }
+        Self { columns, boards, ..Self::default() }
     }
 
     /// The cells that boards can have, in reading order.

@@ -142,9 +142,9 @@ impl Layout {
         })
     }
 
-    pub(super) fn move_board(&mut self, id: &str, to: Cell) {
+    pub(super) fn move_board(&mut self, system: &str, id: &str, to: Cell) {
         self.grid.move_board(id, to);
-        self.custom = Some(self.grid.clone());
+        self.custom = Some(Grid { system: system.to_owned(), ..self.grid.clone() });
         self.forget();
     }
 
@@ -240,7 +240,9 @@ impl Draft<'_> {
         let least = WIDTHS.min
             * if self.cards.boards.iter().any(BoardCard::has_sensors) { 1.5 } else { 1.0 };
         let looks = Look::all(sizes).into_iter().filter(|look| {
-            (look.scale <= 1.0 || width >= look.scale * least)
+            let has_room = width >= look.scale * least
+                && self.cards.cables.iter().all(|cable| cable.width(*look) <= width);
+            (look.scale <= 1.0 || has_room)
                 && (look.detail != Detail::Least || !needs_programs)
                 && old.is_none_or(|old| rank(look) <= rank(&old.look))
         });

@@ -144,6 +144,7 @@ impl Map {
                 self.with_clients.insert(host.name.clone());
             }
         }
+        self.layout.custom.take_if(|grid| grid.system != snapshot.system.name);
         self.traffic.update(ui, snapshot);
         let cards = Cards::new(snapshot, &self.traffic, |host| self.with_clients.contains(host));
         let beside =
@@ -253,7 +254,7 @@ impl Map {
         );
         canvas.ui.ctx().set_cursor_icon(egui::CursorIcon::Grabbing);
         if title.drag_stopped() {
-            self.layout.move_board(board.id.as_str(), cell);
+            self.layout.move_board(&canvas.snapshot.system.name, board.id.as_str(), cell);
             canvas.ui.ctx().request_repaint();
         }
     }

@@ -220,6 +220,11 @@ impl NodeCard {
         self.lines.push(Line::Session(texts[if filters.is_empty() { 3 } else { 0 }..].to_vec()));
     }
 
+    /// Whether it shows sensors or counts, which are what a system is about.
+    pub(super) fn has_results(&self) -> bool {
+        !self.sensors.is_empty() || self.lines.iter().any(|line| matches!(line, Line::Numbers(..)))
+    }
+
     /// On a small touch screen, the title has no button, and so needs less room.
     fn has_button(look: Look) -> bool {
         !look.sizes.is_touch() || look.detail >= Detail::Brief

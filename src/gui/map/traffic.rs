@@ -498,7 +498,7 @@ pub(crate) fn first_again(snapshot: &Snapshot) -> Option<&Arc<Entry>> {
         let is_published = |entry: &&Arc<Entry>| match &entry.event {
             Event::Packet(event) => {
                 event.direction == Direction::Out
-                    && event.message().is_some()
+                    && event.message().is_some_and(|message| !is_internal(&message.topic))
                     && event.connection.dialer.as_board().is_none()
             }
             _ => false,

@@ -166,7 +166,8 @@ pub(crate) fn faults(
     });
     ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
     // Below the buttons, which stay in their places while faults and packets come and go.
-    for fault in faults {
+    // The state above the buttons says that it is cut.
+    for fault in faults.iter().filter(|_| is_open) {
         ui.label(RichText::new(fault.to_string()).color(palette.warn));
     }
     if state == Some(CableState::Silent) {

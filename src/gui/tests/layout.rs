@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use egui::{Pos2, Rect, Vec2};
+use egui_kittest::Harness;
 
 use super::layout_faults::{FINGER, MOUSE, faults};
 use super::*;
@@ -10,7 +11,9 @@ use crate::conf::builtin;
 use crate::conf::scenario::lesson::Answer;
 use crate::edit::Template;
 use crate::gui::app::arrangement::{self, Screen};
-use crate::gui::widgets::names;
+use crate::gui::dialogs::unclear_files::Question;
+use crate::gui::widgets::{dialog, names, theme};
+use crate::project::Choices;
 use crate::run::lesson;
 use crate::world::sim::World;
 use crate::world::snapshot::{NodeView, RunState};
@@ -35,7 +38,11 @@ impl Walk {
     }
 
     fn look(&mut self, app: &TestApp, place: &str) {
-        for fault in faults(&app.harness, if self.screen == PHONE { FINGER } else { MOUSE }) {
+        self.look_at(&app.harness, place);
+    }
+
+    fn look_at<State>(&mut self, harness: &Harness<'_, State>, place: &str) {
+        for fault in faults(harness, if self.screen == PHONE { FINGER } else { MOUSE }) {
             self.faults.entry(fault).or_insert_with(|| place.to_owned());
         }
     }
@@ -198,6 +205,46 @@ fn all_dialogs_and_menus() {
         }
         let mut app = TestApp::sized(&fixtures::dual_board(), walk.screen);
         walk_through(walk, &mut app, &["Stored data…"]);
+    });
+}
+
+#[test]
+fn the_findings_and_the_questions_about_files() {
+    Walk::on_all_screens(|walk| {
+        let root = tempfile::tempdir().expect("a folder");
+        let mut folder = Folder::builtin("dual-board").expect("a scenario");
+        for text in folder.files.values_mut() {
+            *text = text.replace("sensors/card1 in 2", "sensors/card1 in");
+        }
+        let place = root.path().join("a folder with a rather long name");
+        folder.save_as(&place).expect("the files");
+        let mut app =
+            TestApp::playing_files(Folder::read(&place).expect("a folder"), walk.screen, None);
+        let findings = app.names().into_iter().find(|name| name.contains(" in the config files"));
+        app.click(&findings.expect("a finding"));
+        walk.look(&app, "findings");
+        app.press(Key::Escape);
+        app.choose("Add board");
+        app.click("Broker only");
+        std::fs::write(place.join("scenario.toml"), "theirs").expect("a file");
+        app.choose("Save");
+        app.expect(&["Overwrite these changes?"]);
+        walk.look(&app, "conflict");
+
+        let bridge = "connection link\naddress hub.example.org\ntopic a out\n";
+        let files =
+            [("edge.conf", bridge), ("one.conf", "listener 1883"), ("two.conf", "listener 1883")];
+        let (files, choices) =
+            (files.map(|(name, text)| (name.to_owned(), text.to_owned())), Choices::default());
+        let folder =
+            Folder::from_files_choosing("site", &files.into(), &choices).expect("a folder");
+        let mut question = Question::about(&folder, &choices).expect("a question");
+        let mut harness = fixtures::harness(walk.screen).build_ui(|ui| {
+            theme::adapt_to_screen(ui);
+            dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui));
+        });
+        harness.run_steps(4);
+        walk.look_at(&harness, "question");
     });
 }
 

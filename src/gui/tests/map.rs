@@ -95,6 +95,8 @@ fn a_moved_board_stays_there_at_the_next_start() {
         app.place("Select Board 1: *").left() > app.place("Select Board 2: *").left()
     };
     assert!(is_swapped(&again));
+    let other = Folder::builtin("counting").expect("a scenario");
+    assert!(!is_swapped(&TestApp::playing_files(other, DESKTOP, Some(&storage))));
     again.choose("Arrange the map");
     assert!(!is_swapped(&again));
 }

@@ -73,13 +73,13 @@ fn the_next_start_offers_unsaved_work_until_it_is_declined() {
     };
     let mut storage = MemoryStorage::default();
     let (mut app, next) = start(&storage);
-    app.expect(&["You have unsaved work."]);
+    app.expect(&["Continue your work?"]);
     app.click("Continue the unsaved work");
     assert_eq!(next.get().map(|choice| choice.scenario.as_ref()), Some(draft.as_path()));
     let (mut app, _) = start(&storage);
     app.click("Not now*");
     app.harness.state().save(&mut storage);
-    assert!(!start(&storage).0.shows_part("You have unsaved work."));
+    assert!(!start(&storage).0.shows_part("Continue your work?"));
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn reset_returns_to_the_original_system_and_can_be_undone() {
     app.drag(app.place("Select Board 1: *").center(), app.place("Select Board 2: *").center());
     let changed = state(&mut app);
     assert!(changed.0 == 3 && changed.1 && changed.2 != original.2, "{changed:?}");
-    app.click("Reset");
+    app.click_all(&["Reset", "Reset"]);
     app.expect(&["Reset the system to its original files, state and layout."]);
     assert_eq!(state(&mut app), original);
     app.click("Undo the last change");
@@ -108,10 +108,12 @@ fn in_real_time_reset_archives_the_state_and_its_undo_restores_it() {
     let mut snapshot = fixtures::dual_board();
     snapshot.archived_states = vec!["older".into()];
     let mut app = TestApp::new(&snapshot);
-    app.click("Reset");
-    assert_eq!(app.take_commands(), [Command::FreshStart]);
-    snapshot.archived_states.insert(0, "newer".into());
-    app.update(&snapshot);
+    for archive in ["newer", "empty"] {
+        app.click("Reset");
+        assert_eq!(app.take_commands(), [Command::FreshStart]);
+        snapshot.archived_states.insert(0, archive.into());
+        app.update(&snapshot);
+    }
     app.choose("Undo");
     assert_eq!(app.take_commands(), [Command::RestoreState { aside: "newer".into() }]);
 }

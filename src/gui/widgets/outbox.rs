@@ -6,6 +6,8 @@
 //!        --- AppRequest -> application: this window was closed, show only one window
 //! ```
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
@@ -39,17 +41,19 @@ pub(crate) struct Outbox {
     commands: Sender<Command>,
     requests: Sender<AppRequest>,
     ctx: Context,
+    sent: Arc<AtomicU64>,
 }
 
 impl Outbox {
     /// An outbox that sends to `commands`, and the receiver of the application's requests.
     pub(crate) fn new(ctx: &Context, commands: Sender<Command>) -> (Self, Receiver<AppRequest>) {
         let (sender, receiver) = crossbeam_channel::unbounded();
-        (Self { commands, requests: sender, ctx: ctx.clone() }, receiver)
+        (Self { commands, requests: sender, ctx: ctx.clone(), sent: Arc::default() }, receiver)
     }
 
     /// Sends `command` without waiting. If the channel is full, the Lab shows an error.
     pub(crate) fn send(&self, command: Command) {
+        self.sent.fetch_add(1, Ordering::Relaxed);
         match self.commands.try_send(command) {
             Ok(()) => {}
             Err(TrySendError::Full(command)) => self.request(AppRequest::CommandFailed(format!(
@@ -61,6 +65,11 @@ impl Outbox {
                 tracing::debug!(?command, "the world has ended already");
             }
         }
+    }
+
+    /// How many commands all windows have sent.
+    pub(crate) fn sent(&self) -> u64 {
+        self.sent.load(Ordering::Relaxed)
     }
 
     /// Tells the world to end. This waits if the channel is full, because the program waits for the

@@ -160,7 +160,7 @@ fn visuals(base: Visuals, palette: &Palette) -> Visuals {
         Shadow { offset: [0, 6], blur: 18, spread: 0, color: Color32::from_black_alpha(50) };
     visuals.popup_shadow = visuals.window_shadow;
     visuals.extreme_bg_color = palette.card;
-    visuals.faint_bg_color = palette.card.lerp_to_gamma(palette.window, 0.7);
+    visuals.faint_bg_color = palette.card.lerp_to_gamma(palette.window, 0.35);
     visuals.weak_text_color = Some(palette.weak);
     visuals.hyperlink_color = palette.accent;
     visuals.warn_fg_color = palette.warn;
@@ -196,7 +196,8 @@ fn set_sizes(style: &mut Style, sizes: Sizes) {
     spacing.icon_spacing = radius::S;
     // A bar that is always there shows that there is more.
     spacing.scroll = ScrollStyle { foreground_color: true, ..ScrollStyle::thin() };
-    spacing.scroll.dormant_handle_opacity = 0.35;
+    spacing.scroll.dormant_handle_opacity = 0.25;
+    spacing.scroll.active_handle_opacity = 0.4;
     spacing.scroll.fade.strength = 0.0;
     style.text_styles.extend([
         (TextStyle::Small, sizes.small_font()),
