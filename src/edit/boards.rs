@@ -58,7 +58,7 @@ impl Folder {
         };
         let conf = format!(
             "listener {port} 127.0.0.1\nallow_anonymous true\n\npersistence true\npersistence_file {name}.db\n\
-             # Without these two lines, mosquitto loses its newest messages with its power.\n\
+             # Without these two lines, mosquitto loses its newest messages if it is killed.\n\
              autosave_on_changes true\nautosave_interval 1\n{limits}"
         );
         self.paste_board(&text)?;

@@ -16,7 +16,7 @@ use crate::world::snapshot::ProgramView;
 const KEY: &str = "geometries";
 const SCREEN_KEY: &str = "screen";
 const PURPOSE_KEY: &str = "purpose";
-const DOCKED_KEY: &str = "docked";
+const ONE_WINDOW_KEY: &str = "docked";
 
 /// The geometries of all windows.
 #[derive(Debug)]
@@ -31,8 +31,8 @@ pub(crate) struct Geometries {
     saved: Option<Saved>,
     /// `None` until [`Self::restore`] has run.
     purpose: Option<Purpose>,
-    /// Where the Lab was before the monitors were docked.
-    undocked: Option<Geometry>,
+    /// Where the Lab was before it became the only window.
+    beside_others: Option<Geometry>,
     /// Where the Lab goes as soon as it is no longer maximized.
     lab_target: Option<Geometry>,
 }
@@ -42,7 +42,7 @@ struct Saved {
     screen_size: Option<Vec2>,
     /// Older versions did not save it.
     purpose: Option<Purpose>,
-    is_docked: bool,
+    is_one_window: bool,
 }
 
 /// What geometries are made for, beside the size of the screen.
@@ -62,7 +62,7 @@ impl Geometries {
         let saved = storage.filter(|_| by_name.is_some()).map(|storage| Saved {
             screen_size: eframe::get_value(storage, SCREEN_KEY).flatten(),
             purpose: eframe::get_value(storage, PURPOSE_KEY),
-            is_docked: eframe::get_value(storage, DOCKED_KEY).unwrap_or_default(),
+            is_one_window: eframe::get_value(storage, ONE_WINDOW_KEY).unwrap_or_default(),
         });
         let geometries: BTreeMap<_, _> = by_name
             .into_iter()
@@ -75,20 +75,20 @@ impl Geometries {
             last_known: geometries,
             saved,
             purpose: None,
-            undocked: None,
+            beside_others: None,
             lab_target: None,
         }
     }
 
     /// Saves the geometries for the next start, once the windows are placed. eframe saves that of the Lab.
-    pub(crate) fn save(&self, storage: &mut dyn Storage, is_docked: bool) {
+    pub(crate) fn save(&self, storage: &mut dyn Storage, is_one_window: bool) {
         let Some(purpose) = &self.purpose else { return };
         let geometries: BTreeMap<String, Geometry> =
             self.last_known.iter().map(|(name, geometry)| (name.to_string(), *geometry)).collect();
         eframe::set_value(storage, KEY, &geometries);
         eframe::set_value(storage, SCREEN_KEY, &self.screen.map(|screen| screen.size));
         eframe::set_value(storage, PURPOSE_KEY, purpose);
-        eframe::set_value(storage, DOCKED_KEY, &is_docked);
+        eframe::set_value(storage, ONE_WINDOW_KEY, &is_one_window);
     }
 
     /// Where this program's window opens.
@@ -114,7 +114,7 @@ impl Geometries {
     }
 
     /// Keeps the saved geometries if they are for this screen and this system, and finds places for the other
-    /// programs' windows. Returns whether the windows were docked, or `None` if nothing was kept.
+    /// programs' windows. Returns whether the Lab was the only window, or `None` if nothing was kept.
     pub(crate) fn restore(&mut self, snapshot: &Snapshot, is_lesson: bool) -> Option<bool> {
         let title = || if is_lesson { String::new() } else { snapshot.system.title.clone() };
         let purpose = Purpose {
@@ -134,7 +134,7 @@ impl Geometries {
             self.initial.entry(name).or_insert(geometry);
         }
         self.purpose = Some(purpose);
-        saved.map(|saved| saved.is_docked)
+        saved.map(|saved| saved.is_one_window)
     }
 
     /// Gives the Lab its first place. `is_alone` tells whether it is the only window.
@@ -147,11 +147,11 @@ impl Geometries {
     }
 
     /// Makes the Lab large enough to be the only window.
-    pub(crate) fn dock(&mut self, ctx: &Context) {
+    pub(crate) fn enlarge_lab(&mut self, ctx: &Context) {
         self.on_all_closed();
-        self.undocked = geometry_of(ctx, ViewportId::ROOT);
+        self.beside_others = geometry_of(ctx, ViewportId::ROOT);
         let size = arrangement::alone(self.screen).size;
-        if self.undocked.is_some_and(|lab| lab.size.x < size.x || lab.size.y < size.y) {
+        if self.beside_others.is_some_and(|lab| lab.size.x < size.x || lab.size.y < size.y) {
             self.fill_screen(ctx);
         }
         // F9 in another window must not leave the user without any window in sight.
@@ -159,10 +159,10 @@ impl Geometries {
         ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::Focus);
     }
 
-    /// Puts the Lab back where it was before docking.
-    pub(crate) fn undock(&mut self, ctx: &Context, snapshot: &Snapshot) {
+    /// Puts the Lab back where it was beside the other windows.
+    pub(crate) fn make_room(&mut self, ctx: &Context, snapshot: &Snapshot) {
         let default = || arrangement::arrange(snapshot, self.screen).lab;
-        let lab = self.undocked.take().unwrap_or_else(default);
+        let lab = self.beside_others.take().unwrap_or_else(default);
         self.move_lab(ctx, lab);
     }
 

@@ -68,7 +68,7 @@ pub(crate) struct App {
     windows: Windows,
     pub(super) lab: Lab,
     /// Whether the Lab is the only window.
-    docked: bool,
+    is_one_window: bool,
     geometries: Geometries,
     quitting: bool,
     theme: Option<egui::Theme>,
@@ -91,7 +91,7 @@ impl App {
             latest: None,
             windows: Windows::default(),
             lab: Lab::load(storage),
-            docked: one_window,
+            is_one_window: one_window,
             geometries: Geometries::load(storage),
             quitting: false,
             theme: None,
@@ -113,7 +113,7 @@ impl App {
     /// Shows a lesson beside the map, and no other windows.
     pub(crate) fn teach(&mut self, lesson: Lesson) {
         self.lab.teach(lesson);
-        self.docked = false;
+        self.is_one_window = false;
     }
 
     /// Shows an error in the line at the bottom.
@@ -153,8 +153,12 @@ impl App {
         if !self.geometries.are_placed() {
             self.place_windows(ui.ctx(), &snapshot);
         }
-        let now =
-            Now { snapshot: &snapshot, clock, outbox: &self.outbox, is_only_window: self.docked };
+        let now = Now {
+            snapshot: &snapshot,
+            clock,
+            outbox: &self.outbox,
+            is_only_window: self.is_one_window,
+        };
         let request = panel.show(ui, |ui| self.lab.show(ui, now)).inner;
         match request {
             None => {}
@@ -182,7 +186,7 @@ impl App {
 
     /// Saves what the next start needs.
     pub(crate) fn save(&self, storage: &mut dyn Storage) {
-        self.geometries.save(storage, self.docked);
+        self.geometries.save(storage, self.is_one_window);
         self.lab.save(storage);
     }
 
@@ -210,14 +214,14 @@ impl App {
     /// Decides between one window and several, and finds their places.
     fn place_windows(&mut self, ctx: &Context, snapshot: &Snapshot) {
         let is_lesson = self.lab.is_teaching();
-        let was_docked = self.geometries.restore(snapshot, is_lesson);
+        let was_one_window = self.geometries.restore(snapshot, is_lesson);
         let can_separate = || arrangement::can_separate(snapshot, self.geometries.screen);
-        if !is_lesson && !self.docked {
-            self.docked = was_docked.unwrap_or_else(|| !can_separate());
-            self.lab.hints.tells_of_one_window = self.docked && was_docked.is_none();
+        if !is_lesson && !self.is_one_window {
+            self.is_one_window = was_one_window.unwrap_or_else(|| !can_separate());
+            self.lab.hints.tells_of_one_window = self.is_one_window && was_one_window.is_none();
         }
-        if was_docked != Some(self.docked) {
-            self.geometries.place_lab(ctx, snapshot, self.docked || is_lesson);
+        if was_one_window != Some(self.is_one_window) {
+            self.geometries.place_lab(ctx, snapshot, self.is_one_window || is_lesson);
         }
     }
 
@@ -246,12 +250,12 @@ impl App {
             AppRequest::OwnWindow(program) => self.windows.open(&program),
             AppRequest::ToggleWindows => {
                 let Some((snapshot, _)) = &self.latest else { return };
-                self.docked = !self.docked;
+                self.is_one_window = !self.is_one_window;
                 self.lab.hints.tells_of_one_window = false;
-                if self.docked {
-                    self.geometries.dock(ctx);
+                if self.is_one_window {
+                    self.geometries.enlarge_lab(ctx);
                 } else {
-                    self.geometries.undock(ctx, snapshot);
+                    self.geometries.make_room(ctx, snapshot);
                 }
                 ctx.request_repaint();
             }
@@ -262,7 +266,7 @@ impl App {
 
     /// The programs that are to have a window of their own.
     fn own_windows(&self) -> BTreeSet<NodeName> {
-        let latest = self.latest.iter().filter(|_| !self.docked && !self.lab.is_teaching());
+        let latest = self.latest.iter().filter(|_| !self.is_one_window && !self.lab.is_teaching());
         let programs = latest.flat_map(|(snapshot, _)| snapshot.programs());
         let names = programs.map(|(_, program)| &program.name);
         names.filter(|name| self.windows.is_open(name)).cloned().collect()
@@ -314,12 +318,12 @@ fn repaint_after_resize(ctx: &Context) {
 
 fn show_window(ui: &mut Ui, snapshot: &Snapshot, window: &ProgramWindow<'_>, outbox: &Outbox) {
     repaint_after_resize(ui.ctx());
-    let (close, dock) =
+    let (close, toggles) =
         ui.input(|input| (input.viewport().close_requested(), input.key_pressed(Key::F9)));
     if close {
         outbox.request(AppRequest::WindowClosed(window.program.name.clone()));
     }
-    if dock {
+    if toggles {
         outbox.request(AppRequest::ToggleWindows);
     }
     keys::handle(ui, snapshot, (Some(&window.program.name), None), outbox);

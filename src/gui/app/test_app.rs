@@ -47,7 +47,8 @@ impl TestApp {
 
     /// The windows as they start on this screen. egui embeds all of them in one.
     pub(crate) fn on(screen: Screen, snapshot: &Snapshot) -> Self {
-        let separate = |app: &mut App| (app.docked, app.geometries.screen) = (false, Some(screen));
+        let separate =
+            |app: &mut App| (app.is_one_window, app.geometries.screen) = (false, Some(screen));
         Self::build(snapshot, DESKTOP, None, separate, App::show)
     }
 

@@ -41,7 +41,7 @@ impl NewBridge {
         let button = match &self.from {
             None => begin
                 .named(format!("Bridge from {}", board.title))
-                .hint("Drag to another board, or click here and then there. This board's broker connects to the other one."),
+                .hint("Drag to another board, or click both. This board's broker connects to the other one."),
             Some((from, _)) if *from == board.id => finish(Button::choice("Bridge", true).icon(Icon::Plus)).named("Cancel the bridge"),
             Some(_) => finish(Button::primary("Here").icon(Icon::Plug)).named(format!("Bridge to {}", board.title)),
         };

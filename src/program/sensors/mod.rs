@@ -149,9 +149,10 @@ impl Sensor {
         match &self.values {
             _ if *value == self.start => true,
             Values::Switch => value.is_boolean(),
-            Values::Range { least, most, .. } => {
-                value.as_f64().is_some_and(|number| (*least..=*most).contains(&number))
-            }
+            // A measured value is rounded to the decimals of the step, and so may be a little outside.
+            Values::Range { least, most, step } => value
+                .as_f64()
+                .is_some_and(|number| (least - step / 2.0..=most + step / 2.0).contains(&number)),
             Values::List(all) => all.iter().any(|own| plain_text(own) == plain_text(value)),
         }
     }
