@@ -16,6 +16,7 @@ use crate::world::snapshot::ProgramView;
 const KEY: &str = "geometries";
 const SCREEN_KEY: &str = "screen";
 const PURPOSE_KEY: &str = "purpose";
+/// Stored settings have this name.
 const ONE_WINDOW_KEY: &str = "docked";
 
 /// The geometries of all windows.

@@ -157,7 +157,7 @@ impl App {
             snapshot: &snapshot,
             clock,
             outbox: &self.outbox,
-            is_only_window: self.is_one_window,
+            is_one_window: self.is_one_window,
         };
         let request = panel.show(ui, |ui| self.lab.show(ui, now)).inner;
         match request {

@@ -2,7 +2,7 @@
 
 use egui::{Align2, FontId, Stroke, StrokeKind, Ui, Vec2, vec2};
 
-use super::program_window::label;
+use crate::gui::widgets::controls::name_painted;
 use crate::gui::widgets::tokens::{bold_family, radius, space};
 use crate::gui::widgets::{text, theme};
 use crate::program::Level;
@@ -18,7 +18,7 @@ pub(super) fn show(ui: &mut Ui, count: &Count, size: Vec2) {
     };
     let (id, rect) = ui.allocate_space(size);
     let (number, caption) = (group_digits(count.number), text::capitalized(count.noun()));
-    label(ui, id, rect, &format!("{caption}: {number}"));
+    name_painted(ui, id, rect, &format!("{caption}: {number}"));
     let (painter, room) = (ui.painter(), rect.width() - space::XS);
     painter.rect(rect, radius::M, fill, Stroke::new(1.0, palette.edge), StrokeKind::Inside);
     let caption = text::line(painter, &caption, sizes.small_font(), room);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use egui::{Align2, Label, Rect, RichText, Sense, Ui, WidgetInfo, pos2, vec2};
+use egui::{Align2, Label, Rect, RichText, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::sensor;
@@ -135,7 +135,7 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
             colour,
         );
     }
-    label(ui, id.with("connection"), place, state).on_hover_text(details);
+    controls::name_painted(ui, id.with("connection"), place, state).on_hover_text(details);
     for (response, command) in button::row_at_right(ui, id, rect, buttons).iter().zip(commands) {
         if response.clicked() {
             outbox.send(command);
@@ -158,13 +158,6 @@ fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
     }
 }
 
-/// Gives painted text its accessible name.
-pub(super) fn label(ui: &Ui, id: egui::Id, rect: Rect, text: &str) -> egui::Response {
-    let response = ui.interact(rect, id, Sense::hover());
-    response.widget_info(|| WidgetInfo::labeled(egui::Role::Label, true, text));
-    response
-}
-
 /// Shows the totals and the time of the last update in `rect`, which is one line high.
 pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
     let (state, palette, sizes) = (&window.program.state, theme::palette(ui), theme::sizes(ui));
@@ -181,7 +174,7 @@ pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
         let galley = text::line(painter, &part, sizes.font(), rect.right() - left);
         let at = pos2(left, rect.center().y);
         let place = text::put(painter, at, Align2::LEFT_CENTER, galley, palette.text);
-        let response = label(ui, id.with(index), place, &part);
+        let response = controls::name_painted(ui, id.with(index), place, &part);
         if !meaning.is_empty() {
             response.on_hover_text(meaning);
         }
@@ -195,7 +188,7 @@ pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
     {
         let place =
             text::put(painter, rect.right_center(), Align2::RIGHT_CENTER, updated, palette.weak);
-        label(ui, id.with("updated"), place, &texts[0]);
+        controls::name_painted(ui, id.with("updated"), place, &texts[0]);
     }
 }
 

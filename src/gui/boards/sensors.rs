@@ -93,7 +93,7 @@ fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&Sen
     let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.small + space::XS));
     let galley = text::longest(ui.painter(), &texts, sizes.small_font(), rect.width());
     text::put(ui.painter(), rect.left_bottom(), Align2::LEFT_BOTTOM, galley, colour);
-    program_window::label(ui, id, rect, &texts[0]);
+    controls::name_painted(ui, id, rect, &texts[0]);
 }
 
 fn show_row(

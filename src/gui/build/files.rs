@@ -116,7 +116,7 @@ pub(crate) struct Message {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Did {
+enum Operation {
     Change,
     Undo,
     Redo,
@@ -253,7 +253,7 @@ impl Files {
                 if was_typed {
                     self.remember(Change::new(what, before.files.clone(), &before));
                 }
-                self.send(Did::Change, what, &system, outbox);
+                self.send(Operation::Change, what, &system, outbox);
                 Ok(result)
             }
             Err(why) => {
@@ -266,7 +266,7 @@ impl Files {
     /// Runs `system`, which is that of the edited texts.
     pub(crate) fn run(&mut self, what: &str, system: &Arc<System>, outbox: &Outbox) {
         self.remember(Change::new(what, self.running.clone(), &self.source.folder));
-        self.send(Did::Change, what, system, outbox);
+        self.send(Operation::Change, what, system, outbox);
     }
 
     fn remember(&mut self, change: Change) {
@@ -297,7 +297,7 @@ impl Files {
             ..Change::new(RESET, self.running.clone(), &self.source.folder)
         });
         self.source = source;
-        self.send(Did::Change, RESET, &system, outbox);
+        self.send(Operation::Change, RESET, &system, outbox);
         Ok(true)
     }
 
@@ -336,7 +336,7 @@ impl Files {
         source.folder.files.clone_from(&change.texts);
         match change.kind {
             Kind::Reset(_) => source.folder.home = Arc::clone(&change.home),
-            // The user may have chosen passwords since, which is no change that can be undone.
+            // Passwords and TLS that the user has chosen since then stay.
             _ => {
                 Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.home.originals);
             }
@@ -358,7 +358,12 @@ impl Files {
             ..Change::new(&change.what, self.running.clone(), &self.source.folder)
         });
         self.source = source;
-        self.send(if is_undo { Did::Undo } else { Did::Redo }, &change.what, &system, outbox);
+        self.send(
+            if is_undo { Operation::Undo } else { Operation::Redo },
+            &change.what,
+            &system,
+            outbox,
+        );
         if let Some(typed) = typed {
             self.source.folder.files = typed;
             self.keep_draft();
@@ -366,7 +371,7 @@ impl Files {
         Ok(())
     }
 
-    fn send(&mut self, did: Did, what: &str, system: &Arc<System>, outbox: &Outbox) {
+    fn send(&mut self, operation: Operation, what: &str, system: &Arc<System>, outbox: &Outbox) {
         let new = self.source.folder.files.clone();
         let texts = std::mem::replace(&mut self.running, new);
         let old = self.running_system.replace(Arc::clone(system)).or_else(|| {
@@ -375,13 +380,13 @@ impl Files {
             old.system().ok().map(Arc::new)
         });
         let restarted = old.map(|old| restarted(&old, system)).unwrap_or_default();
-        let title = match did {
-            Did::Change => "Done",
-            Did::Undo => "Undone",
-            Did::Redo => "Done again",
+        let title = match operation {
+            Operation::Change => "Done",
+            Operation::Undo => "Undone",
+            Operation::Redo => "Done again",
         };
         let text = format!("{title}: {what}. {restarted}");
-        self.message = Some(Message { text, can_undo: did != Did::Undo });
+        self.message = Some(Message { text, can_undo: operation != Operation::Undo });
         self.changes += 1;
         self.keep_draft();
         let files = Arc::new(self.source.folder.clone());

@@ -152,7 +152,7 @@ impl Lab {
     fn menu_items(&self, now: Now<'_>) -> [Vec<Item>; 2] {
         let is_lab = !self.is_teaching();
         let (can_build, has_windows) = (is_lab && self.rules.can_build(), is_lab && !IN_BROWSER);
-        let windows = if now.is_only_window { "Separate windows" } else { "One window" };
+        let windows = if now.is_one_window { "Separate windows" } else { "One window" };
         let files = vec![
             (is_lab, (Entry::Undo(true), Icon::Undo2, "Undo", "Ctrl+Z")),
             (is_lab, (Entry::Undo(false), Icon::Redo2, "Redo", "Ctrl+Y")),
@@ -173,7 +173,7 @@ impl Lab {
             (is_lab, (Entry::ArrangeMap, Icon::LayoutGrid, "Arrange the map", "")),
             (has_windows, (Entry::ToggleWindows, Icon::AppWindow, windows, "F9")),
             (
-                has_windows && !now.is_only_window,
+                has_windows && !now.is_one_window,
                 (Entry::ArrangeWindows, Icon::LayoutDashboard, "Arrange the windows", ""),
             ),
             (true, (Entry::Help, Icon::Keyboard, "Help and keys", "?")),

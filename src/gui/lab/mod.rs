@@ -85,7 +85,7 @@ pub(crate) struct Now<'a> {
     pub clock: Clock,
     pub outbox: &'a Outbox,
     /// Whether the programs have no windows of their own.
-    pub is_only_window: bool,
+    pub is_one_window: bool,
 }
 
 /// What the user asked of the application.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use egui::text::LayoutJob;
-use egui::{Galley, Rect, Role, Sense, TextFormat, Ui, WidgetInfo, pos2, vec2};
+use egui::{Galley, Rect, TextFormat, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::notice_line::Action;
@@ -11,7 +11,7 @@ use super::regions::{bar_height, paint_bar};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{text, theme};
+use crate::gui::widgets::{controls, text, theme};
 
 #[derive(Debug, Default)]
 pub(super) struct Notice {
@@ -122,8 +122,7 @@ impl Notice {
         for (index, words) in
             [&self.title, &self.text].into_iter().enumerate().filter(|(_, own)| !own.is_empty())
         {
-            let response = ui.interact(place, id.with(("text", index)), Sense::hover());
-            response.widget_info(|| WidgetInfo::labeled(Role::Label, true, words));
+            controls::name_painted(ui, id.with(("text", index)), place, words);
         }
         let responses = button::row_at_right(ui, id, row, buttons);
         let clicked = responses.iter().position(egui::Response::clicked)?;

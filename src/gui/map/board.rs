@@ -12,6 +12,7 @@ use super::new_bridge::NewBridge;
 use super::node::NodeCard;
 use super::traffic::Traffic;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::controls;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::tokens::space;
 use crate::system::{Command, HostName};
@@ -143,14 +144,9 @@ impl BoardCard {
     }
 
     fn power_button(&self, canvas: &Canvas<'_>, rect: Rect) {
-        let (button, hint) = if self.power {
-            (
-                Button::quiet("Power off"),
-                "Its broker and programs end at once. What is on its disk stays.",
-            )
-        } else {
-            (Button::primary("Power on"), "Its broker and programs start with what is on its disk.")
-        };
+        let button =
+            if self.power { Button::quiet("Power off") } else { Button::primary("Power on") };
+        let hint = controls::power_hint(self.power);
         let button = button.icon(Icon::Power).with_text(false).of(&self.title).hint(hint);
         let id = canvas.id(&Selection::Host(self.id.clone())).with("power");
         let response = button.sized(canvas.look.button_sizes()).show_at(canvas.ui, id, rect);

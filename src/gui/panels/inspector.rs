@@ -87,14 +87,8 @@ pub(crate) fn show(
 /// A board's power, and its parts. Returns the one that is clicked.
 fn board(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) -> Option<Selection> {
     ui.heading(&host.title);
-    let (button, hint) = if host.power {
-        (
-            Button::new("Power off"),
-            "Its broker and programs end at once. What is on its disk stays.",
-        )
-    } else {
-        (Button::primary("Power on"), "Its broker and programs start with what is on its disk.")
-    };
+    let button = if host.power { Button::new("Power off") } else { Button::primary("Power on") };
+    let hint = controls::power_hint(host.power);
     if button.icon(Icon::Power).of(&format!("the board {}", host.title)).hint(hint).clicked(ui) {
         outbox.send(Command::Power { board: host.name.clone(), on: !host.power });
     }

@@ -68,6 +68,22 @@ pub(crate) fn actions(
     chosen
 }
 
+/// What the power button of a board does next.
+pub(crate) fn power_hint(has_power: bool) -> &'static str {
+    if has_power {
+        "Its broker and programs end at once. What is on its disk stays."
+    } else {
+        "Its broker and programs start with what is on its disk."
+    }
+}
+
+/// Gives the text that is painted in `rect` its accessible name.
+pub(crate) fn name_painted(ui: &Ui, id: egui::Id, rect: Rect, text: &str) -> Response {
+    let response = ui.interact(rect, id, Sense::hover());
+    response.widget_info(|| WidgetInfo::labeled(Role::Label, true, text));
+    response
+}
+
 /// A field of one line, `width` points wide or as wide as there is room. `label` is its accessible name.
 pub(crate) fn field(
     ui: &mut Ui,
