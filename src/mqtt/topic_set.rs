@@ -116,6 +116,9 @@ impl TopicSet {
 
     /// The topics of the set that begin with `from`, with `to` instead of it. `None` if there are
     /// none, or if the new names would be invalid.
+    ///
+    /// A level that may have any name may also be empty. So `+` with the new prefix `a/` has the
+    /// topic `a/`, although its old name would be empty, which no topic is.
     pub fn replace_prefix(&self, from: &str, to: &str) -> Option<Self> {
         if from == to {
             return Some(self.clone());
@@ -252,6 +255,8 @@ mod tests {
         check("la/b", "l", "r/", Some("r/a/b"));
         check("#", "", "b/c/", Some("b/c/+/#"));
         check("x/y", "x/y", "z", Some("z"));
+        let renamed = set("+").replace_prefix("", "a/").expect("a set");
+        assert!(renamed.contains(&topic("a/")), "a level may be empty");
         let renamed = set("a/#").replace_prefix("a/", "").expect("a set");
         assert!(renamed.contains(&topic("$SYS/x")), "the level after a prefix may begin with `$`");
         assert_eq!(
@@ -334,7 +339,8 @@ mod tests {
                 let source = source.filter(|source| filter.matches(source));
                 let again = source.and_then(|source| rename(&rule, &source));
                 // The new first level may begin with `$`: the filter of `back` excludes that.
-                if !topic.is_dollar() {
+                let old_name_is_empty = local.is_empty() && topic.as_str() == remote;
+                if !topic.is_dollar() && !old_name_is_empty {
                     prop_assert_eq!(again, Some(topic));
                 }
             }
