@@ -41,16 +41,12 @@ sleep 1
 start openbox
 sleep 0.5
 
-# The bridge has QoS 0 in this copy, so a cut costs messages.
-cp -r broker-configs/counting "$work/counting"
-sed -i 's/^topic count out 2/topic count out 0/' "$work/counting/board1.conf"
-sed -i 's/rate = 0/rate = 10/' "$work/counting/scenario.toml"
-TWINBOARD_THEME=Dark start "$program" "$work/counting" --data "$work/dark"
-sleep 4
-cut=(834 110)
-click "${cut[@]}" 2
-click "${cut[@]}" 6
-click "${cut[@]}" 2
+# Sensor 2 fails, and is repaired while the bridge is cut.
+TWINBOARD_THEME=Dark start "$program" dual-board --data "$work/dark" --one-window
+sleep 12
+click 235 245 14
+click 850 108 6
+click 235 245 12
 picture assets/cut-bridge.png
 kill "${processes[-1]}"
 sleep 1
@@ -64,7 +60,7 @@ sleep 1
 # "Add board", and a bridge from the new board to each of the others.
 start "$program" dual-board --data "$work/ring" --one-window
 sleep 4
-click 1060 45 1
+click 990 45 1
 xdotool type --delay 100 Garden
 xdotool key Return sleep 2
 drag 820 345 150 100

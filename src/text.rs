@@ -61,6 +61,12 @@ pub(crate) fn fitted(text: &str, room: usize) -> String {
     shortened(text, if text.chars().count() <= room { room } else { room.saturating_sub(1) })
 }
 
+/// The text with a capital at its beginning.
+pub(crate) fn capitalized(text: &str) -> String {
+    let mut chars = text.chars();
+    chars.next().map_or_else(String::new, |first| first.to_uppercase().chain(chars).collect())
+}
+
 /// "1 session", "2 sessions".
 pub(crate) fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();

@@ -125,7 +125,12 @@ impl Chromium {
 
     /// Touches or clicks the button with this name.
     fn touch(&self, button: &str) {
-        let [x, y] = place(button, self.size);
+        self.touch_last(&[button]);
+    }
+
+    /// The same for the last of these buttons, which the others have brought up.
+    fn touch_last(&self, buttons: &[&str]) {
+        let [x, y] = place(buttons, self.size);
         let moves = json!({ "type": "pointerMove", "duration": 0, "x": x, "y": y });
         let pause = json!({ "type": "pause", "duration": 100 });
         let (down, up) = (
@@ -176,8 +181,8 @@ impl Drop for Chromium {
     }
 }
 
-/// The middle of a button in a page of this size.
-fn place(button: &str, [width, height]: [u32; 2]) -> [i32; 2] {
+/// The middle of the last button in a page of this size, after clicks on the others.
+fn place(buttons: &[&str], [width, height]: [u32; 2]) -> [i32; 2] {
     let browser = Browser {
         set_title: |_| {},
         announce: |_| {},
@@ -198,34 +203,52 @@ fn place(button: &str, [width, height]: [u32; 2]) -> [i32; 2] {
     // The program wanted another size for its window. A browser does not change it.
     page.set_size(size);
     page.run_steps(20);
+    let (button, before) = buttons.split_last().expect("a button");
+    for button in before {
+        page.get_by_label(button).click();
+        page.run_steps(20);
+    }
     let found = page.get_by_label_contains(button).rect().center();
     #[expect(clippy::cast_possible_truncation, reason = "a screen has few points")]
     [found.x as i32, found.y as i32]
 }
 
-fn delivered(title: &str) -> Option<u32> {
-    title
-        .strip_prefix("Dual board: ")?
-        .strip_suffix(" published, none lost or doubled")?
-        .parse()
-        .ok()
+const RIGHT: &str = "Dual board: The displays show the truth";
+
+/// Exports all four files, and looks at the first bytes of each download.
+fn export(chromium: &Chromium) {
+    chromium.run(
+        "window.starts = []; const create = URL.createObjectURL;
+         URL.createObjectURL = blob => {
+             blob.slice(0, 16).text().then(text => starts.push(text));
+             return create(blob);
+         };
+         HTMLAnchorElement.prototype.click = () => {};",
+    );
+    let menu = if chromium.size[0] < PHONE_WIDTH { &["Menu"][..] } else { &[] };
+    let way = [menu, &["Export", "Export all four"]].concat();
+    (1..=way.len()).for_each(|count| chromium.touch_last(&way[..count]));
+    chromium.wait_until(
+        "return starts.length == 4
+             && ['\\n\\r\\r\\n', '<!doctype', 'time,from', 'PNG'].every(start => starts.some(own => own.includes(start)))",
+    );
+    chromium.run("delete HTMLAnchorElement.prototype.click");
 }
 
 fn use_the_page(address: &str, size: [u32; 2]) {
     let chromium = Chromium::start(size);
     chromium.open(address);
-    let first = chromium.wait_for("/title", |title| delivered(title).is_some());
+    chromium.wait_for("/title", |title| title == RIGHT);
     chromium.touch("Click sensor 2 of Card 1 monitor");
-    chromium.wait_for("/title", |title| delivered(title) > delivered(&first));
     chromium.touch("Cut cable bridge_to_broker1");
     chromium.touch("Click sensor 2 of Card 1 monitor");
-    chromium.wait_for("/title", |title| title.ends_with(" way"));
+    chromium.wait_for("/title", |title| title.starts_with("Dual board: The displays are behind"));
     chromium.touch("Cut cable bridge_to_broker1");
-    chromium.wait_for("/title", |title| delivered(title).is_some());
+    chromium.wait_for("/title", |title| title == RIGHT);
+    export(&chromium);
     chromium.touch("Pause the run");
     chromium.touch("Save run");
     let link = chromium.wait_for("/url", |url| url.contains("#tb1:"));
-    let title = chromium.wait_for("/title", |title| delivered(title).is_some());
 
     let spec = RunSpec::read(&link).expect("a run");
     let checksum = spec.checksum.expect("the checksum of the page's trace");
@@ -242,7 +265,7 @@ fn use_the_page(address: &str, size: [u32; 2]) {
     drop(chromium);
     let chromium = Chromium::start(size);
     chromium.open(&link);
-    chromium.wait_for("/title", |other| other == title);
+    chromium.wait_for("/title", |title| title == RIGHT);
     chromium.touch("Save run");
     chromium.wait_for("/url", |url| url == link);
 

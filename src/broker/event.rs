@@ -260,6 +260,12 @@ impl fmt::Display for Event {
                 let publisher = client.as_ref().map_or("the broker", ClientId::as_str);
                 let retained = if *retain { ", retained" } else { "" };
                 let bytes = counted(size_bytes, "byte");
+                if let (None, Some(client)) = (packet, client) {
+                    return write!(
+                        f,
+                        "published the will message of {client} on {topic} ({qos}{retained}, {bytes})"
+                    );
+                }
                 write!(f, "{publisher} published {topic} ({qos}{retained}, {bytes})")?;
                 match packet.as_ref().and_then(|packet| packet.rule.as_ref()) {
                     Some(rule) => write!(f, ", let in by {rule}"),

@@ -14,9 +14,11 @@ use crossbeam_channel::Sender;
 use time::UtcOffset;
 
 use super::process::signals;
+use super::script::trace_files::TraceFiles;
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
 use crate::cli::open::Scenario;
 use crate::folder::Folder;
+use crate::report::jsonl::Header;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
@@ -33,6 +35,8 @@ pub(crate) struct Windows {
     scenario: Scenario,
     #[command(flatten)]
     scenario_args: ScenarioArgs,
+    #[command(flatten)]
+    trace_files: TraceFiles,
     /// Open only the Lab, whose map has all sensors (F9 switches)
     #[arg(long, env = ONE_WINDOW, hide_env = true)]
     one_window: bool,
@@ -62,17 +66,23 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         scenarios: Some(open::scenarios(windows.scenario_args.data.as_deref())),
         lesson: None,
     };
+    let trace = windows.trace_files.open(
+        &Header::new(&system.name, offset.whole_seconds()),
+        None,
+        false,
+    )?;
     let (changed, ready) = repaint_callbacks();
     let program_path = open::program_path()?;
     let live = live::start_on(
         ports,
         system,
-        Options { data, auto_ports, offset, program_path, changed, entries: None },
+        Options { data, auto_ports, offset, program_path, changed, entries: trace.listener() },
     )
     .context("the scenario cannot be started")?;
     quit_on_signal(&live.commands)?;
     let shown = gui::run(options, live.snapshots.clone(), live.commands.clone(), ready);
     live.end();
+    trace.finish();
     // On Windows this process waits for the next one, which may open the same scenario.
     drop(lock);
     match shown? {

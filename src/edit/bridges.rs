@@ -134,27 +134,31 @@ impl Folder {
         Ok(())
     }
 
-    /// Changes or removes what a rule does in one direction. A rule for both becomes two.
-    pub(crate) fn change_direction(
-        &mut self,
-        bridge: &str,
-        old: &BridgeRule,
-        direction: Direction,
-        new: Option<&BridgeRule>,
-    ) -> Result<(), String> {
-        if old.direction() != Direction::Both {
-            return self.change_rule(bridge, Some(old), new);
+    /// The rules of a bridge, in the order of its file.
+    pub(crate) fn rules_of(&self, bridge: &str) -> Result<Vec<BridgeRule>, String> {
+        let (file, ..) = self.find_bridge(bridge)?;
+        let (config, _) = Config::read(&file, &self.files[&file], HOST);
+        let own = config.settings.bridges.into_iter().find(|own| own.name == bridge);
+        Ok(own.map(|own| own.rules.into()).unwrap_or_default())
+    }
+
+    /// Gives a bridge clean sessions at both brokers, or persistent ones.
+    pub(crate) fn set_clean_session(&mut self, bridge: &str, is_clean: bool) -> Result<(), String> {
+        let (file, mut document, start) = self.find_bridge(bridge)?;
+        let mut has_line = false;
+        document.edit(|entry| {
+            let is_own = entry.section == Some(start)
+                && ["cleansession", "local_cleansession"].contains(&entry.name());
+            has_line |= is_own && entry.name() == "cleansession";
+            is_own.then(|| {
+                vec![entry.with_words(|index, _| (index == 0).then(|| is_clean.to_string()))]
+            })
+        });
+        if !has_line {
+            document.insert(start, [format!("cleansession {is_clean}")]);
         }
-        let other = if direction == Direction::Out { Direction::In } else { Direction::Out };
-        let rest = BridgeRule::new(
-            old.pattern(),
-            other,
-            old.qos(),
-            old.local_prefix(),
-            old.remote_prefix(),
-        );
-        self.change_rule(bridge, Some(old), rest.ok().as_ref())?;
-        new.map_or(Ok(()), |new| self.change_rule(bridge, None, Some(new)))
+        self.files.insert(file, document.to_string());
+        Ok(())
     }
 
     /// Removes a bridge with all its lines.

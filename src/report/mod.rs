@@ -2,6 +2,7 @@
 
 pub mod detail;
 pub mod entry_text;
+pub(crate) mod export;
 pub mod findings;
 #[cfg(test)]
 mod fixtures;

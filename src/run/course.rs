@@ -8,6 +8,7 @@ use crate::conf::scenario::lesson::{
 };
 use crate::conf::scenario::{Condition, Step};
 use crate::folder::Folder;
+use crate::mqtt::PacketKind;
 
 /// A lesson with its files.
 #[derive(Debug, Clone)]
@@ -109,8 +110,14 @@ fn focus(task: &Task) -> Focus {
         | Condition::Shows { program, .. } => Some(program.clone()),
         _ => None,
     });
-    let handshake = task.packet.as_ref().filter(|own| HANDSHAKE.contains(&own.packet));
-    Focus { readers: readers.collect(), handshakes: handshake.map(|packet| packet.cable.clone()) }
+    let cable = |kinds: &[PacketKind]| {
+        task.packet.as_ref().filter(|own| kinds.contains(&own.packet)).map(|own| own.cable.clone())
+    };
+    Focus {
+        readers: readers.collect(),
+        handshakes: cable(&HANDSHAKE),
+        connection: cable(&[PacketKind::CONNACK]),
+    }
 }
 
 #[cfg(test)]
@@ -142,61 +149,133 @@ mod tests {
     #[test]
     fn a_lost_message_ends_with_its_reason() {
         for (name, parts, expected) in [
-            ("first-message", 2, "garden \"wet\" ends here: no client has subscribed to it"),
+            (
+                "first-message",
+                2,
+                "garden \"wet\": not delivered by the broker. No client subscribes to garden.",
+            ),
             (
                 "topics",
                 1,
-                "house/kitchen/temperature \"21\" is not for carla, who has subscribed to House/kitchen/temperature",
+                "not sent to `carla`. The topic does not match its subscription to House/kitchen/temperature.",
             ),
             (
                 "lower-qos",
                 1,
-                "10 numbers (2 to 11) on careful: lost for anna, because it is not connected, and QoS 0 does not wait",
+                "10 numbers (2 to 11) on careful: dropped by the broker. A broker does not queue QoS 0 messages, and `anna` is offline.",
             ),
             (
                 "who-remembers",
                 1,
-                "10 numbers (2 to 11) on count: lost for clean, because it is not connected and has no session",
+                "10 numbers (2 to 11) on count: lost for `clean`. The broker queues nothing for `clean`, which is offline and has a clean session.",
             ),
             (
                 "who-remembers",
                 2,
-                "30 numbers (33 to 62) on count: lost for persistent, because its queue is full",
+                "30 numbers (33 to 62) on count: dropped by the broker. The queue of `persistent` is full.",
             ),
             (
                 "last-will",
                 3,
-                "late subscribes to pump/state and gets nothing: no such message is retained",
+                "`late` subscribes to pump/state and receives nothing. The broker has no retained message for this subscription.",
             ),
-            ("same-id", 1, "sensor disconnected: another connection has taken over the client id"),
-            ("too-late", 1, "bell \"rings\": lost for phone, because it has expired"),
-            ("passwords", 2, "window \"open\" ends here: the acl_file does not allow it"),
-            ("renamed", 2, "temperature \"19\" stays here: no rule of bridge takes it"),
+            ("same-id", 1, "Another client has connected with the same client id."),
+            (
+                "too-late",
+                1,
+                "bell \"rings\": dropped by the broker. It has expired in the queue of `phone`.",
+            ),
+            (
+                "passwords",
+                2,
+                "window \"open\": refused by the broker. The ACL does not allow this topic for the client.",
+            ),
+            (
+                "renamed",
+                2,
+                "temperature \"19\": not forwarded by the bridge. No rule matches it in this direction.",
+            ),
         ] {
             let story = course(name).story(parts).expect("a run");
-            let lost: Vec<_> = story
-                .scenes
-                .iter()
-                .filter(|scene| scene.tone == Tone::Lost && !scene.is_packet())
-                .map(Scene::text)
+            let ends = story.scenes.iter().filter(|scene| {
+                matches!(scene.caption.tone, Tone::Lost | Tone::Ends) && !scene.is_packet()
+            });
+            let ends: Vec<_> = ends
+                .map(|own| format!("{}{}. {}", own.subject(), own.predicate(), own.caption.why))
                 .collect();
-            assert_eq!(lost, [expected]);
+            assert!(matches!(&ends[..], [only] if only.contains(expected)), "{name}: {ends:?}");
         }
+    }
+
+    #[test]
+    fn a_question_plays_only_what_decides_it() {
+        for (name, parts, most) in [
+            ("false-defaults", 1, 10),
+            ("both-wrote", 1, 10),
+            ("retained", 3, 10),
+            ("four-packets", 1, 18),
+        ] {
+            let story = course(name).story(parts).expect("a run");
+            assert!(
+                story.played.len() <= most && story.scenes.len() > most,
+                "{name}: {:?}",
+                story.played
+            );
+        }
+        let played = course("false-defaults").story(1).expect("a run").played;
+        let shown: Vec<_> = played
+            .iter()
+            .filter(|own| own.caption.place.id() == "display")
+            .map(Scene::subject)
+            .collect();
+        assert_eq!(shown, ["sensors/all \"KO: 2\"", "sensors/all \"all OK\""]);
+    }
+
+    #[test]
+    fn a_result_has_the_deliveries_first_and_nothing_red() {
+        let result = |name, parts| {
+            let story = course(name).story(parts).expect("a run");
+            story
+                .result
+                .iter()
+                .map(|own| (own.caption.place.id().to_owned(), own.caption.tone))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(result("whose-in", 2).last(), Some(&("bridge".to_owned(), Tone::Ends)));
+        assert_eq!(result("qos", 1).last(), Some(&("board1".to_owned(), Tone::Ends)));
+        assert_eq!(result("first-message", 1), [("ben".to_owned(), Tone::Delivered)]);
+        assert_eq!(
+            result("who-remembers", 2),
+            [("persistent".to_owned(), Tone::Delivered), ("broker".to_owned(), Tone::Ends)]
+        );
+    }
+
+    #[test]
+    fn one_message_goes_round_the_triangle() {
+        let played = course("triangle").story(1).expect("a run").played;
+        let way: Vec<_> =
+            played.iter().filter_map(|own| own.ends()?[1].strip_suffix("'s broker")).collect();
+        assert_eq!(way, ["North", "East", "West", "North", "East"]);
+        assert!(played.iter().all(|own| !own.predicate().contains(" times)")));
     }
 
     #[test]
     fn four_packets_cuts_each_number_where_it_says() {
         let scenes = course("four-packets").story(1).expect("a run").scenes;
         let packets = |scenes: &[Scene]| {
-            let texts = scenes.iter().map(|scene| scene.text() + " ").collect::<String>();
+            let texts = scenes.iter().map(|scene| scene.predicate() + " ").collect::<String>();
             texts
-                .split([' ', ',', '.'])
+                .split([' ', ',', '.', ':'])
                 .filter(|word| word.starts_with("PUB") || ["DUP", "cut"].contains(word))
                 .collect::<Vec<_>>()
                 .join(" ")
         };
         assert_eq!(
-            scenes.split(|scene| scene.tone == Tone::Step).skip(1).map(packets).collect::<Vec<_>>(),
+            scenes
+                .split(|scene| scene.caption.tone == Tone::Step)
+                .skip(1)
+                .map(packets)
+                .collect::<Vec<_>>(),
             [
                 "PUBLISH cut PUBLISH DUP PUBREC PUBREL PUBCOMP",
                 "PUBLISH PUBREC cut PUBREL PUBCOMP",

@@ -1,8 +1,5 @@
-//! Why the states of sensors come back: plays a restart in a copy of the system, with and without one of its supports.
-//!
-//! ```text
-//! one sensor of each board fails ---> the part goes down ---> one more fails where that is possible ---> it starts
-//! ```
+//! Why the states of sensors come back: plays a restart again in a copy of the system, and looks for the fewest supports
+//! without which a state is lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,21 +8,28 @@ use std::time::Duration;
 use super::story::{Focus, Story};
 use crate::broker;
 use crate::broker::event::WaitReason;
-use crate::conf::scenario::{Condition, Step, StepAction, StepTarget};
-use crate::experiment::Failure;
+use crate::conf::scenario::{Condition, Step, StepAction};
 use crate::mqtt::{BridgeRule, BridgeRules, ClientId, QoS, Topic};
 use crate::program::sensor::{Kept, list};
 use crate::program::{Origin, SensorName};
+use crate::system::command::to_step_action;
+use crate::system::{Action, Command};
 use crate::system::{NodeName, Role, System};
+use crate::trace::Entry;
 use crate::trace::Event;
+use crate::trace::action_text::MarkEffect;
+use crate::world::Snapshot;
+use crate::world::history::What;
+use std::collections::BTreeSet;
 
 /// A bridge may wait 30 seconds before it dials.
 const RECONNECT_TIME: Duration = Duration::from_secs(40);
+/// A program that starts has its states after this time.
+const RESTORE_TIME: Duration = Duration::from_secs(1);
 const PAUSE: StepAction = StepAction::Wait(Duration::from_secs(2));
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Support {
-    #[default]
     Retain,
     Session,
     Qos2,
@@ -38,10 +42,10 @@ impl Support {
     /// Its name, and what a system without it has.
     pub(crate) fn words(self) -> (&'static str, &'static str) {
         match self {
-            Self::Retain => ("retain", "No program sets the retain flag"),
-            Self::Session => ("persistent sessions", "Programs and bridges have clean sessions"),
-            Self::Qos2 => ("QoS 2", "Messages and rules have QoS 0"),
-            Self::Disk => ("the brokers' disks", "The brokers have persistence false"),
+            Self::Retain => ("retained messages", "no program sets the retain flag"),
+            Self::Session => ("persistent sessions", "programs and bridges have clean sessions"),
+            Self::Qos2 => ("QoS 2", "messages and rules have QoS 0"),
+            Self::Disk => ("the brokers' disks", "the brokers have no persistence"),
         }
     }
 
@@ -88,94 +92,194 @@ impl Support {
     }
 }
 
-/// What goes down and starts again.
-#[derive(Debug, Clone, PartialEq)]
+/// A sensor of a program, and whether it is OK.
+type State = (NodeName, SensorName, bool);
+
+/// A restart, with the faults and clicks that led to it.
+#[derive(Debug, Clone)]
 pub(crate) struct Restart {
-    pub title: String,
-    failures: Vec<Failure>,
+    system: System,
+    /// The states before it.
+    before: Vec<State>,
+    steps: Vec<StepAction>,
+    /// Whether sensors were set to KO that were not. A lost OK looks like its default.
+    pub has_other_states: bool,
 }
 
 impl Restart {
-    /// The whole system, then each board with its nodes.
-    pub(crate) fn all(system: &System) -> Vec<Self> {
-        let (system, mut all, mut boards) = (system.without_spares(), Vec::new(), Vec::new());
-        let kills = Failure::all(&system);
-        for host in &system.hosts {
-            boards.push(Failure::PowerLoss(host.name.to_string()));
-            all.push(Self {
-                title: host.title.clone(),
-                failures: boards[boards.len() - 1..].to_vec(),
-            });
-            for kill in kills
-                .iter()
-                .filter(|kill| host.nodes.iter().any(|node| node.name.as_str() == kill.part()))
-            {
-                let title = match kill {
-                    Failure::Kill(StepTarget::Broker(_)) => format!("{}'s broker", host.title),
-                    Failure::Kill(StepTarget::Program(name)) => name.clone(),
-                    _ => continue,
+    /// The restart that ended with the command in the entry `number`. Without such a command, all boards lose their power.
+    pub(crate) fn of(snapshot: &Snapshot, number: u64) -> Self {
+        let (system, mut commands) =
+            (snapshot.system.without_spares(), snapshot.lab.history.commands());
+        let end = commands.iter().position(|entry| entry.number == number);
+        commands.truncate(end.map_or(0, |end| end + 1));
+        let commands = &commands[last_whole(&commands)..];
+        let between = commands
+            .first()
+            .zip(commands.last())
+            .map_or((snapshot.now, snapshot.now), |(first, last)| (first.at, last.at));
+        let mut steps: Vec<_> = commands
+            .iter()
+            .filter_map(|entry| Some((entry.at, step_of(&entry.event, &system)?)))
+            .collect();
+        let mut before = Vec::new();
+        for (_, name, program) in system.programs() {
+            for sensor in program.setup.facts.buttons() {
+                let lane = snapshot
+                    .lab
+                    .history
+                    .sensor(name, sensor)
+                    .iter()
+                    .take_while(|change| change.at <= between.1);
+                let states = lane.filter_map(|change| match change.what {
+                    What::Value(state, _) => Some((change.at, state?)),
+                    _ => None,
+                });
+                let (earlier, later): (Vec<_>, Vec<_>) =
+                    states.partition(|(at, _)| *at <= between.0);
+                before.push((
+                    name.clone(),
+                    sensor.clone(),
+                    earlier.last().is_none_or(|(_, ok)| *ok),
+                ));
+                // The state that a program restores after a start is no click.
+                let is_click = |at: &Duration| {
+                    !commands.iter().any(|own| {
+                        is_start(&own.event) && (own.at..own.at + RESTORE_TIME).contains(at)
+                    })
                 };
-                all.push(Self { title, failures: vec![kill.clone()] });
+                steps.extend(
+                    later
+                        .into_iter()
+                        .filter(|(at, _)| is_click(at))
+                        .map(|(at, ok)| (at, set(&(name.clone(), sensor.clone(), ok)))),
+                );
             }
         }
-        all.insert(0, Self { title: "everything".to_owned(), failures: boards });
-        all
+        steps.sort_by_key(|(at, _)| *at);
+        let mut steps: Vec<_> = steps.into_iter().map(|(_, step)| step).collect();
+        let has_other_states = before.iter().all(|(.., ok)| *ok)
+            && !steps.iter().any(|step| matches!(step, StepAction::Set { .. }));
+        if has_other_states {
+            before
+                .chunk_by_mut(|one, other| one.0 == other.0)
+                .for_each(|own| own[own.len() / 2].2 = false);
+        }
+        if steps.is_empty() {
+            let boards = || system.hosts.iter().map(|host| host.name.to_string());
+            steps = boards()
+                .map(StepAction::PowerOff)
+                .chain(boards().map(StepAction::PowerOn))
+                .collect();
+        }
+        Self { system: System::clone(&system), before, steps, has_other_states }
     }
 
-    /// The steps that set all sensors to OK, and those of the restart.
-    pub(crate) fn steps(&self, system: &System) -> [Vec<Step>; 2] {
-        let system = system.without_spares();
-        let buttons = system.programs().flat_map(|(_, name, program)| {
-            program.setup.facts.buttons().enumerate().map(move |(at, sensor)| (at, name, sensor))
-        });
-        let is_down = |program: &NodeName| {
-            let board =
-                system.node_index(program).map(|index| system.hosts[index.host].name.as_str());
-            self.failures.iter().any(|failure| match failure {
-                Failure::PowerLoss(name) => board == Ok(name),
-                _ => failure.part() == program.as_str(),
-            })
-        };
-        let buttons: Vec<_> = buttons.collect();
-        let set = |ok, fits: &dyn Fn(usize, &NodeName) -> bool| -> Vec<_> {
-            let chosen = buttons.iter().filter(|(at, name, _)| fits(*at, name));
-            chosen
-                .map(|&(_, name, sensor)| StepAction::Set {
-                    program: name.to_string(),
-                    sensor: sensor.clone(),
-                    ok: Some(ok),
-                    to: None,
-                })
-                .collect()
-        };
-        let bridges = system
-            .brokers()
-            .flat_map(|(.., broker)| &broker.bridges)
-            .map(|bridge| Condition::Connected(bridge.name.to_string()));
+    /// Plays it without these supports.
+    pub(crate) fn play(&self, without: &[Support]) -> Result<Story, String> {
+        let system =
+            without.iter().fold(self.system.clone(), |system, support| support.taken_from(system));
+        let bridges = system.brokers().flat_map(|(.., broker)| &broker.bridges);
+        let bridges = bridges.map(|bridge| Condition::Connected(bridge.name.to_string()));
         let connected = system
             .programs()
             .map(|(_, name, _)| Condition::Online(name.to_string()))
             .chain(bridges);
-        let settle: Vec<_> = connected
-            .map(|condition| StepAction::WaitUntil { condition, within: RECONNECT_TIME })
-            .chain([PAUSE])
-            .collect();
-        let (down, up) = self.failures.iter().map(|failure| failure.steps().into()).unzip();
-        let meanwhile = set(false, &|at, name| at == 2 && !is_down(name));
-        let acts = [
-            vec![settle.clone(), set(true, &|_, _| true)],
-            vec![set(false, &|at, _| at == 1), down, meanwhile, up, settle],
-        ];
-        acts.map(|groups| {
-            let actions = groups.into_iter().flat_map(|group| group.into_iter().chain([PAUSE]));
-            actions.map(Step::from).collect()
-        })
+        let settle =
+            connected.map(|condition| StepAction::WaitUntil { condition, within: RECONNECT_TIME });
+        let settle: Vec<_> = settle.chain([PAUSE]).collect();
+        let first = settle.iter().cloned().chain(self.before.iter().map(set)).chain([PAUSE]);
+        let second =
+            self.steps.iter().flat_map(|step| [step.clone(), PAUSE]).chain(settle.iter().cloned());
+        let (first, second): (Vec<_>, Vec<_>) =
+            (first.map(Step::from).collect(), second.map(Step::from).collect());
+        Story::play(system, &[(&first, &[]), (&second, &[])], &Focus::default())
     }
 
-    pub(crate) fn play(&self, system: System) -> Result<Story, String> {
-        let [before, restart] = self.steps(&system);
-        Story::play(system, &[(&before, &[]), (&restart, &[])], &Focus::default())
+    /// The fewest supports without which a state is lost that `whole` has at its end; none if no state can be lost.
+    pub(crate) fn smallest_loss(&self, whole: &Story) -> Result<Option<Vec<Support>>, String> {
+        let subsets = (1..1 << Support::ALL.len()).map(|bits: usize| {
+            let all = Support::ALL.into_iter().enumerate();
+            all.filter_map(|(index, support)| (bits >> index & 1 == 1).then_some(support))
+                .collect::<Vec<_>>()
+        });
+        let mut subsets: Vec<_> = subsets.collect();
+        subsets.sort_by_key(Vec::len);
+        for without in subsets {
+            if !shown(&self.play(&without)?).eq(shown(whole)) {
+                return Ok(Some(without));
+            }
+        }
+        Ok(None)
     }
+
+    /// Whether a sensor of a program that runs has another state at the end than it was set to.
+    pub(crate) fn loses_state(&self, story: &Story) -> bool {
+        self.before.iter().any(|(name, sensor, before)| {
+            let clicks = self.steps.iter().rev().find_map(|step| match step {
+                StepAction::Set { program, sensor: own, ok, .. }
+                    if (program.as_str(), own) == (name.as_str(), sensor) =>
+                {
+                    *ok
+                }
+                _ => None,
+            });
+            let program = story.end.program(name).filter(|(_, own)| own.run.is_alive());
+            let mut own = program.iter().flat_map(|(_, program)| &program.state.own_sensors);
+            own.any(|own| own.name == *sensor && own.state != Some(clicks.unwrap_or(*before)))
+        })
+    }
+}
+
+/// The states of all tiles at the end.
+fn shown(story: &Story) -> impl Iterator<Item = Option<bool>> {
+    story.end.programs().flat_map(|(_, program)| program.state.sensors()).map(|sensor| sensor.state)
+}
+
+fn set((program, sensor, ok): &State) -> StepAction {
+    StepAction::Set {
+        program: program.to_string(),
+        sensor: sensor.clone(),
+        ok: Some(*ok),
+        to: None,
+    }
+}
+
+pub(crate) fn is_start(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Power { on: true, .. } | Event::Node { action: Action::Start | Action::Restart, .. }
+    )
+}
+
+/// The index of the last command before which no part was broken.
+fn last_whole(commands: &[&Arc<Entry>]) -> usize {
+    let (mut broken, mut last) = (BTreeSet::new(), 0);
+    for (index, action) in commands
+        .iter()
+        .enumerate()
+        .filter_map(|(index, entry)| Some((index, entry.event.action_text()?)))
+    {
+        last = if broken.is_empty() { index } else { last };
+        match action.effect {
+            MarkEffect::Breaks => broken.insert(action.mark.0),
+            MarkEffect::Heals => broken.remove(&action.mark.0),
+            MarkEffect::Moment => false,
+        };
+    }
+    last
+}
+
+fn step_of(event: &Event, system: &System) -> Option<StepAction> {
+    let command = match event.clone() {
+        Event::Cable { cable, command } => Command::Cable { cable, command },
+        Event::Power { board, on } => Command::Power { board, on },
+        Event::Disk { board, fault } => Command::Disk { board, fault },
+        Event::Node { node, action } => Command::Node { node, action },
+        Event::Bridge { bridge, action } => Command::Bridge { bridge, action },
+        _ => return None,
+    };
+    to_step_action(&command, system).ok()
 }
 
 /// The topics of the messages that waited for an absent client. A program cannot tell them from those that came at the
@@ -201,12 +305,7 @@ fn waiting_topics<'a>(story: &'a Story, own: &ClientId) -> Vec<&'a Topic> {
 
 /// Where each program has its states from at the end.
 pub(crate) fn origins(story: &Story) -> Vec<String> {
-    let failure = story
-        .system
-        .steps
-        .iter()
-        .find(|step| matches!(step.action, StepAction::Kill(_) | StepAction::PowerOff(_)))
-        .and_then(|step| step.at);
+    let failure = story.scenes.first().map(|scene| scene.at);
     let lines = story.end.programs().filter_map(|(_, program)| {
         let mut groups: BTreeMap<String, Vec<&SensorName>> = BTreeMap::new();
         let waited = waiting_topics(story, &program.setup.facts.session.client_id);
@@ -219,11 +318,16 @@ pub(crate) fn origins(story: &Story) -> Vec<String> {
                 }
                 (_, None) => "still in its memory".to_owned(),
                 (_, Some(message)) => match message.kept {
-                    Some(Kept::Retained) => format!("from the retained {}", message.topic),
-                    Some(Kept::Session) if waited.contains(&&message.topic) => {
-                        format!("from a {} that waited in its session", message.topic)
+                    Some(Kept::Retained) => {
+                        format!("from the retained message on {}", message.topic)
                     }
-                    _ => format!("from a {} that came later", message.topic),
+                    Some(Kept::Session) if waited.contains(&&message.topic) => {
+                        format!(
+                            "from a message on {} that was queued in its session",
+                            message.topic
+                        )
+                    }
+                    _ => format!("from a message on {} that was published later", message.topic),
                 },
             };
             groups.entry(origin).or_default().push(&sensor.name);
@@ -237,58 +341,4 @@ pub(crate) fn origins(story: &Story) -> Vec<String> {
         (!parts.is_empty()).then(|| format!("{}: {}.", program.name, parts.join("; ")))
     });
     lines.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::folder::Folder;
-
-    fn dual_board() -> System {
-        crate::run::lesson::system(&Folder::builtin("dual-board").expect("built in"))
-            .expect("a system")
-    }
-
-    #[test]
-    fn states_differ_only_where_no_copy_is_left() {
-        let both = "global_display: sensor 2 OK, sensor 5 OK";
-        for (title, support, display, origin) in [
-            ("everything", Support::Retain, Some(both), "sensors 4, 5, 6 by default"),
-            ("everything", Support::Disk, Some(both), "sensors 4, 5, 6 by default"),
-            ("everything", Support::Qos2, None, "from the retained sensors/all"),
-            ("everything", Support::Qos2, None, "from a sensors/card1 that came later"),
-            (
-                "card2_monitor",
-                Support::Session,
-                None,
-                "sensors 1, 2, 3 from the retained sensors/card1",
-            ),
-            (
-                "card2_monitor",
-                Support::Qos2,
-                None,
-                "sensors 1, 2, 3 from the retained sensors/card1",
-            ),
-            ("card2_monitor", Support::Disk, None, "waited in its session"),
-            (
-                "card2_monitor",
-                Support::Retain,
-                Some("global_display: sensor 5 OK"),
-                "waited in its session",
-            ),
-        ] {
-            let restart = Restart::all(&dual_board())
-                .into_iter()
-                .find(|own| own.title == title)
-                .expect("a part");
-            let [with, without] = [dual_board(), support.taken_from(dual_board())]
-                .map(|system| restart.play(system).expect("a run"));
-            assert_eq!(without.own_states(&with).pop().as_deref(), display, "{title}, {support:?}");
-            assert!(
-                origins(&without)[1].contains(origin),
-                "{title}, {support:?}: {:?}",
-                origins(&without)
-            );
-        }
-    }
 }

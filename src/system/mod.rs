@@ -447,3 +447,10 @@ impl Node {
         matches!(&self.role, Role::Program(program) if program.spare)
     }
 }
+
+impl ConfText {
+    /// The name of the file, without its folder.
+    pub(crate) fn file_name(&self) -> &str {
+        self.file.rsplit(['/', '\\']).next().unwrap_or_default()
+    }
+}

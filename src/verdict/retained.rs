@@ -172,7 +172,7 @@ pub fn stale_retained(
     durable: impl Fn(&Endpoint) -> bool,
 ) -> Vec<Breach> {
     let mut breaches = Vec::new();
-    if !ledger.is_complete() {
+    if !ledger.is_complete() || inspection.is_empty() {
         return breaches;
     }
     let writes =

@@ -4,9 +4,10 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use super::snapshot::{BridgeState, HostView, ProgramView, RunState, Snapshot};
+use super::truth::disagreement;
 use crate::broker::status::Role;
 use crate::conf::scenario::{Condition, Counts};
-use crate::program::{SensorName, SensorState};
+use crate::program::SensorState;
 
 /// Whether the condition holds.
 pub fn holds(condition: &Condition, snapshot: &Snapshot) -> bool {
@@ -172,37 +173,6 @@ fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> 
 fn uncapitalized(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().into_iter().flat_map(char::to_lowercase).chain(letters).collect()
-}
-
-/// The first sensor that two programs show differently. With `all_known`, a sensor that a program
-/// does not know counts too.
-pub(super) fn disagreement(snapshot: &Snapshot, all_known: bool) -> Option<String> {
-    let mut owners: BTreeMap<&SensorName, usize> = BTreeMap::new();
-    for (_, program) in
-        snapshot.programs().filter(|(_, program)| program.setup.kind.name == "sensors")
-    {
-        program.setup.facts.buttons().for_each(|name| *owners.entry(name).or_default() += 1);
-    }
-    let mut first = BTreeMap::new();
-    for (host, program) in snapshot.programs() {
-        for sensor in program.state.sensors() {
-            let (title, name) = (sensor.name.title(), &program.name);
-            if all_known && sensor.state.is_none() {
-                return Some(format!("{name} does not know {title}"));
-            }
-            // Several boards may have a sensor with this name.
-            let board = (owners.get(&sensor.name) > Some(&1))
-                .then(|| sensor.of.as_deref().unwrap_or(host.name.as_str()).to_lowercase());
-            let (other, expected) = *first.entry((&sensor.name, board)).or_insert((name, sensor));
-            if (sensor.state, &sensor.text) != (expected.state, &expected.text) {
-                let (ours, theirs) = (sensor.words(), expected.words());
-                return Some(format!(
-                    "{name} shows {title} as {ours}, {other} shows it as {theirs}"
-                ));
-            }
-        }
-    }
-    None
 }
 
 fn unsettled_reason(snapshot: &Snapshot) -> Option<String> {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::condition::{disagreement, unmet_reason};
+use super::condition::unmet_reason;
 use super::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
+use super::truth::disagreement;
 use crate::conf::scenario::{BreachKind, Condition};
 use crate::program::{Origin, ProgramState, SensorName};
 use crate::system::name::NodeName;
@@ -28,7 +29,7 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
 }
 
 /// Whether all nodes run and are connected, and no message waits.
-fn is_at_rest(snapshot: &Snapshot) -> bool {
+pub(crate) fn is_at_rest(snapshot: &Snapshot) -> bool {
     let mut nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
     let is_connected = |node: &NodeView| match node {
         NodeView::Broker(broker) => {
@@ -50,6 +51,10 @@ fn is_at_rest(snapshot: &Snapshot) -> bool {
 /// a persistent broker had acknowledged it.
 fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     let mut breaches = Vec::new();
+    let mut sensors = snapshot.programs().flat_map(|(_, program)| &program.state.own_sensors);
+    if !sensors.any(|sensor| matches!(sensor.origin, Some((Origin::Assumed, _)))) {
+        return breaches;
+    }
     let keeps_state = |broker: &BrokerView| broker.persistent && broker.reports_status;
     let mut retained: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for message in ledger.messages().filter(|message| message.retain && message.promised) {

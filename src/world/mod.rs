@@ -12,6 +12,7 @@ mod consistency;
 pub(crate) mod crossing;
 #[cfg(test)]
 pub(crate) mod fixtures;
+pub(crate) mod history;
 #[cfg(feature = "live")]
 pub mod live;
 mod observed;
@@ -21,10 +22,13 @@ pub(crate) mod running;
 pub mod sim;
 pub mod snapshot;
 pub(crate) mod snapshot_sender;
+pub(crate) mod truth;
 mod view;
 #[cfg(feature = "live")]
 pub mod watch;
+pub(crate) mod wills;
 
+pub(crate) use consistency::is_at_rest;
 pub use consistency::{check_programs, false_claims};
 #[cfg(feature = "live")]
 pub use running::RunningWorld;

@@ -1,20 +1,21 @@
 //! What both worlds record: the trace, and the ledger and the verdict that follow from it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
 
-use super::snapshot::{CableView, LabView, Snapshot};
+use super::snapshot::{LabView, Snapshot};
 use super::view::{self, HostInfo};
 use crate::system::System;
 use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::ledger::Ledger;
-use crate::verdict::{RetainedTopics, Verdict, disagreements, judge, stale_retained};
+use crate::verdict::{Breach, RetainedTopics, Verdict, disagreements, judge, stale_retained};
 use crate::world::consistency;
+use crate::world::history::History;
 use crate::world::observed::ObservedConnections;
 
 /// How often a message may come back to a broker, if the scenario does not say it.
@@ -28,6 +29,7 @@ pub(super) struct WorldRecord {
     pub(super) ledger: Ledger,
     /// For brokers that report no status.
     pub(super) observed: ObservedConnections,
+    history: History,
     verdict: Arc<Verdict>,
     /// The number of the newest entry that the verdict covers.
     judged: u64,
@@ -55,6 +57,7 @@ impl WorldRecord {
         }
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
+        self.history.record(&entry);
         entry
     }
 
@@ -85,21 +88,46 @@ impl WorldRecord {
     /// `snapshot` what the programs show.
     pub(super) fn conclude(&mut self, inspection: &RetainedTopics, snapshot: &Snapshot) {
         self.ledger.advance_time(snapshot.now);
-        let inspection = inspection.iter();
-        let inspection =
-            inspection.map(|(broker, topics)| (self.ledger.broker_of(broker), topics.clone()));
-        let inspection = &inspection.collect::<RetainedTopics>();
         // What a cable holds has not arrived yet, but is not lost.
         let is_settled = snapshot.cables.iter().all(|cable| cable.held.is_empty());
         let mut verdict = judge(&self.ledger, is_settled);
-        if !self.ledger.saw_all_packets() {
-            // A missed packet may be the reason for what the next checks would find.
-            self.set_verdict(verdict);
-            self.is_final = true;
-            return;
-        }
-        let (breaches, notes) = disagreements(&self.ledger, inspection);
+        let (breaches, notes) = self.compare(inspection, snapshot);
         verdict.add(breaches);
+        verdict.notes.extend(notes);
+        self.set_verdict(verdict);
+        self.is_final = true;
+    }
+
+    /// What [`Self::conclude`] would find besides the packets, as far as a snapshot shows it.
+    pub(super) fn inspect(&self, snapshot: &Snapshot) -> Vec<Breach> {
+        let is_at_rest = consistency::is_at_rest(snapshot);
+        let brokers = snapshot.brokers().filter(|(_, broker)| is_at_rest && broker.reports_status);
+        let retained = brokers.filter_map(|(host, broker)| {
+            let messages = broker.retained.iter().filter(|message| !message.topic.is_dollar());
+            let messages: BTreeMap<_, _> =
+                messages.map(|own| (own.topic.clone(), own.payload.clone())).collect();
+            // A snapshot has only some of many retained messages.
+            (messages.len() == broker.counts.retained)
+                .then(|| (Endpoint::Board(host.name.clone()), messages))
+        });
+        self.compare(&retained.collect(), snapshot).0
+    }
+
+    /// Compares the trace with what the brokers retain and the programs show. Returns the breaches, and notes.
+    fn compare(
+        &self,
+        inspection: &RetainedTopics,
+        snapshot: &Snapshot,
+    ) -> (Vec<Breach>, Vec<String>) {
+        if !self.ledger.saw_all_packets() {
+            // A missed packet may be the reason for what these checks would find.
+            return (Vec::new(), Vec::new());
+        }
+        let inspection = inspection
+            .iter()
+            .map(|(broker, topics)| (self.ledger.broker_of(broker), topics.clone()));
+        let inspection = &inspection.collect::<RetainedTopics>();
+        let (mut breaches, notes) = disagreements(&self.ledger, inspection);
         let forgets =
             snapshot.system.brokers().filter(|(.., broker)| broker.settings.limits.like_mosquitto);
         let forgets: BTreeSet<_> = forgets.map(|(_, host, _)| &host.name).collect();
@@ -109,11 +137,9 @@ impl WorldRecord {
         let durable: BTreeSet<_> = durable.map(|(host, _)| &host.name).collect();
         let durable =
             |broker: &Endpoint| broker.as_board().is_some_and(|board| durable.contains(board));
-        verdict.add(stale_retained(&self.ledger, inspection, durable));
-        verdict.add(consistency::check_programs(&self.ledger, snapshot));
-        verdict.notes.extend(notes);
-        self.set_verdict(verdict);
-        self.is_final = true;
+        breaches.extend(stale_retained(&self.ledger, inspection, durable));
+        breaches.extend(consistency::check_programs(&self.ledger, snapshot));
+        (breaches, notes)
     }
 
     /// The state of a simulated world, with what is recorded.
@@ -122,7 +148,7 @@ impl WorldRecord {
         system: &Arc<System>,
         now: Duration,
         hosts: &[HostInfo],
-        cables: Vec<CableView>,
+        (cables, held): view::Cables,
     ) -> Snapshot {
         Snapshot {
             system: Arc::clone(system),
@@ -139,7 +165,13 @@ impl WorldRecord {
             last_error: self.last_error.clone(),
             commands_done: self.commands_done,
             run_status: None,
-            lab: LabView { notes: self.port_notes.clone(), topics: view::topics(system, hosts) },
+            lab: LabView {
+                notes: self.port_notes.clone(),
+                topics: view::topics(system, hosts),
+                history: self.history.clone(),
+                held,
+                breaches: Vec::new(),
+            },
         }
     }
 
@@ -152,7 +184,9 @@ impl WorldRecord {
     pub(super) fn blow_fuse(&mut self, fuse: Option<u32>) -> Option<(CableName, Arc<str>)> {
         let most = fuse.unwrap_or(DEFAULT_FUSE);
         let (cable, topic, passes) = self.ledger.take_return()?;
-        let note = format!("the fuse cuts {cable}: {topic} came back {most} times").into();
+        let note =
+            format!("loop protection cuts {cable}: a message on {topic} came back {most} times")
+                .into();
         (passes > most).then(|| (cable.clone(), note))
     }
 }

@@ -12,15 +12,16 @@ use time::OffsetDateTime;
 pub use crate::broker::status::BridgeState;
 use crate::broker::status::{Role, TopicTable, WaitingMessage};
 pub use crate::cable::CableState;
-use crate::cable::{Direction, Fault};
+use crate::cable::{Direction, Fault, FaultKind};
 use crate::mqtt::{Filter, Message, QoS};
 use crate::program::{ProgramState, Setup};
 use crate::system::System;
 use crate::system::command::DiskFault;
 use crate::system::name::{BridgeName, CableName, HostName, NodeName};
 use crate::system::run_control::RunStatus;
-use crate::trace::{Endpoint, Entry, EntryLog};
-use crate::verdict::{UnfinishedMessage, Verdict};
+use crate::trace::{Endpoint, Entry, EntryLog, PacketEvent};
+use crate::verdict::{Breach, UnfinishedMessage, Verdict};
+use crate::world::history::History;
 
 /// A world at one moment.
 #[derive(Debug, Clone)]
@@ -64,6 +65,11 @@ pub struct LabView {
     pub(crate) notes: Vec<String>,
     /// The topics of the brokers that run.
     pub(crate) topics: BTreeMap<HostName, TopicTable>,
+    pub(crate) history: History,
+    /// The first packet that a cable holds, for each connection and direction.
+    pub(crate) held: Vec<PacketEvent>,
+    /// What a final verdict would find besides the packets: wrong states of programs, and wrong retained messages.
+    pub(crate) breaches: Vec<Breach>,
 }
 
 /// A host. Its nodes share its power and its disk.
@@ -303,6 +309,17 @@ impl ProgramView {
 }
 
 impl Snapshot {
+    /// The verdict that the command line would give now, if nothing were under way.
+    pub(crate) fn full_verdict(&self) -> Verdict {
+        let mut verdict = Verdict::clone(&self.verdict);
+        // A final verdict has them already.
+        let is_new = |own: &&Breach| {
+            self.verdict.breaches.iter().all(|known| known.description != own.description)
+        };
+        verdict.add(self.lab.breaches.iter().filter(is_new).cloned());
+        verdict
+    }
+
     /// All programs, with their hosts.
     pub fn programs(&self) -> impl Iterator<Item = (&HostView, &ProgramView)> {
         self.hosts.iter().flat_map(|host| host.programs().map(move |program| (host, program)))
@@ -352,6 +369,11 @@ impl Snapshot {
 }
 
 impl CableView {
+    /// Whether it holds each packet until that is released.
+    pub(crate) fn is_holding(&self) -> bool {
+        self.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)))
+    }
+
     /// All faults in one line.
     pub fn faults_text(&self) -> String {
         let faults: Vec<_> = self.faults.iter().map(ToString::to_string).collect();

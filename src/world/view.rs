@@ -17,7 +17,7 @@ use crate::program::ProgramState;
 use crate::system::DiskFault;
 use crate::system::{Broker, Host, Node, NodeIndex, Role, System, Target};
 use crate::system::{CableName, HostName, NodeName};
-use crate::trace::CableEnds;
+use crate::trace::{CableEnds, PacketEvent};
 use crate::verdict::UnfinishedMessage;
 use crate::world::observed::ObservedConnections;
 use crate::world::record::WorldRecord;
@@ -156,17 +156,22 @@ pub(super) fn topics(system: &System, hosts: &[HostInfo]) -> BTreeMap<HostName, 
     tables.collect()
 }
 
+/// The views of the cables, and the first packet that waits in each connection and direction.
+pub(super) type Cables = (Vec<CableView>, Vec<PacketEvent>);
+
 /// The views of these cables, each with the packets that wait there.
 pub(super) fn cables<'a>(
     record: &WorldRecord,
     cables: impl Iterator<Item = (&'a CableEnds, Cable, HeldPackets)>,
-) -> Vec<CableView> {
-    let mut unfinished = record.ledger.protocol().unfinished();
+) -> Cables {
+    let (mut unfinished, mut first) = (record.ledger.protocol().unfinished(), Vec::new());
     let views = cables.map(|(ends, cable, packets)| {
         let mut unfinished = unfinished.remove(&ends.cable).unwrap_or_default();
         let mut held = Vec::new();
         for ((connection, direction), waiting) in packets {
-            for packet in record.trace_builder.waiting_packets(connection, direction, &waiting) {
+            let packets = record.trace_builder.waiting_packets(connection, direction, &waiting);
+            first.extend(packets.first().cloned());
+            for packet in packets {
                 // The trace does not have it yet, but its sender waits already.
                 let message = UnfinishedMessage::from_publish(&packet);
                 unfinished.extend(message.filter(|message| !unfinished.contains(message)));
@@ -183,7 +188,7 @@ pub(super) fn cables<'a>(
             unfinished,
         }
     });
-    views.collect()
+    (views.collect(), first)
 }
 
 /// How much a broker holds, from its own status.

@@ -21,7 +21,6 @@ use crate::gui::build::{Disk, Source};
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
-use crate::gui::lab::verdict::verdict_text;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{dialog, theme};
@@ -255,13 +254,13 @@ impl Page {
 
     /// Shows the verdict in the title of the page.
     fn show_title(&mut self, snapshot: &Snapshot) {
-        let title = format!("{}: {}", snapshot.system.title, verdict_text(snapshot).0);
+        let verdict = &self.app.lab.verdict;
+        let title = format!("{}: {}", snapshot.system.title, verdict.text);
         if self.title != title {
             (self.browser.set_title)(&title);
             // The numbers of what went well would never end.
-            let (text, level) = verdict_text(snapshot);
-            if matches!(level, Level::Bad) {
-                (self.browser.announce)(&text);
+            if verdict.level == Level::Bad {
+                (self.browser.announce)(&verdict.text);
             }
             self.title = title;
         }
@@ -532,7 +531,7 @@ mod tests {
         page.buttons("Bridge from House", true);
         page.buttons("Bridge to Garden", true);
         // The other direction, too.
-        page.0.get_by_role_and_label(Role::CheckBox, "garden/sensor1").click();
+        page.0.get_by_label("Add the rule garden/sensor1 in").click_accesskit();
         page.0.run_steps(100);
         page.buttons("Click sensor1 of Garden sensors", true);
         page.0.run_steps(100);

@@ -1,5 +1,5 @@
 //! What the windows of all programs share: title and connection at the top, totals and notes at
-//! the bottom. It knows one program, and of the world only what keeps messages from it.
+//! the bottom. It knows one program, and of the world only what keeps messages from it, and the true states.
 
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::truth::{Accuracies, Accuracy};
 use crate::gui::widgets::{controls, names, text, theme};
 use crate::program::{ConnectionState, SensorState};
 use crate::system::{Action, Command, HostName, NodeName};
@@ -91,6 +92,12 @@ impl<'a> ProgramWindow<'a> {
         (self.power, &own.run, &own.state) == (other.power, &others.run, &others.state)
             && self.broker_trouble() == other.broker_trouble()
             && own.state.sensors().all(|sensor| self.old_since(sensor) == other.old_since(sensor))
+            && (own.state.remote_sensors.is_empty() || self.accuracies() == other.accuracies())
+    }
+
+    fn accuracies(&self) -> Vec<Accuracy> {
+        let (all, sensors) = (Accuracies::of(self.snapshot), &self.program.state.remote_sensors);
+        sensors.iter().map(|sensor| all.get(&self.program.name, &sensor.name)).collect()
     }
 
     /// Since when the shown state of another board's sensor may be old.

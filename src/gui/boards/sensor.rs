@@ -9,7 +9,9 @@ use egui::{
 };
 
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::tokens::WRONG;
 use crate::gui::widgets::tokens::{ON_STATE, Sizes, bold_family, radius, space};
+use crate::gui::widgets::truth::{self, Accuracy, USUAL_DELAY};
 use crate::gui::widgets::{names, symbol, text, theme};
 use crate::program::sensor::{Kept, StateMessage};
 use crate::program::{Origin, SensorState};
@@ -24,6 +26,7 @@ pub(crate) struct SensorFace<'a> {
     pub clock: Clock,
     /// Since when the state may be out of date. It is hatched then.
     pub old_since: Option<Duration>,
+    pub accuracy: &'a Accuracy,
     /// Whether its program runs. Otherwise it is grey, and shows no state.
     pub runs: bool,
     pub sizes: Sizes,
@@ -55,8 +58,11 @@ impl SensorFace<'_> {
         if response.gained_focus() {
             response.scroll_to_me(None);
         }
+        let is_wrong = self.runs && matches!(self.accuracy, Accuracy::Wrong(_));
+        let is_marked = truth::lasts(ui, id.with("wrong"), is_wrong, USUAL_DELAY);
         if ui.is_rect_visible(rect) {
-            self.paint(ui, &response);
+            let accuracy = if is_wrong && !is_marked { &Accuracy::Right } else { self.accuracy };
+            SensorFace { accuracy, ..*self }.paint(ui, &response);
         }
         match (self.runs, is_own) {
             (false, _) => response.on_hover_text("Its program does not run"),
@@ -77,7 +83,7 @@ impl SensorFace<'_> {
         if let Some(at) = self.old_since {
             label += &format!(", as of {}", self.clock.hms(at));
         }
-        label
+        label + &self.accuracy.remark()
     }
 
     /// The value in words, or the state of a switch.
@@ -88,6 +94,11 @@ impl SensorFace<'_> {
     /// Where the program has the state from, in ever fewer words. The first text has the time.
     fn origins(&self) -> Vec<String> {
         let sensor = self.sensor;
+        if let Accuracy::Late(delay) = self.accuracy {
+            let late =
+                format!("{} late", text::duration((*delay + Duration::from_millis(500)).as_secs()));
+            return vec![format!("arrived {late}"), late, "late".to_owned()];
+        }
         let (long, short) = match (sensor.origin.map(|(origin, _)| origin), &sensor.message) {
             (_, Some(StateMessage { topic, kept: Some(Kept::Retained) })) => {
                 (format!("from the retained message on {topic}"), "retained")
@@ -141,6 +152,9 @@ impl SensorFace<'_> {
             Some(lines) => self.paint_lines(painter, room, lines == 3, colour),
             None => self.paint_one_line(painter, room, colour),
         }
+        if self.runs && matches!(self.accuracy, Accuracy::Wrong(_)) {
+            symbol::wrong(painter, rect, WRONG, ON_STATE);
+        }
     }
 
     /// "Sensor 2" if that fits into `width` with any digit, so that a row has one kind of names; otherwise "2".
@@ -181,13 +195,20 @@ impl SensorFace<'_> {
             colour,
         );
         if has_origin && self.runs {
-            let (texts, font) = if self.sensor.unsent {
-                (
-                    ["not sent yet", "unsent"].map(str::to_owned).to_vec(),
-                    FontId::new(sizes.small, bold_family()),
-                )
-            } else {
-                (self.origins(), sizes.small_font())
+            let bold = FontId::new(sizes.small, bold_family());
+            let (texts, font) = match self.accuracy {
+                Accuracy::Wrong(truth) => (
+                    vec![
+                        format!("wrong: it is {truth}"),
+                        format!("really {truth}"),
+                        "wrong".to_owned(),
+                    ],
+                    bold,
+                ),
+                _ if self.sensor.unsent => {
+                    (["not sent yet", "unsent"].map(str::to_owned).to_vec(), bold)
+                }
+                _ => (self.origins(), sizes.small_font()),
             };
             if let Some(galley) = text::fitting(painter, &texts, &font, room.width()) {
                 text::put(painter, top + vec2(0.0, name + state), Align2::LEFT_TOP, galley, colour);
@@ -284,7 +305,14 @@ mod tests {
             let unknown = SensorState::unknown(2.into(), 0);
             let sensor = SensorState { state, origin, unsent, ..unknown };
             let (old_since, sizes) = (as_of.map(Duration::from_secs), Sizes::DESKTOP);
-            let face = SensorFace { sensor: &sensor, clock, old_since, runs: true, sizes };
+            let face = SensorFace {
+                sensor: &sensor,
+                clock,
+                old_since,
+                accuracy: &Accuracy::Right,
+                runs: true,
+                sizes,
+            };
             assert_eq!(face.label(), expected);
         };
         let (ok, ko) = (Some(true), Some(false));

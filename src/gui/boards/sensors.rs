@@ -8,6 +8,7 @@ use super::sensor::SensorFace;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::text::{how_many, times};
 use crate::gui::widgets::tokens::{Sizes, space};
+use crate::gui::widgets::truth::Accuracies;
 use crate::gui::widgets::{controls, names, text, theme};
 use crate::program::SensorState;
 use crate::system::Command;
@@ -53,6 +54,7 @@ pub(crate) fn least_height(program: &ProgramView, sizes: Sizes) -> f32 {
 /// Shows the program in all of `ui`.
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let (sizes, groups) = (theme::sizes(ui), groups(window.program));
+    let accuracies = Accuracies::of(window.snapshot);
     program_window::head(ui, window, outbox);
     let all = ui.available_rect_before_wrap();
     let (body, totals) = all.split_top_bottom_at_y(all.bottom() - sizes.line());
@@ -70,7 +72,13 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
                     caption(ui, window, board, sensors);
                 }
                 for row in sensors.chunks(in_a_row) {
-                    show_row(ui, window, row, (sensors.len().min(in_a_row), height), outbox);
+                    show_row(
+                        ui,
+                        (window, &accuracies),
+                        row,
+                        (sensors.len().min(in_a_row), height),
+                        outbox,
+                    );
                 }
             }
             program_window::show_notes(ui, &program_window::notes(window));
@@ -98,7 +106,7 @@ fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&Sen
 
 fn show_row(
     ui: &mut Ui,
-    window: &ProgramWindow<'_>,
+    (window, accuracies): (&ProgramWindow<'_>, &Accuracies),
     sensors: &[&SensorState],
     (columns, height): (usize, f32),
     outbox: &Outbox,
@@ -112,6 +120,7 @@ fn show_row(
             sensor,
             clock: window.clock,
             old_since: window.old_since(sensor),
+            accuracy: &accuracies.get(&window.program.name, &sensor.name),
             runs: true,
             sizes: theme::sizes(ui),
         };

@@ -97,6 +97,7 @@ impl BoardForm {
             for (key, value) in program::show(ui, keys) {
                 result = files
                     .change(&format!("Change {name}"), outbox, |folder| {
+                        program::check(key, &value)?;
                         folder.set_program_key(name, key, value)
                     })
                     .map(|()| None);

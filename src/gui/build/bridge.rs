@@ -1,208 +1,232 @@
-//! What a bridge passes: a box for each topic, in both directions.
+//! The settings of a bridge: its rules with their prefixes, and its session.
 
-use egui::{Label, Ui};
+use egui::{Label, Sense, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::Files;
 use super::board::field;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
-use crate::mqtt::{BridgeRule, Direction, Filter, QoS, TopicSet};
+use crate::gui::widgets::rule_switch::{self, Switch};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{text, theme};
+use crate::mqtt::{BridgeRule, BridgeRules, Direction, Filter, QoS};
 use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
-const QOS: [(QoS, &str); 3] = [
-    (QoS::AtMostOnce, "at most once"),
-    (QoS::AtLeastOnce, "at least once"),
-    (QoS::ExactlyOnce, "exactly once"),
-];
+/// The widths of the field of a topic and of a prefix, in points.
+const WIDTHS: (f32, f32) = (150.0, 84.0);
 
-/// For one direction, the old rule and the new one; without one of them, a rule is added or removed.
-type Change = (Direction, Option<BridgeRule>, Option<BridgeRule>);
-
-/// A topic that the user is typing, for each direction.
-#[derive(Debug, Default)]
-pub(crate) struct BridgeForm {
-    other: [String; 2],
-    /// The prefix that topics get on their way, and the one that the rules had in the last frame.
-    prefixes: [(String, String); 2],
+/// What the user has changed. Rules are named by their index.
+enum Change {
+    Switch(usize, Switch),
+    /// The pattern, the local prefix and the remote prefix.
+    Texts(usize, [String; 3]),
+    Add(String, Direction),
+    Remove(usize),
+    CleanSession(bool),
+    Delete,
 }
 
-impl BridgeForm {
-    /// Shows the form of a bridge that the system has.
-    ///
-    /// # Errors
-    /// Why a change is not possible.
-    pub(crate) fn show(
-        &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        name: &BridgeName,
-        files: &mut Files,
-        outbox: &Outbox,
-    ) -> Result<(), String> {
-        let Some((from, bridge)) = snapshot.bridge(name) else { return Ok(()) };
-        let (node, at) = snapshot.system.bridge_index(name)?;
-        let broker = snapshot.system.node(node).as_broker();
-        let rules =
-            broker.map(|broker| broker.settings.bridges[at].rules.iter().collect::<Vec<_>>());
-        let rules = rules.unwrap_or_default();
-        let to = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
-        let title = to.map_or("the other broker", |host| &host.title);
-        let mut changes: Vec<Result<Change, String>> = Vec::new();
-        for (at, direction) in [Direction::Out, Direction::In].into_iter().enumerate() {
-            let (source, target) = match direction {
-                Direction::In => (to.map(|host| &host.name), &*from.title),
-                Direction::Out | Direction::Both => (Some(&from.name), title),
-            };
-            ui.add(Label::new(theme::bold(format!("{direction}: to {target}"))).wrap());
-            for rule in rules.iter().filter(|rule| rule.goes(direction)) {
-                changes.extend(show_rule(ui, rule, direction, target).map(Ok));
-            }
-            let is_listed = |topic: &String| {
-                rules.iter().any(|rule| {
-                    rule.goes(direction)
-                        && Filter::parse(topic).is_ok_and(|own| {
-                            *rule.filter(direction) == own
-                                || (rule.pattern() != "#"
-                                    && TopicSet::of(rule.filter(direction))
-                                        .is_superset(&TopicSet::of(&own)))
-                        })
-                })
-            };
-            let mut new = None;
-            for topic in topics(snapshot, source).into_iter().filter(|topic| !is_listed(topic)) {
-                let mut passes = false;
-                ui.checkbox(&mut passes, topic_text(&topic))
-                    .on_hover_text(format!("Let it pass to {target}"));
-                new = passes.then_some(topic).or(new);
-            }
-            let own = rules
-                .iter()
-                .copied()
-                .filter(|rule| rule.goes(direction) && !rule.pattern().is_empty());
-            ui.horizontal_wrapped(|ui| {
-                let (other, label) = (&mut self.other[at], format!("Another topic to {target}"));
-                if field(ui, other, 150.0, "another topic", &label) && !other.trim().is_empty() {
-                    new = Some(std::mem::take(other));
-                }
-                changes.extend(show_prefix(
-                    ui,
-                    &mut self.prefixes[at],
-                    &own.collect::<Vec<_>>(),
-                    direction,
-                    target,
-                ));
-            });
-            let new = new.map(|topic| {
-                rule(topic.trim(), direction, QoS::ExactlyOnce, ["", &self.prefixes[at].0])
-            });
-            changes.extend(new.map(|new| Ok((direction, None, Some(new?)))));
-        }
-        let changes = changes.into_iter().collect::<Result<Vec<_>, _>>()?;
-        if Button::new("Delete bridge")
-            .icon(Icon::Trash2)
-            .named(format!("Delete {name}"))
-            .clicked(ui)
-        {
-            return files.change(&format!("Delete {name}"), outbox, |folder| {
-                folder.remove_bridge(name.as_str())
-            });
-        }
-        if changes.is_empty() {
-            return Ok(());
-        }
-        let what = format!("Change what {name} passes");
-        files.change(&what, outbox, |folder| {
-            changes.iter().try_for_each(|(direction, old, new)| match old {
-                Some(old) => folder.change_direction(name.as_str(), old, *direction, new.as_ref()),
-                None => folder.change_rule(name.as_str(), None, new.as_ref()),
-            })
-        })
-    }
-}
-
-fn topic_text(filter: &str) -> String {
-    if filter == "#" { "everything (#)".to_owned() } else { filter.to_owned() }
-}
-
-/// The prefix that a rule removes in this direction, and the one that it adds.
-fn prefixes(rule: &BridgeRule, direction: Direction) -> [&str; 2] {
-    if direction == Direction::Out {
-        [rule.local_prefix(), rule.remote_prefix()]
-    } else {
-        [rule.remote_prefix(), rule.local_prefix()]
-    }
-}
-
-fn rule(
-    pattern: &str,
-    direction: Direction,
-    qos: QoS,
-    [removed, added]: [&str; 2],
-) -> Result<BridgeRule, String> {
-    let (local, remote) =
-        if direction == Direction::Out { (removed, added) } else { (added, removed) };
-    BridgeRule::new(pattern, direction, qos, local, remote).map_err(|why| why.to_string())
-}
-
-/// The field for the prefix that these rules add. Returns what a new one changes.
-fn show_prefix(
+/// Shows the form of a bridge that the system has.
+///
+/// # Errors
+/// Why a change is not possible.
+pub(crate) fn show(
     ui: &mut Ui,
-    (typed, known): &mut (String, String),
-    rules: &[&BridgeRule],
-    direction: Direction,
-    target: &str,
-) -> Vec<Result<Change, String>> {
-    let now = rules.first().map_or("", |rule| prefixes(rule, direction)[1]);
-    if known != now {
-        (*typed, *known) = (now.to_owned(), now.to_owned());
-    }
-    if !field(ui, typed, 150.0, "prefix there", &format!("Prefix at {target}")) {
-        return Vec::new();
-    }
-    *typed = Some(typed.trim().trim_end_matches('/'))
-        .filter(|text| !text.is_empty())
-        .map(|text| format!("{text}/"))
-        .unwrap_or_default();
-    let new = |old: &BridgeRule| {
-        rule(old.pattern(), direction, old.qos(), [prefixes(old, direction)[0], typed])
-    };
-    rules.iter().map(|&old| Ok((direction, Some(old.clone()), Some(new(old)?)))).collect()
-}
-
-/// A rule with its box and its QoS. Returns what a click changes.
-fn show_rule(ui: &mut Ui, rule: &BridgeRule, direction: Direction, target: &str) -> Option<Change> {
+    snapshot: &Snapshot,
+    name: &BridgeName,
+    files: &mut Files,
+    outbox: &Outbox,
+) -> Result<(), String> {
+    let Some((here, bridge)) = snapshot.bridge(name) else { return Ok(()) };
+    let (node, index) = snapshot.system.bridge_index(name)?;
+    let Some(broker) = snapshot.system.node(node).as_broker() else { return Ok(()) };
+    let settings = &broker.settings.bridges[index];
+    let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
+    let ends = [&*here.title, remote.map_or("the remote broker", |host| &host.title)];
+    ui.add(
+        Label::new(theme::bold(format!("Rules in {}'s {}", here.title, broker.conf.file_name())))
+            .wrap(),
+    );
     let mut change = None;
+    for (index, rule) in settings.rules.iter().enumerate() {
+        let can_remove = settings.rules.len() > 1;
+        change =
+            ui.push_id(index, |ui| show_rule(ui, (index, rule), ends, can_remove)).inner.or(change);
+        ui.separator();
+    }
     ui.horizontal_wrapped(|ui| {
-        let (mut passes, mut qos) = (true, rule.qos());
-        let text = rule.filter(direction).to_string();
-        ui.checkbox(&mut passes, topic_text(&text))
-            .on_hover_text(format!("Let it pass to {target}"));
-        for (known, meaning) in QOS {
-            let choice = Button::choice(known.to_string(), known == qos).hint(meaning);
-            if choice.of(&format!("for {text} to {target}")).clicked(ui) {
-                qos = known;
+        let typed = typed(ui, "", (WIDTHS.0, "Another topic"), "Topic of a new rule");
+        change = typed
+            .filter(|text| !text.is_empty())
+            .map(|text| Change::Add(text, Direction::Out))
+            .or(change.take());
+        for (direction, source) in
+            [(Direction::Out, Some(&here.name)), (Direction::In, bridge.remote.as_ref())]
+        {
+            for topic in missing_topics(snapshot, source, &settings.rules, direction) {
+                let text = format!("{topic} {direction}");
+                if Button::new(&text)
+                    .icon(Icon::Plus)
+                    .named(format!("Add the rule {text}"))
+                    .clicked(ui)
+                {
+                    change = Some(Change::Add(topic, direction));
+                }
             }
-        }
-        if !passes || qos != rule.qos() {
-            let new = self::rule(rule.pattern(), direction, qos, prefixes(rule, direction));
-            change = Some((direction, Some(rule.clone()), new.ok().filter(|_| passes)));
         }
     });
-    change
+    let mut is_persistent = !settings.cleansession;
+    let hint =
+        "With `cleansession true`, no broker queues messages for the bridge while it is offline";
+    if ui.checkbox(&mut is_persistent, "Persistent session").on_hover_text(hint).changed() {
+        change = Some(Change::CleanSession(!is_persistent));
+    }
+    if Button::new("Delete bridge").icon(Icon::Trash2).named(format!("Delete {name}")).clicked(ui) {
+        change = Some(Change::Delete);
+    }
+    change.map_or(Ok(()), |change| apply(change, name.as_str(), files, outbox))
 }
 
-/// What the programs publish at a broker, and everything.
-fn topics(snapshot: &Snapshot, host: Option<&HostName>) -> Vec<String> {
+/// Changes the direction or the QoS of a rule.
+///
+/// # Errors
+/// Why that is not possible.
+pub(crate) fn switch(
+    bridge: &str,
+    (index, switch): (usize, Switch),
+    files: &mut Files,
+    outbox: &Outbox,
+) -> Result<(), String> {
+    apply(Change::Switch(index, switch), bridge, files, outbox)
+}
+
+/// The rules are read from the file: the running system may not have the change before this one yet.
+fn apply(change: Change, bridge: &str, files: &mut Files, outbox: &Outbox) -> Result<(), String> {
+    let rules = files.source.folder.rules_of(bridge)?;
+    let rule = |index: usize| {
+        rules.get(index).ok_or_else(|| format!("the file of {bridge} no longer has this rule"))
+    };
+    let new = |[pattern, local, remote]: [&str; 3], direction, qos| {
+        BridgeRule::new(pattern, direction, qos, local, remote).map_err(|why| why.to_string())
+    };
+    let (old, new) = match change {
+        Change::Delete => {
+            return files.change(&format!("Delete {bridge}"), outbox, |folder| {
+                folder.remove_bridge(bridge)
+            });
+        }
+        Change::CleanSession(is_clean) => {
+            let what = format!("Set \"cleansession {is_clean}\"");
+            return files
+                .change(&what, outbox, |folder| folder.set_clean_session(bridge, is_clean));
+        }
+        Change::Switch(index, switch) => (Some(rule(index)?), Some(switch.apply(rule(index)?)?)),
+        Change::Texts(index, texts) => {
+            let old = rule(index)?;
+            (
+                Some(old),
+                Some(new(texts.each_ref().map(String::as_str), old.direction(), old.qos())?),
+            )
+        }
+        Change::Add(pattern, direction) => {
+            (None, Some(new([&pattern, "", ""], direction, QoS::ExactlyOnce)?))
+        }
+        Change::Remove(index) => (Some(rule(index)?), None),
+    };
+    let what = match (old, &new) {
+        (Some(_), Some(new)) => format!("Change the rule to \"{new}\""),
+        (None, Some(new)) => format!("Add the rule \"{new}\""),
+        (Some(old), None) => format!("Remove the rule \"{old}\""),
+        (None, None) => return Ok(()),
+    };
+    files.change(&what, outbox, |folder| folder.change_rule(bridge, old, new.as_ref()))
+}
+
+fn show_rule(
+    ui: &mut Ui,
+    (index, rule): (usize, &BridgeRule),
+    ends: [&str; 2],
+    can_remove: bool,
+) -> Option<Change> {
+    let (sizes, name) = (theme::sizes(ui), rule.pattern());
+    let old = [name, rule.local_prefix(), rule.remote_prefix()].map(str::to_owned);
+    let (mut texts, mut change) = (old.clone(), None);
+    ui.horizontal_wrapped(|ui| {
+        if let Some(pattern) =
+            typed(ui, name, (WIDTHS.0, "Topic"), &format!("Topic of the rule for {name}"))
+        {
+            texts[0] = pattern;
+        }
+        let (rect, response) =
+            ui.allocate_exact_size(vec2(rule_switch::width(sizes), sizes.control), Sense::hover());
+        let switch =
+            rule_switch::show(ui, (response.id.with("switch"), rect, sizes), rule, (ends, name));
+        change = switch.map(|switch| Change::Switch(index, switch));
+        let remove =
+            Button::symbol(Icon::Trash2, format!("Remove the rule for {name}")).enabled(can_remove);
+        if remove.hint(if can_remove { "" } else { "A bridge needs at least one rule" }).clicked(ui)
+        {
+            change = Some(Change::Remove(index));
+        }
+    });
+    let mut show_prefix = |ui: &mut Ui, at: usize| {
+        let label = format!("Prefix at {}", ends[at - 1]);
+        ui.label(&label);
+        if let Some(prefix) =
+            typed(ui, &old[at], (WIDTHS.1, "none"), &format!("{label} for {name}"))
+        {
+            // A prefix is nearly always meant as a level of its own. The tab *Files* takes any other one.
+            let needs_slash = !prefix.is_empty()
+                && !prefix.ends_with('/')
+                && !name.is_empty()
+                && !name.starts_with('/');
+            texts[at] = if needs_slash { prefix + "/" } else { prefix };
+        }
+    };
+    let is_wide = ui.available_width()
+        > 2.0 * (WIDTHS.1 + space::XL) + sizes.text * 0.6 * text::times(ends.concat().len() + 20);
+    for row in [1, 2].chunks(if is_wide { 2 } else { 1 }) {
+        ui.horizontal_wrapped(|ui| row.iter().for_each(|at| show_prefix(ui, *at)));
+    }
+    change.or((texts != old).then_some(Change::Texts(index, texts)))
+}
+
+/// A field with the text `old`. Returns the new text when the user has left the field.
+pub(super) fn typed(
+    ui: &mut Ui,
+    old: &str,
+    (width, hint): (f32, &str),
+    label: &str,
+) -> Option<String> {
+    let id = ui.scope_id().with((label, old));
+    let mut text = ui.data_mut(|data| data.remove_temp(id)).unwrap_or_else(|| old.to_owned());
+    if field(ui, &mut text, width, hint, label) {
+        return Some(text.trim().to_owned());
+    }
+    ui.data_mut(|data| data.insert_temp(id, text));
+    None
+}
+
+/// What the programs publish at a broker and no rule forwards from there, and then everything.
+fn missing_topics(
+    snapshot: &Snapshot,
+    host: Option<&HostName>,
+    rules: &BridgeRules,
+    direction: Direction,
+) -> Vec<String> {
     let programs = snapshot.hosts.iter().filter(|own| Some(&own.name) == host);
     let programs = programs.flat_map(HostView::programs).filter(|program| program.uses_own_broker);
-    let topics = programs.flat_map(|program| &program.setup.facts.publishes);
-    let mut topics: Vec<_> = topics.map(|(topic, _)| Filter::from(topic).to_string()).collect();
+    let topics =
+        programs.flat_map(|program| &program.setup.facts.publishes).map(|(topic, _)| topic);
+    let missing = topics.filter(|topic| rules.forward(direction, topic).is_none());
+    let mut topics: Vec<_> = missing.map(|topic| Filter::from(topic).to_string()).collect();
     topics.sort_unstable();
     topics.dedup();
-    topics.push("#".to_owned());
+    if !rules.iter().any(|rule| rule.goes(direction) && rule.pattern() == "#") {
+        topics.push("#".to_owned());
+    }
     topics
 }

@@ -7,7 +7,7 @@
 //! It owns the edited files and their undo. It may use `widgets`.
 
 mod board;
-mod bridge;
+pub(crate) mod bridge;
 mod files;
 mod new_board;
 mod origin;
@@ -19,7 +19,6 @@ mod saving;
 mod tests;
 
 pub(crate) use board::{BoardForm, add_bridge};
-pub(crate) use bridge::BridgeForm;
 pub use files::{Disk, Source};
 pub(crate) use files::{Files, Message, TEXT};
 pub(crate) use new_board::NewBoard;

@@ -3,8 +3,10 @@
 use egui::Ui;
 use toml::{Table, Value};
 
-use super::board::field;
+use super::bridge::typed;
 use crate::gui::widgets::{button, names, theme};
+use crate::mqtt::Filter;
+use crate::mqtt::topic::TopicError;
 use crate::program;
 
 #[derive(Clone, Copy)]
@@ -22,7 +24,7 @@ const FIELDS: [(&str, &str, Field); 8] = [
     ("client_id", "Client id", Field::Text),
     ("qos", "QoS", Field::Qos),
     ("retain", "Retain its messages", Field::Flag),
-    ("will.retain", "Retain its last will", Field::Flag),
+    ("will.retain", "Retain its will message", Field::Flag),
     ("clean_session", "Clean session", Field::Flag),
     ("forgets", "Publish defaults at the start", Field::Flag),
 ];
@@ -113,13 +115,27 @@ pub(crate) fn show(ui: &mut Ui, keys: &Table) -> Vec<(&'static str, toml_edit::V
 
 /// Returns the new text when the user has left the field.
 fn text(ui: &mut Ui, (label, program): (&str, &str), old: &str) -> Option<String> {
-    let id = ui.scope_id().with((label, program, old));
-    let mut text = ui.data_mut(|data| data.remove_temp(id)).unwrap_or_else(|| old.to_owned());
     ui.label(label);
     let width = (ui.available_size_before_wrap().x - 12.0).min(260.0);
-    if field(ui, &mut text, width, "", &format!("{label} of {program}")) {
-        return Some(text);
+    typed(ui, old, (width, ""), &format!("{label} of {program}"))
+}
+
+/// Explains what is wrong with the new value of a key, if it is a topic.
+pub(crate) fn check(key: &str, value: &toml_edit::Value) -> Result<(), String> {
+    let (texts, subscribes): (Vec<_>, _) = match (key, value.as_array()) {
+        ("topics", Some(all)) => (all.iter().filter_map(toml_edit::Value::as_str).collect(), true),
+        ("topic", _) => (value.as_str().into_iter().collect(), false),
+        _ => return Ok(()),
+    };
+    for text in texts {
+        let why = match Filter::parse(text) {
+            Ok(_) => continue,
+            Err(TopicError::MultiLevel) => "`#` stands for all remaining levels, so it must be the whole last level, as in `house/#`".to_owned(),
+            Err(TopicError::SingleLevel) => "`+` stands for exactly one level, so it must be a whole level, as in `house/+/light`".to_owned(),
+            Err(other) => other.to_string(),
+        };
+        let what = if subscribes { "topic filter" } else { "topic" };
+        return Err(format!("\"{text}\" is not a valid {what}: {why}."));
     }
-    ui.data_mut(|data| data.insert_temp(id, text));
-    None
+    Ok(())
 }

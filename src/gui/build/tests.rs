@@ -236,10 +236,9 @@ fn a_display_follows_copies_prefixes_and_new_names() {
         BridgeRule::new("garden/warm air", direction, QoS::ExactlyOnce, "", prefix).expect("a rule")
     };
     builder.change(|folder| {
-        folder.change_direction(
+        folder.change_rule(
             "garden_to_house",
-            &rule(Direction::Both, ""),
-            Direction::Out,
+            Some(&rule(Direction::Both, "")),
             Some(&rule(Direction::Out, "far/")),
         )
     });

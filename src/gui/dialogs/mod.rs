@@ -1,7 +1,9 @@
 //! Dialogs that the Lab opens. Each owns what was entered in it. They may use `map` and `widgets`.
 
 pub(super) mod chooser;
+mod download;
 pub(super) mod drafts;
+pub(super) mod export;
 mod folder_picker;
 pub(super) mod fresh_start;
 mod lessons;

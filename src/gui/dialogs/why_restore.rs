@@ -1,22 +1,34 @@
-//! The dialog that plays a restart of the dual board with and without one of its supports. It sends no command.
+//! The dialog that explains the last restart, and plays it with and without what brings its states back. It sends no
+//! command.
 
-use egui::{Label, RichText, Ui};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use egui::{Label, Ui};
+
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::comparison::Comparison;
-use crate::gui::widgets::{button, dialog, names, theme};
-use crate::run::take_away::{Restart, Support, origins};
+use crate::gui::widgets::event_text::EventText;
+use crate::gui::widgets::{controls, dialog, theme};
+use crate::run::story::Story;
+use crate::run::take_away::{Restart, Support, is_start, origins};
 use crate::system::System;
-use crate::trace::{Entry, Event};
+use crate::text::{capitalized, joined};
+use crate::trace::Entry;
 use crate::world::Snapshot;
 
 pub(crate) const TITLE: &str = "Why does it restore?";
 
 #[derive(Debug)]
 pub(crate) struct WhyRestore {
-    system: System,
-    restarts: Vec<Restart>,
-    chosen: (usize, Support),
-    result: Option<Result<Comparison, String>>,
+    /// What came back, and why.
+    explanation: String,
+    restart: Restart,
+    /// The restart as it is, and the sentence about the smallest change that loses a state.
+    result: Result<(Story, String), String>,
+    /// What the second run lacks.
+    without: BTreeSet<Support>,
+    comparison: Option<Result<Comparison, String>>,
 }
 
 impl WhyRestore {
@@ -28,25 +40,36 @@ impl WhyRestore {
         with_buttons.any(|(.., program)| program.setup.kind.name != "sensors")
     }
 
-    /// It begins with the part that `start` has started.
-    pub(crate) fn new(snapshot: &Snapshot, start: Option<&Entry>) -> Self {
-        let title = start.and_then(|start| match &start.event {
-            Event::Node { node, .. } => Some(names::part(&snapshot.system, node.as_str())),
-            Event::Power { board, .. } => Some(names::board(&snapshot.system, board.as_str())),
-            _ => None,
+    /// `told` is the start that has just happened, with its explanation. Without one, it takes the last start.
+    pub(crate) fn new(snapshot: &Snapshot, told: Option<(Arc<Entry>, String)>) -> Self {
+        let earlier = || {
+            let start = snapshot
+                .lab
+                .history
+                .commands()
+                .into_iter()
+                .rfind(|entry| is_start(&entry.event))?;
+            let EventText { subject, text, .. } = EventText::of(snapshot, &start.event);
+            Some((start.number, format!("This is about the last start. {subject}: {text}.")))
+        };
+        let nothing = || {
+            (0, "Nothing was restarted yet, so both runs switch all boards off and on.".to_owned())
+        };
+        let (number, explanation) =
+            told.map(|(start, text)| (start.number, text)).or_else(earlier).unwrap_or_else(nothing);
+        let (restart, mut without) = (Restart::of(snapshot, number), BTreeSet::new());
+        let result = restart.play(&[]).and_then(|whole| {
+            if restart.loses_state(&whole) {
+                return Ok((
+                    whole,
+                    "This restart loses a state already, without any change.".to_owned(),
+                ));
+            }
+            let smallest = restart.smallest_loss(&whole)?.unwrap_or_default();
+            without.extend(&smallest);
+            Ok((whole, conclusion(&smallest)))
         });
-        let mut restarts = Restart::all(&snapshot.system);
-        for restart in &mut restarts {
-            restart.title = names::part(&snapshot.system, &restart.title);
-        }
-        let first =
-            restarts.iter().position(|own| Some(&own.title) == title.as_ref()).unwrap_or_default();
-        Self {
-            system: System::clone(&snapshot.system),
-            restarts,
-            chosen: (first, Support::default()),
-            result: None,
-        }
+        Self { explanation, restart, result, without, comparison: None }
     }
 
     /// Returns whether it stays open.
@@ -56,45 +79,58 @@ impl WhyRestore {
     }
 
     fn content(&mut self, ui: &mut Ui) {
-        ui.label("In a simulated copy, the second sensor of each board becomes KO. A part is killed, each monitor that still runs \
-sets its third sensor to KO, and the part starts again. Your system and its states are not touched.");
-        let before = self.chosen;
-        ui.horizontal_wrapped(|ui| {
-            ui.label("Restart:");
-            let all = self.restarts.iter().map(|restart| restart.title.clone()).enumerate();
-            button::choices(ui, &mut self.chosen.0, all);
-        });
-        ui.horizontal_wrapped(|ui| {
-            ui.label("Take away:");
-            button::choices(ui, &mut self.chosen.1, Support::ALL.map(|own| (own, own.words().0)));
-        });
-        self.result.take_if(|_| before != self.chosen);
-        let (restart, support) = (&self.restarts[self.chosen.0], self.chosen.1);
-        let ((name, title), palette) = (support.words(), theme::palette(ui));
-        let play = || {
-            let stories = [
-                restart.play(self.system.clone())?,
-                restart.play(support.taken_from(self.system.clone()))?,
-            ];
-            Ok(Comparison::new(["As it is", title], stories.each_ref(), origins))
+        ui.add(Label::new(&self.explanation).wrap());
+        let (whole, conclusion) = match &self.result {
+            Ok(result) => result,
+            Err(why) => return dialog::error(ui, why),
         };
-        match self.result.get_or_insert_with(play) {
-            Ok(comparison) => {
-                let (text, colour) = if comparison.ends_alike() {
-                    (
-                        "no state differs. Each message has all states of a board, so one that is kept or sent later is enough",
-                        palette.good,
-                    )
-                } else {
-                    ("states differ at the end. Below is where each one comes from", palette.bad)
-                };
-                ui.add(
-                    Label::new(RichText::new(format!("Without {name}, {text}.")).color(colour))
-                        .wrap(),
-                );
-                comparison.show(ui);
+        ui.add(Label::new(theme::bold(conclusion)).wrap());
+        ui.horizontal_wrapped(|ui| {
+            ui.label("Second run without:");
+            for support in Support::ALL {
+                if Button::choice(support.words().0, self.without.contains(&support)).clicked(ui) {
+                    self.without = &self.without ^ &BTreeSet::from([support]);
+                    self.comparison = None;
+                }
             }
-            Err(why) => drop(ui.colored_label(palette.bad, &*why)),
+        });
+        let states = if self.restart.has_other_states {
+            " One sensor of each board is KO there, because a lost OK would look like its default."
+        } else {
+            ""
+        };
+        controls::remark(
+            ui,
+            format!("Both runs repeat this restart in a simulated copy of your system.{states}"),
+        );
+        let play = || {
+            let without: Vec<_> = self.without.iter().copied().collect();
+            let changes = joined(without.iter().map(|own| own.words().1), "and");
+            let title = if changes.is_empty() {
+                "Without a change".to_owned()
+            } else {
+                capitalized(&changes)
+            };
+            Ok(Comparison::new(
+                ["As it is", &title],
+                [whole, &self.restart.play(&without)?],
+                origins,
+            ))
+        };
+        match self.comparison.get_or_insert_with(play) {
+            Ok(comparison) => comparison.show(ui),
+            Err(why) => dialog::error(ui, why),
         }
+    }
+}
+
+/// `smallest` are the fewest supports without which a state is lost.
+fn conclusion(smallest: &[Support]) -> String {
+    let names = joined(smallest.iter().map(|own| own.words().0), "and");
+    match smallest {
+        [] => "No change below makes this restart lose a state: the programs that keep running still have all of them.".to_owned(),
+        [one] => format!("The smallest change that loses a state: {}.", one.words().1),
+        [_, _] => format!("{} each suffice here. A state is lost only without both.", capitalized(&names)),
+        _ => format!("{} each suffice here. A state is lost only without all of them.", capitalized(&names)),
     }
 }

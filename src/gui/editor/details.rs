@@ -4,6 +4,7 @@
 use egui::{Rect, ScrollArea, Ui};
 
 use super::{Editor, RuleEditor};
+use crate::gui::build;
 use crate::gui::map::Selection;
 use crate::gui::panels::inspector::Section;
 use crate::gui::widgets::outbox::Outbox;
@@ -114,7 +115,7 @@ impl Editor {
         let result = match (selected, board_of(snapshot, selected)) {
             (Some(Selection::Cable(name)), _) => {
                 let bridge = BridgeName::new(name.as_str());
-                self.bridge_form.show(ui, snapshot, &bridge, &mut self.files, outbox).map(|()| None)
+                build::bridge::show(ui, snapshot, &bridge, &mut self.files, outbox).map(|()| None)
             }
             (_, Some(host)) => self.board_form.show(ui, snapshot, host, &mut self.files, outbox),
             (_, None) => Ok(None),

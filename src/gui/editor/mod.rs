@@ -27,11 +27,12 @@ use egui::{
 
 use self::reading::Reading;
 use super::build;
-use super::build::{BoardForm, BridgeForm, Files, Message, NewBoard, SaveAction, Saving, Source};
+use super::build::{BoardForm, Files, Message, NewBoard, SaveAction, Saving, Source};
 use super::map::Selection;
 use super::widgets::button::Button;
 use super::widgets::findings::show_findings;
 use super::widgets::outbox::Outbox;
+use super::widgets::rule_switch::Switch;
 use super::widgets::tokens::NARROW;
 use super::widgets::{dialog, theme};
 use crate::conf::scenario::lesson::LESSON_FILE;
@@ -62,7 +63,6 @@ struct Editor {
     files: Files,
     new_board: NewBoard,
     board_form: BoardForm,
-    bridge_form: BridgeForm,
     saving: Saving,
     reading: Reading,
     /// The index of the file that is shown, and of the bridge in that file.
@@ -115,6 +115,22 @@ impl RuleEditor {
         let name = build::add_bridge(snapshot, from, to, &mut editor.files, outbox)?;
         editor.files_changed();
         Ok(name)
+    }
+
+    /// Changes the direction or the QoS of a bridge's rule, which is named by its index.
+    ///
+    /// # Errors
+    /// In words, when the system cannot run.
+    pub(crate) fn switch_rule(
+        &mut self,
+        bridge: &str,
+        change: (usize, Switch),
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        let editor = self.editor()?;
+        build::bridge::switch(bridge, change, &mut editor.files, outbox)?;
+        editor.files_changed();
+        Ok(())
     }
 
     /// Adds what the user has copied: a board, or the text of a `mosquitto.conf`.
@@ -299,7 +315,6 @@ impl Editor {
             files,
             new_board: NewBoard::default(),
             board_form: BoardForm::default(),
-            bridge_form: BridgeForm::default(),
             reading,
             selected: None,
             keystrokes: 0,

@@ -13,17 +13,25 @@ use lucide_icons::Icon;
 use super::Now;
 use super::notice::Notice;
 use super::notice_line::Action;
+use crate::conf::scenario::Step;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::run::script::{Script, ScriptAction};
+use crate::system::Command;
+use crate::system::run_control::{RunControl, Speed};
+use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::condition::holds;
+use std::path::PathBuf;
 
 /// How long a sentence of the demo stays before the next step.
 const READING_TIME: Duration = Duration::from_secs(4);
+
+/// The time between the last step and the result.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Demos {
@@ -42,9 +50,18 @@ pub(super) enum DemoAction {
 }
 
 impl Demos {
-    /// Starts the scenario's demo from its first step.
+    /// Starts the system again with an empty state, and then the demo: its counts are those of a new run.
     pub(super) fn play(&mut self, now: Now<'_>) {
-        self.demo = Some(Demo::new(now.snapshot, now.clock));
+        now.outbox.send(Command::FreshStart);
+        if now.snapshot.run_status.is_some() {
+            // At a higher speed, a step would miss what lasts only for a moment.
+            now.outbox.send(Command::RunControl(RunControl::Speed(Speed::Real)));
+        }
+        self.demo = Some(Demo::new(now.snapshot));
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.demo.is_some()
     }
 
     /// Lets the demo go on.
@@ -52,6 +69,8 @@ impl Demos {
         if let Some(demo) = &mut self.demo {
             demo.advance(ui, now.snapshot, now.clock, now.outbox);
         }
+        // A simulated run that has a script plays it by itself after a fresh start.
+        self.demo.take_if(|_| !can_play(now.snapshot));
     }
 
     pub(super) fn act(&mut self, action: DemoAction, clock: Clock) {
@@ -66,20 +85,28 @@ impl Demos {
         }
     }
 
-    /// The sentence of the demo, with its buttons.
-    pub(super) fn notice(&self, snapshot: &Snapshot) -> Option<Notice> {
+    /// The sentence of the demo, with its buttons. `verdict` is the text in the header.
+    pub(super) fn notice(&self, snapshot: &Snapshot, verdict: &str) -> Option<Notice> {
         let demo = self.demo.as_ref()?;
-        let ((done, all), sentence) =
-            (demo.script.progress(), names::in_text(&snapshot.system, &demo.sentence));
+        let sentence = names::in_text(&snapshot.system, &demo.sentence);
         let notice = match &demo.problem {
             Some(problem) => {
                 let text = format!(
-                    "{}. To play it again, click \"Reset\" first.",
+                    "{}. If you have changed the files, click \"Reset\" and play it again.",
                     names::in_text(&snapshot.system, problem)
                 );
                 Notice::new(Level::Bad, text).titled("The demo stops here:")
             }
-            None if done == all => Notice::new(Level::Good, sentence).titled("The demo is over."),
+            None if demo.starting.is_some() => {
+                Notice::new(Level::Normal, "The system starts with an empty state.")
+                    .titled("The demo begins.")
+            }
+            None if demo.has_settled => {
+                let last =
+                    if has_sentences(demo.script.steps()) { sentence } else { counts(snapshot) };
+                Notice::new(Level::Normal, format!("{last} Result: {verdict}.").trim_start())
+                    .titled("The demo is over.")
+            }
             None => {
                 let (text, icon) =
                     if demo.is_playing { ("Pause", Icon::Pause) } else { ("Continue", Icon::Play) };
@@ -88,7 +115,7 @@ impl Demos {
                     .of("of the demo")
                     .hint("Do only the next step");
                 Notice::new(Level::Normal, sentence)
-                    .titled(format!("Step {done} of {all}."))
+                    .titled(progress(demo.script.steps(), demo.told))
                     .with(
                         Button::quiet(text).icon(icon).of("the demo"),
                         Action::Demo(DemoAction::Play(!demo.is_playing)),
@@ -119,11 +146,37 @@ impl Demos {
         let end = (self.concluded_at == Some(snapshot.commands_done))
             .then_some((steps.len(), steps.len()));
         let (done, all) = snapshot.run_status.as_ref()?.script.or(end)?;
-        let say = steps.iter().take(done + 1).rev().find_map(|step| step.say.as_ref())?;
+        let told = steps.iter().take(done + 1).rposition(|step| step.say.is_some())?;
+        let title =
+            if done == all { "The demo is over.".to_owned() } else { progress(steps, told) };
         Some(
-            Notice::new(Level::Normal, names::in_text(&snapshot.system, say))
-                .titled(format!("Step {done} of {all}.")),
+            Notice::new(Level::Normal, names::in_text(&snapshot.system, steps[told].say.as_ref()?))
+                .titled(title),
         )
+    }
+}
+
+fn has_sentences(steps: &[Step]) -> bool {
+    steps.iter().any(|step| step.say.is_some())
+}
+
+/// "Step 2 of 12." The steps that belong to one sentence count as one. `told` is the index of the last one that has one.
+fn progress(steps: &[Step], told: usize) -> String {
+    let count = |steps: &[Step]| steps.iter().filter(|step| step.say.is_some()).count().max(1);
+    format!("Step {} of {}.", count(&steps[..=told]), count(steps))
+}
+
+/// How many numbers the programs have published and received.
+fn counts(snapshot: &Snapshot) -> String {
+    let sum =
+        |name| snapshot.programs().filter_map(|(_, own)| own.state.shown.number(name)).sum::<u64>();
+    match sum("published") {
+        0 => String::new(),
+        published => format!(
+            "The publishers sent {}, and the subscribers received {}.",
+            counted(published, "number"),
+            sum("received")
+        ),
     }
 }
 
@@ -137,6 +190,8 @@ pub(super) fn can_play(snapshot: &Snapshot) -> bool {
 #[derive(Debug)]
 struct Demo {
     script: Script,
+    /// The number of commands and the newest archived state before the fresh start, until that is done.
+    starting: Option<(u64, Option<PathBuf>)>,
     is_playing: bool,
     /// Whether one more step is done during a pause.
     does_one_step: bool,
@@ -145,6 +200,11 @@ struct Demo {
     /// When the present pause began.
     paused_since: Option<Duration>,
     sentence: String,
+    /// The index of the step that has this sentence.
+    told: usize,
+    /// When the last step was done, and whether its messages have had time to arrive.
+    ended: Option<Duration>,
+    has_settled: bool,
     /// When the next step may begin, in the time of the demo.
     next_at: Duration,
     /// Why it cannot continue.
@@ -152,21 +212,34 @@ struct Demo {
 }
 
 impl Demo {
-    fn new(snapshot: &Snapshot, clock: Clock) -> Self {
+    fn new(snapshot: &Snapshot) -> Self {
         Self {
             script: Script::new(snapshot.system.steps.clone(), snapshot.commands_done),
             is_playing: true,
             does_one_step: false,
             paused: Duration::ZERO,
             paused_since: None,
-            sentence: "The demo begins.".to_owned(),
-            next_at: clock.now(),
+            starting: Some((snapshot.commands_done, snapshot.archived_states.first().cloned())),
+            sentence: "The script is playing.".to_owned(),
+            told: 0,
+            ended: None,
+            has_settled: false,
+            next_at: Duration::ZERO,
             problem: None,
         }
     }
 
     /// Does all steps that are due.
     fn advance(&mut self, ui: &Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
+        if let Some((done, archived)) = &self.starting {
+            if snapshot.commands_done <= *done
+                && snapshot.archived_states.first() == archived.as_ref()
+            {
+                return;
+            }
+            (self.script, self.starting) =
+                (Script::new(snapshot.system.steps.clone(), snapshot.commands_done), None);
+        }
         while self.problem.is_none() && (self.is_playing || self.does_one_step) {
             let now = clock.now().saturating_sub(self.paused);
             let (next, _) = self.script.progress();
@@ -176,7 +249,7 @@ impl Demo {
                     ui.ctx().request_repaint_after(self.next_at.saturating_sub(now));
                     return;
                 }
-                (self.sentence, self.next_at) = (say, now + READING_TIME);
+                (self.sentence, self.told, self.next_at) = (say, next, now + READING_TIME);
             }
             match self.script.next_action(snapshot, now) {
                 ScriptAction::Send(_, command) => outbox.send(command),
@@ -188,7 +261,15 @@ impl Demo {
                 ScriptAction::TimedOut(step) => {
                     self.problem = Some(self.script.timeout_reason(step, snapshot));
                 }
-                ScriptAction::Wait { until: None } | ScriptAction::Done => return,
+                ScriptAction::Wait { until: None } => return,
+                ScriptAction::Done => {
+                    let end = *self.ended.get_or_insert(now) + SETTLE_TIME;
+                    self.has_settled = now >= end;
+                    if !self.has_settled {
+                        ui.ctx().request_repaint_after(end.saturating_sub(now));
+                    }
+                    return;
+                }
             }
             self.does_one_step = false;
         }
@@ -203,5 +284,78 @@ impl Demo {
         } else {
             self.paused_since.get_or_insert(clock.now());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::conf::builtin;
+    use crate::folder::Folder;
+    use crate::run::spec::RunSpec;
+    use crate::run::timeline::{Controller, Timeline};
+
+    /// Plays the demo of a system that has run for half a minute. Returns its last notice, and the snapshot then.
+    fn play(folder: Folder) -> (Notice, Snapshot) {
+        let spec = RunSpec::new(folder, 0).with_steps(Vec::new());
+        let mut timeline =
+            Timeline::new(Arc::new(spec.to_system().expect("a system")), spec).expect("a run");
+        timeline.play_until(Duration::from_secs(30));
+        let (mut controller, mut demos) = (Controller::new(timeline), Demos::default());
+        let (sender, commands) = crossbeam_channel::unbounded();
+        let (ctx, (outbox, _requests)) =
+            (egui::Context::default(), Outbox::new(&egui::Context::default(), sender));
+        for frame in 0..2_000 {
+            let snapshot = controller.snapshot();
+            let now = Now {
+                snapshot: &snapshot,
+                clock: Clock::new(&snapshot),
+                outbox: &outbox,
+                is_one_window: true,
+            };
+            ctx.run_ui(egui::RawInput::default(), |ui| {
+                if frame == 0 { demos.play(now) } else { demos.advance(ui, now) }
+            })
+            .textures_delta
+            .clear();
+            let notice = demos.notice(&snapshot, "fine").expect("a demo");
+            assert_eq!(frame == 0, notice.title == "The demo begins.");
+            if frame > 0 && !notice.title.starts_with("Step ") {
+                return (notice, snapshot);
+            }
+            assert!(controller.execute(commands.try_iter()).is_continue());
+            controller.advance(Duration::from_millis(100));
+        }
+        panic!("the demo does not end");
+    }
+
+    #[test]
+    fn each_demo_ends_as_its_scenario_expects() {
+        for name in builtin::NAMES {
+            let (notice, snapshot) = play(Folder::builtin(name).expect("built in"));
+            assert_eq!(notice.title, "The demo is over.", "{name}: {}", notice.text);
+            let unmet: Vec<_> = snapshot
+                .system
+                .expectations
+                .iter()
+                .filter(|own| !holds(&own.condition, &snapshot))
+                .collect();
+            assert!(unmet.is_empty(), "{name}: {unmet:?}");
+        }
+    }
+
+    #[test]
+    fn the_demo_of_a_folder_ends_with_its_counts() {
+        let bridge = "listener 1884\nallow_anonymous true\nconnection up\naddress localhost:1883\ntopic a/# out 1\n";
+        let files = [("edge.conf", bridge), ("hub.conf", "listener 1883\nallow_anonymous true\n")];
+        let files = files.map(|(name, text)| (name.to_owned(), text.to_owned())).into();
+        let (notice, _) = play(Folder::from_files("site", &files, &[]).expect("a folder"));
+        assert_eq!(notice.title, "The demo is over.");
+        assert_eq!(
+            notice.text,
+            "The publishers sent 5 numbers, and the subscribers received 5. Result: fine."
+        );
     }
 }

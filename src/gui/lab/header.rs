@@ -3,6 +3,7 @@
 use egui::{Align2, Rect, ThemePreference, Ui};
 use lucide_icons::Icon;
 
+use super::notice_line::Action;
 use super::regions::paint_bar;
 use super::{Lab, LabRequest, Now, demo, findings};
 use crate::gui::build::SaveAction;
@@ -13,7 +14,7 @@ use crate::gui::widgets::tokens::{NARROW, space};
 use crate::gui::widgets::{IN_BROWSER, text, theme};
 
 /// The room that the verdict needs at most, in points. The buttons lose their words before they come nearer.
-const VERDICT_WIDTH: f32 = 300.0;
+const VERDICT_WIDTH: f32 = 230.0;
 const MENU_WIDTH: f32 = 270.0;
 
 /// What a button of the header or of its menu does.
@@ -23,6 +24,7 @@ enum Entry {
     Reset,
     AddBoard,
     Open,
+    Export,
     Lessons,
     Enlarge,
     Undo(bool),
@@ -90,7 +92,8 @@ impl Lab {
         if !self.is_teaching() {
             let for_findings =
                 if snapshot.system.findings.is_empty() { 0.0 } else { sizes.control + space::S };
-            let verdict = self.verdict(ui, left.with_max_x(left.right() - for_findings), snapshot);
+            let verdict =
+                self.show_verdict(ui, left.with_max_x(left.right() - for_findings), snapshot);
             findings::show(
                 ui,
                 left.with_min_x(verdict.right() + space::S),
@@ -118,13 +121,27 @@ impl Lab {
         let all = [
             (
                 is_lab && !now.snapshot.system.steps.is_empty(),
-                (Entry::Demo, Icon::Play, "Play demo", "Play the scenario's script, step by step"),
+                (
+                    Entry::Demo,
+                    Icon::Play,
+                    "Play demo",
+                    "Start from an empty state, and play the scenario's script step by step",
+                ),
             ),
             (is_lab, (Entry::Reset, Icon::Undo2, "Reset", reset)),
             (is_lab && self.rules.can_build(), (Entry::AddBoard, Icon::Plus, "Add board", "")),
             (
                 can_open,
                 (Entry::Open, Icon::FolderOpen, "Open", "Open another system instead of this one"),
+            ),
+            (
+                is_lab,
+                (
+                    Entry::Export,
+                    Icon::Download,
+                    "Export",
+                    "Save the packets, a report, the messages or a picture",
+                ),
             ),
             (
                 can_open,
@@ -232,6 +249,7 @@ impl Lab {
             Entry::Reset => self.reset(ui, now),
             Entry::AddBoard => self.rules.open_new_board(),
             Entry::Open => self.chooser.open(),
+            Entry::Export => self.export.open(),
             Entry::Lessons => self.chooser.open_lessons(),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
             Entry::Undo(is_undo) => self.step(ui, is_undo, now),
@@ -246,7 +264,7 @@ impl Lab {
                     Err(why) => self.line.failure = Some(why),
                 }
             }
-            Entry::Why => self.why_restore = Some(WhyRestore::new(snapshot, None)),
+            Entry::Why => self.act(ui, Action::Why, now),
             Entry::StoredData => self.fresh_start.open(),
             Entry::ArrangeMap => {
                 self.map.rearrange(None);

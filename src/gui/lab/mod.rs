@@ -4,6 +4,7 @@
 //! This folder owns the layout of that window. It may use all folders of `gui` but `app`.
 
 mod demo;
+mod fates;
 mod findings;
 mod header;
 mod help;
@@ -17,7 +18,7 @@ mod reset;
 mod tabs;
 mod teaching;
 mod time_bar;
-pub(super) mod verdict;
+mod verdict;
 
 use std::collections::BTreeMap;
 
@@ -26,13 +27,16 @@ use egui::{Rect, Ui};
 use serde::{Deserialize, Serialize};
 
 use self::demo::Demos;
+use self::fates::Fates;
 use self::hints::Hints;
 use self::notice_line::Line;
 use self::regions::Split;
 use self::reset::BeforeReset;
 use self::tabs::Tab;
+use self::verdict::Verdict;
 use super::build::Source;
 use super::dialogs::chooser::{Choice, Chooser, Scenarios};
+use super::dialogs::export::Export;
 use super::dialogs::fresh_start::FreshStart;
 use super::dialogs::save_run::SaveRun;
 use super::dialogs::what_if::WhatIf;
@@ -40,8 +44,8 @@ use super::dialogs::why_restore::WhyRestore;
 use super::editor::RuleEditor;
 use super::lesson::{Answers, LessonPage};
 use super::map::{Arranged, Grid, Map, Selection};
-use super::panels::events::Events;
 use super::panels::ladder::LadderView;
+use super::panels::timeline::Timeline;
 use super::panels::topics::Topics;
 use super::widgets::clock::Clock;
 use super::widgets::outbox::Outbox;
@@ -57,7 +61,9 @@ pub(crate) struct Lab {
     covers_map: bool,
     split: Split,
     topics: Topics,
-    events: Events,
+    timeline: Timeline,
+    pub verdict: Verdict,
+    fates: Fates,
     ladder: LadderView,
     pub rules: RuleEditor,
     map: Map,
@@ -73,6 +79,7 @@ pub(crate) struct Lab {
     pub chooser: Chooser,
     fresh_start: FreshStart,
     save_run: SaveRun,
+    export: Export,
     what_if: WhatIf,
     why_restore: Option<WhyRestore>,
     shows_help: bool,
@@ -176,6 +183,10 @@ impl Lab {
         theme::adapt_to_screen(ui);
         let Now { snapshot, outbox, .. } = now;
         self.demos.advance(ui, now);
+        self.judge(ui, snapshot);
+        if !self.is_teaching() {
+            self.follow_fates(ui, now);
+        }
         let notice = self.notice(ui, now);
         let has_time =
             snapshot.run_status.is_some() && self.lesson.as_ref().is_none_or(|own| own.shows_time);
@@ -205,6 +216,14 @@ impl Lab {
         }
         self.shows_help = self.shows_help && help::show(ui, &snapshot.system);
         self.fresh_start.show(ui, snapshot, outbox);
+        match self.export.show(ui, snapshot) {
+            None => {}
+            Some(Ok(text)) => self.line.confirm(ui, text),
+            Some(Err(why)) => self.line.failure = Some(why),
+        }
+        if self.export.wants_picture() {
+            (self.covers_map, self.split.is_large) = (false, false);
+        }
         self.why_restore.take_if(|dialog| !dialog.show(ui));
         if let Some(board) = self.rules.show_dialogs(ui, outbox) {
             self.select(Selection::Host(board));
@@ -222,10 +241,15 @@ impl Lab {
 
     fn show_map(&mut self, ui: &mut Ui, rect: Rect, arranged: Arranged, now: Now<'_>) {
         let Now { snapshot, clock, outbox, .. } = now;
-        controls::show_in(ui, "map", rect, |ui| {
+        let request = controls::show_in(ui, "map", rect, |ui| {
             ui.set_clip_rect(rect);
-            self.map.show(ui, (snapshot, clock), arranged, self.ladder.way(), outbox);
+            self.map.show(ui, (snapshot, clock), arranged, self.ladder.way(), outbox)
         });
+        if let Some(request) = request {
+            self.request(ui, request, now);
+        }
+        // The picture has the header, too.
+        self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), snapshot);
         if let Some((from, to)) = self.map.new_bridge.drawn.take() {
             match self.rules.add_bridge(snapshot, (&from, &to), outbox) {
                 Ok(bridge) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),

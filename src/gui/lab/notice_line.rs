@@ -1,5 +1,5 @@
 //! Decides what the line at the bottom of the Lab says, and carries out its buttons. The first of these is shown: an error,
-//! what the user has just done, a sentence of the demo, what a start brought back, a hint, the last hop of a message.
+//! what the user has just done, a callout without room on the map, a sentence of the demo, what a start brought back, a hint, the last hop of a message.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,11 +14,13 @@ use super::notice::Notice;
 use super::{Lab, Now};
 use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::map::Map;
+use crate::gui::map::{Callout, Request};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::{EventText, Level};
 use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::AppRequest;
 use crate::gui::widgets::restore_text::Restore;
+use crate::run::story::Tone;
 use crate::system::{self, Command, NodeName};
 use crate::trace::Entry;
 use crate::world::Snapshot;
@@ -40,6 +42,8 @@ pub(super) struct Line {
     command: Option<(Arc<Entry>, f64)>,
     /// The program whose window the user has closed, and whether it has stopped since.
     pub closed: Option<(NodeName, bool)>,
+    /// The place and the tone of the callout for which the map had no room in the last frame.
+    unplaced: Option<(String, Tone)>,
     restore: Restore,
     /// The last start, while the line can tell what it brought back.
     start: Option<Arc<Entry>>,
@@ -47,6 +51,8 @@ pub(super) struct Line {
 
 #[derive(Debug)]
 struct Confirmation {
+    /// An explanation has a title.
+    title: Option<String>,
     text: String,
     can_undo: bool,
     /// In the time of egui.
@@ -70,17 +76,28 @@ pub(super) enum Action {
     Help,
     OpenDraft,
     Close(Hint),
+    /// A button of a callout.
+    Map(Request),
 }
 
 impl Line {
     /// Says for a while that something was done.
     pub(super) fn confirm(&mut self, ui: &Ui, text: impl Into<String>) {
         let until = ui.input(|input| input.time) + CONFIRMATION_TIME;
-        self.confirmation = Some(Confirmation { text: text.into(), can_undo: false, until });
+        self.confirmation =
+            Some(Confirmation { title: None, text: text.into(), can_undo: false, until });
         ui.ctx().request_repaint();
     }
 
-    /// The same for a change that can be undone.
+    /// Explains something for a while.
+    pub(super) fn explain(&mut self, ui: &Ui, title: impl Into<String>, text: String) {
+        self.confirm(ui, text);
+        if let Some(own) = &mut self.confirmation {
+            (own.title, own.until) = (Some(title.into()), own.until + 2.0 * CONFIRMATION_TIME);
+        }
+    }
+
+    /// Confirms a change that may be undone.
     pub(super) fn confirm_change(&mut self, ui: &Ui, text: impl Into<String>, can_undo: bool) {
         self.confirm(ui, text);
         self.confirmation.iter_mut().for_each(|own| own.can_undo = can_undo);
@@ -102,8 +119,10 @@ impl Line {
 
     fn confirmation(&mut self, ui: &Ui) -> Option<Notice> {
         self.confirmation.take_if(|own| !is_before(ui, own.until));
-        let Confirmation { text, can_undo, .. } = self.confirmation.as_ref()?;
-        let mut notice = Notice::new(Level::Good, text.trim_end());
+        let Confirmation { title, text, can_undo, .. } = self.confirmation.as_ref()?;
+        let level = if title.is_some() { Level::Normal } else { Level::Good };
+        let mut notice =
+            Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
         if *can_undo {
             notice = notice
                 .with(Button::new("Undo").icon(Icon::Undo2).of("the last change"), Action::Undo);
@@ -131,7 +150,7 @@ impl Line {
 
     /// The command that was just carried out, in words: "Board 1: power off."
     fn command(&mut self, ui: &Ui, snapshot: &Snapshot) -> Option<String> {
-        let last = snapshot.trace.iter().rev().find(|entry| entry.event.is_command())?;
+        let last = snapshot.lab.history.last_command.as_ref()?;
         if self.command.as_ref().is_none_or(|(known, _)| known != last) {
             self.command =
                 Some((Arc::clone(last), ui.input(|input| input.time) + CONFIRMATION_TIME));
@@ -172,24 +191,34 @@ impl Lab {
         }
         let (restored, command) =
             (self.restored(snapshot, &ports), self.line.command(ui, snapshot));
+        // A new callout that has no room on the map matters more than the last confirmation.
+        let unplaced = self.map.unplaced.as_ref().map(|own| (own.place.clone(), own.tone));
+        if unplaced.is_some() && self.line.unplaced != unplaced {
+            self.line
+                .confirmation
+                .take_if(|own| own.until - CONFIRMATION_TIME + 1.0 < ui.input(|input| input.time));
+        }
+        self.line.unplaced = unplaced;
         let drawing = self.map.new_bridge.is_open().then(|| {
             Notice::new(Level::Normal, "Click the board to which the bridge leads, or press Esc.")
         });
         let urgent = (self.line.error(snapshot, &errors).or(drawing))
             .or_else(|| self.line.confirmation(ui))
+            .or_else(|| self.unplaced(false))
             .or_else(|| self.line.stopped(snapshot))
-            .or_else(|| self.demos.notice(snapshot))
+            .or_else(|| self.demos.notice(snapshot, &self.verdict.text))
             .or_else(|| self.hints.offer());
         if urgent.is_some() {
             return urgent;
         }
         let mut notice =
             restored.or_else(|| self.line.error(snapshot, &ports)).unwrap_or_else(|| {
-                let last_hop =
-                    || Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
                 self.demos.script_notice(snapshot).unwrap_or_else(|| {
-                    let hint = self.hints.notice(snapshot).unwrap_or_else(last_hop);
-                    hint.titled(command.unwrap_or_default())
+                    let command = command.unwrap_or_default();
+                    let hint = self.hints.notice(snapshot).map(|hint| hint.titled(&command));
+                    let last_hop =
+                        Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
+                    hint.or(self.unplaced(true)).unwrap_or(last_hop.titled(command))
                 })
             });
         if Map::can_replay(snapshot, self.line.start.as_deref()) {
@@ -198,6 +227,27 @@ impl Lab {
             notice.buttons.insert(0, (replay, Action::Replay));
         }
         Some(notice)
+    }
+
+    /// The callout for which the map has no room. One about a delivery, or one during a demo, is not urgent.
+    fn unplaced(&self, shows_all: bool) -> Option<Notice> {
+        let is_urgent = |own: &Callout| own.tone != Tone::Delivered && !self.demos.is_open();
+        let callout = self.map.unplaced.clone().filter(|own| shows_all || is_urgent(own))?;
+        let level = match callout.tone {
+            Tone::Step | Tone::Normal => Level::Normal,
+            Tone::Delivered => Level::Good,
+            Tone::Waits | Tone::Ends => Level::Warn,
+            Tone::Lost => Level::Bad,
+        };
+        let notice = Notice::new(level, callout.text.replace('\n', " "))
+            .titled(format!("{}.", callout.title));
+        let buttons = callout.buttons.into_iter();
+        let notice = buttons
+            .fold(notice, |notice, (button, request)| notice.with(button, Action::Map(request)));
+        Some(match callout.close {
+            Some(request) => notice.closable("Close the explanation", Action::Map(request)),
+            None => notice,
+        })
     }
 
     /// What the last start brought back, with the notes about `ports`.
@@ -239,7 +289,8 @@ impl Lab {
                 (self.covers_map, self.split.is_large) = (false, false);
             }
             Action::Why => {
-                self.why_restore = Some(WhyRestore::new(snapshot, self.line.start.as_deref()));
+                let told = self.line.restore.explanation(snapshot);
+                self.why_restore = Some(WhyRestore::new(snapshot, told));
             }
             Action::CloseRestore => self.line.restore.is_dismissed = true,
             Action::PlayDemo => self.play_demo(now),
@@ -251,6 +302,7 @@ impl Lab {
                 }
             }
             Action::Close(hint) => self.hints.close(hint),
+            Action::Map(request) => self.request(ui, request, now),
         }
         ui.ctx().request_repaint();
     }
@@ -339,8 +391,8 @@ mod tests {
         check(Some("taken"), Some("taken"), &[("Board 1's broker failed", "taken")]);
         let both = [("Error", "no"), ("Board 1's broker failed", "taken")];
         check(Some("no"), Some("taken"), &both);
-        let found_loop = Some("the fuse cuts a bridge".into());
+        let found_loop = Some("loop protection cuts a bridge".into());
         let looped = Snapshot { found_loop, ..fixtures::dual_board() };
-        assert_eq!(errors(&looped), [(Kind::Loop, "the fuse cuts a bridge".to_owned())]);
+        assert_eq!(errors(&looped), [(Kind::Loop, "loop protection cuts a bridge".to_owned())]);
     }
 }

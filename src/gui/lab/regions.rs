@@ -81,6 +81,7 @@ impl Lab {
             let height = Rangef::point(size.y - names.height());
             let arranged = self.map.arrange(ui, now.snapshot, room(size.x, height));
             if self.covers_map {
+                self.map.unplaced = None;
                 self.tab_content(ui, content, now);
             } else {
                 self.show_map(ui, content, arranged, now);

@@ -14,22 +14,26 @@ use crate::system::CableName;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Tab {
-    Details,
     #[default]
+    Timeline,
+    Details,
     Topics,
-    Events,
     Packets,
     Files,
 }
 
 const TABS: [(Tab, &str, &str); 5] = [
     (
+        Tab::Timeline,
+        "Timeline",
+        "The true and the displayed states, the connections, and the faults over time",
+    ),
+    (
         Tab::Details,
         "Details",
         "The state, the buttons and the settings of the part that is selected on the map",
     ),
     (Tab::Topics, "Topics", "What each broker has, and what is queued in its sessions"),
-    (Tab::Events, "Events", "What happened, without single packets"),
     (Tab::Packets, "Packets", "Every packet, as an arrow between its ends"),
     (Tab::Files, "Files", "The text of the config files and of the scenario"),
 ];
@@ -93,7 +97,14 @@ impl Lab {
                         self.map.show_hops(ui, snapshot, &hops);
                     }
                 }
-                Tab::Events => self.events.show(ui, snapshot, clock),
+                Tab::Timeline => {
+                    if let Some(number) =
+                        self.timeline.show(ui, (snapshot, clock), self.fates.sensor(), outbox)
+                    {
+                        self.tab = Tab::Packets;
+                        self.ladder.show_entry(number);
+                    }
+                }
                 Tab::Packets => self.ladder.show(ui, snapshot, clock),
                 Tab::Files => {
                     self.rules.show_files(ui, snapshot, self.map.selected.as_ref(), outbox);

@@ -83,7 +83,7 @@ impl Lab {
         // While the messages move, the map of a small window gets the room.
         let (page, edge) = if body.width() < NARROW || lesson.is_playing() && body.width() < WIDE {
             let height = if lesson.is_playing() {
-                theme::sizes(ui).control + if body.width() < NARROW { 96.0 } else { 64.0 }
+                theme::sizes(ui).control + if body.width() < NARROW { 190.0 } else { 116.0 }
             } else {
                 (body.height() * 0.5).min(body.height() - MIN_MAP.y).max(110.0).round()
             };
@@ -107,8 +107,8 @@ impl Lab {
         let mut lab = Surroundings { snapshot, clicked, files, outbox };
         let requests =
             controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
-        (self.map.hides_arrows, self.map.scene, self.is_selection_new) =
-            (lesson.is_asking(), lesson.scene(snapshot), false);
+        (self.map.hides_arrows, self.map.scenes, self.is_selection_new) =
+            (lesson.is_asking(), lesson.scenes(snapshot), false);
         for request in requests {
             match request {
                 PageRequest::ShowMap(packet) => {

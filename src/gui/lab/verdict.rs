@@ -1,147 +1,280 @@
-//! The verdict in the header: what became of all messages so far.
+//! The verdict in the header. It answers one question: do the displays show the truth? A system without such displays is
+//! judged by its messages.
+
+use std::collections::BTreeSet;
 
 use egui::{Align2, Rect, Ui};
 
 use super::tabs::Tab;
 use super::{Lab, missing};
+use crate::conf::scenario::BreachKind;
+use crate::gui::map::Selection;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::Level;
-use crate::world::Snapshot;
+use crate::gui::widgets::truth::{USUAL_DELAY, lasts};
+use crate::gui::widgets::{names, text};
+use crate::system::NodeName;
+use crate::text::counted;
+use crate::verdict::Breach;
+use crate::world::snapshot::{ProgramView, RunState};
+use crate::world::truth::{self, Tile};
+use crate::world::{Snapshot, is_at_rest};
 
-impl Lab {
-    /// Shows the verdict at the left edge of `room`, and returns its place. A click shows the packets of the first
-    /// violation or of a missing message, or else the events.
-    pub(super) fn verdict(&mut self, ui: &Ui, room: Rect, snapshot: &Snapshot) -> Rect {
-        let summary = Summary::of(snapshot);
-        let (text, level) = summary.text();
-        let breach = snapshot.verdict.breaches.first();
-        let has_missing = matches!(summary, Summary::Allowed { .. });
-        let hint = if has_missing { "Show the last such message" } else { "Show what happened" };
-        let hint = breach.map_or(hint, |breach| &breach.description);
-        let badge = |shown: &str| Button::badge(shown.to_owned(), level).named(&text).hint(hint);
-        let badge = Some(badge(&text))
-            .filter(|long| long.size(ui).x <= room.width())
-            .unwrap_or_else(|| badge(&summary.short_text()));
-        let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
-        if !badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
-            return place;
-        }
-        let entry = match breach {
-            Some(breach) => breach.entries.first().map(|entry| entry.number),
-            None if has_missing => {
-                missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0)
-            }
-            None => None,
-        };
-        (self.tab, self.covers_map) =
-            (if entry.is_some() { Tab::Packets } else { Tab::Events }, true);
-        if let Some(number) = entry {
-            self.ladder.show_entry(number);
-        }
-        place
+/// In real time, programs and cables report one after the other. What they show is a fault only after this time, in
+/// seconds.
+const SETTLE_TIME: f64 = 1.0;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Verdict {
+    pub text: String,
+    /// For a narrow header.
+    short: String,
+    pub level: Level,
+    cause: Cause,
+}
+
+/// What a click on the verdict shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Cause {
+    /// The callout on the map that says why a tile is wrong.
+    WrongTile,
+    Program(NodeName),
+    /// The description of a breach, and its first trace entry.
+    Breach(String, Option<u64>),
+    /// The last message that MQTT allowed to be lost or duplicated.
+    Missing,
+    Timeline,
+}
+
+impl Default for Verdict {
+    fn default() -> Self {
+        Self::new(Level::Normal, "No messages yet", "No messages")
     }
 }
 
-/// The most important thing that can be said about all messages so far.
-#[derive(Debug, Clone, Copy)]
-enum Summary {
-    Lost(u64),
-    Doubled(u64),
-    RulesBroken(usize),
-    /// So many packets are missing in the trace.
-    Incomplete(u64),
-    UnderWay(u64),
-    /// MQTT allows these: with QoS 0, for a clean session, or if a queue was full. QoS 1 allows duplicates.
-    Allowed {
-        published: u64,
-        missing: u64,
-        doubled: u64,
-    },
-    Delivered {
-        published: u64,
-    },
-    /// There were messages, but none was owed to a subscriber.
-    NoneOwed,
-    NoMessages,
-}
+impl Verdict {
+    fn new(level: Level, text: impl Into<String>, short: impl Into<String>) -> Self {
+        Self { text: text.into(), short: short.into(), level, cause: Cause::Timeline }
+    }
 
-impl Summary {
-    fn of(snapshot: &Snapshot) -> Self {
-        let (counts, breaches) = (&snapshot.verdict.counts, snapshot.verdict.breaches.len());
+    fn leading_to(self, cause: Cause) -> Self {
+        Self { cause, ..self }
+    }
+
+    /// `lasts` says whether a condition with this name has been true for so many seconds.
+    pub(super) fn of(snapshot: &Snapshot, lasts: impl Fn(&str, bool, f64) -> bool) -> Self {
+        let tiles = truth::tiles(snapshot);
+        let wrong: Vec<_> = tiles.iter().filter(|tile| tile.is_wrong()).collect();
+        let is_behind = lasts("behind", !wrong.is_empty(), USUAL_DELAY);
+        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(snapshot), SETTLE_TIME);
+        let has_found = lasts("found", !snapshot.lab.breaches.is_empty(), SETTLE_TIME);
+        let breach = snapshot.verdict.breaches.first().or(snapshot
+            .lab
+            .breaches
+            .first()
+            .filter(|_| has_found));
+        if is_behind {
+            return Self::of_wrong(snapshot, &wrong, stays_wrong || breach.is_some());
+        }
+        let counts = &snapshot.verdict.counts;
+        let incomplete = (counts.missed > 0).then(|| {
+            Self::new(
+                Level::Warn,
+                format!("Incomplete: {} not seen", counted(counts.missed, "packet")),
+                "Incomplete",
+            )
+        });
+        (breach.map(|breach| Self::of_breach(snapshot, breach)).or(incomplete))
+            .or_else(|| Self::of_unknown(snapshot, &tiles))
+            .unwrap_or_else(|| Self::of_messages(snapshot, !tiles.is_empty()))
+    }
+
+    /// `is_final` says that no message is going to correct the tiles, or that a promise is broken anyway.
+    fn of_wrong(snapshot: &Snapshot, wrong: &[&Tile<'_>], is_final: bool) -> Self {
+        let viewers: BTreeSet<_> = wrong.iter().map(|tile| &tile.viewer.name).collect();
+        let (who, is, shows) = match viewers.len() {
+            1 => (names::part(&snapshot.system, wrong[0].viewer.name.as_str()), "is", "shows"),
+            _ => ("The displays".to_owned(), "are", "show"),
+        };
+        let verdict = if is_final {
+            let sensors: BTreeSet<_> =
+                wrong.iter().map(|tile| (&tile.owner.name, &tile.truth.name)).collect();
+            let what = if sensors.len() == 1 { "a wrong state" } else { "wrong states" };
+            Self::new(Level::Bad, format!("{who} {shows} {what}"), "Wrong state")
+        } else {
+            let why = unfinished(snapshot).map(|words| format!(": {words}")).unwrap_or_default();
+            Self::new(Level::Warn, format!("{who} {is} behind{why}"), "Display is behind")
+        };
+        verdict.leading_to(Cause::WrongTile)
+    }
+
+    fn of_breach(snapshot: &Snapshot, breach: &Breach) -> Self {
+        let counts = &snapshot.verdict.counts;
+        let messages = |count: u64, what| {
+            (
+                format!("{} {what}", counted(count.max(1), "message")),
+                format!("{} {what}", count.max(1)),
+            )
+        };
+        let words = |text: &str, short: &str| (text.to_owned(), short.to_owned());
+        let (text, short) = match breach.kind {
+            BreachKind::Lost => messages(counts.lost, "lost"),
+            BreachKind::Doubled => messages(counts.doubled, "duplicated"),
+            BreachKind::Reordered => messages(counts.reordered, "out of order"),
+            BreachKind::Forgot => words("A broker has lost a session", "Session lost"),
+            BreachKind::Loop => words("Messages go round in a loop", "Loop"),
+            BreachKind::Disagree => {
+                words("The brokers retain different messages", "Brokers differ")
+            }
+            BreachKind::Shows => words("A program shows a wrong state", "Wrong state"),
+            BreachKind::Claims => words("A program claims an acknowledgement", "False claim"),
+            BreachKind::Conduct => words("The MQTT standard is violated", "Violation"),
+        };
+        let cause = Cause::Breach(
+            breach.description.clone(),
+            breach.entries.first().map(|entry| entry.number),
+        );
+        Self::new(Level::Bad, text, short).leading_to(cause)
+    }
+
+    /// No tile is wrong, but one cannot be seen or compared.
+    fn of_unknown(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
+        let is_spare = |program: &ProgramView| {
+            let index = snapshot.system.node_index(&program.name);
+            index.is_ok_and(|index| {
+                snapshot.system.hosts[index.host].spare || snapshot.system.node(index).is_spare()
+            })
+        };
+        let mut programs = tiles.iter().flat_map(|tile| [tile.owner, tile.viewer]);
+        if let Some(down) = programs.find(|own| own.run != RunState::Running && !is_spare(own)) {
+            let text =
+                format!("{} does not run", names::part(&snapshot.system, down.name.as_str()));
+            return Some(
+                Self::new(Level::Warn, text, "A program is down")
+                    .leading_to(Cause::Program(down.name.clone())),
+            );
+        }
+        let tile =
+            tiles.iter().find(|tile| tile.truth.state.is_none() && tile.owner.run.is_alive())?;
+        let text = format!("{} has no state yet", text::capitalized(&tile.truth.name.title()));
+        Some(
+            Self::new(Level::Warn, text, "State unknown")
+                .leading_to(Cause::Program(tile.owner.name.clone())),
+        )
+    }
+
+    /// No promise is broken. `has_tiles` says that there are displays, which all show the truth.
+    fn of_messages(snapshot: &Snapshot, has_tiles: bool) -> Self {
+        let counts = &snapshot.verdict.counts;
         let tallies = snapshot.programs().filter_map(|(_, program)| {
             let shown = &program.state.shown;
             Some((shown.number("missing")?, shown.number("doubled")?))
         });
-        let counted =
-            tallies.fold((0, 0), |(missing, doubled), own| (missing + own.0, doubled + own.1));
+        let tallies: Vec<_> = tallies.collect();
+        if has_tiles && tallies.is_empty() {
+            return Self::new(Level::Good, "The displays show the truth", "Displays are right");
+        } else if let Some(words) = unfinished(snapshot) {
+            return Self::new(
+                Level::Warn,
+                words,
+                format!("{} pending", counts.under_way + counts.waiting + counts.stalled),
+            );
+        }
+        let counted = tallies
+            .iter()
+            .fold((0, 0), |(missing, doubled), own| (missing + own.0, doubled + own.1));
         // The tallies and the trace may show the same messages, so they are not added.
-        let (missing, doubled) =
-            (counted.0.max(counts.lost_on_the_way), counted.1.max(counts.repeats));
-        let (published, under_way) =
-            (counts.published, counts.under_way + counts.waiting + counts.stalled);
-        if counts.lost > 0 {
-            Self::Lost(counts.lost)
-        } else if counts.doubled > 0 {
-            Self::Doubled(counts.doubled)
-        } else if breaches > 0 {
-            Self::RulesBroken(breaches)
-        } else if counts.missed > 0 {
-            Self::Incomplete(counts.missed)
-        } else if under_way > 0 {
-            Self::UnderWay(under_way)
-        } else if missing + doubled > 0 {
-            Self::Allowed { published, missing, doubled }
-        } else if counts.delivered > 0 {
-            Self::Delivered { published }
-        } else if published + counts.unexplained + counts.sent_as_retained > 0 {
-            Self::NoneOwed
+        let faults = [
+            (counted.0.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
+            (counted.1.max(counts.repeats), "duplicated"),
+        ];
+        let faults = faults.iter().filter(|(count, _)| *count > 0);
+        let faults: Vec<_> = faults.map(|(count, what)| format!("{count} {what}")).collect();
+        let published = counts.published.saturating_sub(snapshot.lab.history.internal_messages);
+        if let Some(first) = faults.first() {
+            let text = format!("{published} published; {}, as MQTT allows", faults.join(", "));
+            Self::new(Level::Warn, text, first).leading_to(Cause::Missing)
+        } else if published > 0 {
+            Self::new(
+                Level::Good,
+                format!("{published} published, none lost or duplicated"),
+                "None lost",
+            )
+        } else if snapshot.lab.history.has_messages {
+            Self::new(Level::Good, "None lost or duplicated", "None lost")
         } else {
-            Self::NoMessages
-        }
-    }
-
-    /// For a narrow header.
-    fn short_text(self) -> String {
-        match self {
-            Self::Incomplete(_) => "Incomplete".to_owned(),
-            Self::Allowed { missing: 0, doubled, .. } => format!("{doubled} doubled"),
-            Self::Allowed { missing, .. } => format!("{missing} missing"),
-            Self::Delivered { .. } | Self::NoneOwed => "None lost".to_owned(),
-            _ => self.text().0,
-        }
-    }
-
-    fn text(self) -> (String, Level) {
-        match self {
-            Self::Lost(count) => (format!("{count} lost: show"), Level::Bad),
-            Self::Doubled(count) => (format!("{count} doubled: show"), Level::Bad),
-            Self::RulesBroken(count) => (format!("Rules broken: {count}, show"), Level::Bad),
-            Self::Incomplete(count) => {
-                (format!("Incomplete: {count} packets not seen"), Level::Warn)
-            }
-            Self::UnderWay(1) => ("1 on its way".to_owned(), Level::Warn),
-            Self::UnderWay(count) => (format!("{count} on their way"), Level::Warn),
-            Self::Allowed { published, missing, doubled } => {
-                let parts = [(missing, "missing"), (doubled, "doubled")];
-                let parts = parts.iter().filter(|(count, _)| *count > 0);
-                let parts: Vec<_> = parts.map(|(count, what)| format!("{count} {what}")).collect();
-                (
-                    format!("{published} published; {}, as MQTT allows", parts.join(", ")),
-                    Level::Warn,
-                )
-            }
-            Self::Delivered { published } => {
-                (format!("{published} published, none lost or doubled"), Level::Good)
-            }
-            Self::NoneOwed => ("None lost or doubled".to_owned(), Level::Good),
-            Self::NoMessages => ("No messages yet".to_owned(), Level::Normal),
+            Self::default()
         }
     }
 }
 
-/// What became of all messages so far.
-pub(crate) fn verdict_text(snapshot: &Snapshot) -> (String, Level) {
-    Summary::of(snapshot).text()
+/// "1 message is queued"; none if all deliveries are finished.
+fn unfinished(snapshot: &Snapshot) -> Option<String> {
+    let counts = &snapshot.verdict.counts;
+    let all =
+        [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "on the way")];
+    let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;
+    Some(format!("{} {} {what}", counted(count, "message"), if count == 1 { "is" } else { "are" }))
+}
+
+impl Lab {
+    pub(super) fn judge(&mut self, ui: &Ui, snapshot: &Snapshot) {
+        let id = ui.scope_id().with("verdict");
+        let verdict = if self.map.shows_earlier_states() {
+            Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
+        } else {
+            Verdict::of(snapshot, |name, holds, seconds| lasts(ui, id.with(name), holds, seconds))
+        };
+        if std::mem::replace(&mut self.verdict, verdict).level != self.verdict.level {
+            // The title of the web version follows in the next frame.
+            ui.ctx().request_repaint();
+        }
+    }
+
+    /// Shows the verdict at the left edge of `room`, and returns its place.
+    pub(super) fn show_verdict(&mut self, ui: &Ui, room: Rect, snapshot: &Snapshot) -> Rect {
+        let Verdict { text, short, level, cause } = &self.verdict;
+        let hint = if *level == Level::Good { "Show the timeline" } else { "Show the cause" };
+        let badge = |shown: &str| Button::badge(shown.to_owned(), *level).named(text).hint(hint);
+        let first = text.split_once(':').map_or(&**text, |(first, _)| first);
+        let badge = [text, first]
+            .into_iter()
+            .map(badge)
+            .find(|own| own.size(ui).x <= room.width())
+            .unwrap_or_else(|| badge(short));
+        let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
+        if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
+            self.show_cause(ui, cause.clone(), snapshot);
+        }
+        place
+    }
+
+    fn show_cause(&mut self, ui: &Ui, cause: Cause, snapshot: &Snapshot) {
+        let entry = match cause {
+            Cause::WrongTile => return self.show_wrong_tile(ui, snapshot),
+            Cause::Program(name) => {
+                self.covers_map = true;
+                return self.select(Selection::Node(name));
+            }
+            Cause::Breach(description, entry) => {
+                self.line.explain(
+                    ui,
+                    "Cause:",
+                    format!("{}.", names::in_text(&snapshot.system, &description)),
+                );
+                entry.filter(|number| snapshot.entries.get(*number).is_some())
+            }
+            Cause::Missing => {
+                missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0)
+            }
+            Cause::Timeline => None,
+        };
+        (self.tab, self.covers_map) =
+            (if entry.is_some() { Tab::Packets } else { Tab::Timeline }, true);
+        if let Some(number) = entry {
+            self.ladder.show_entry(number);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -150,27 +283,26 @@ mod tests {
 
     use super::*;
     use crate::gui::fixtures;
-    use crate::verdict::{Counts, Verdict};
+    use crate::verdict::{self, Counts};
 
     #[test]
-    fn the_verdict_says_what_became_of_the_messages() {
+    fn without_displays_the_verdict_says_what_became_of_the_messages() {
         use crate::world::fixtures::set_count;
         let mut snapshot = fixtures::counting();
+        snapshot.lab.history = crate::world::history::History::default();
         let mut check = |counts: Counts, missing, expected: &str| {
             set_count(&mut snapshot, "tally", "missing", missing);
-            snapshot.verdict = Arc::new(Verdict { counts, ..Verdict::default() });
-            assert_eq!(verdict_text(&snapshot).0, expected);
+            snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
+            assert_eq!(Verdict::of(&snapshot, |_, holds, _| holds).text, expected);
         };
         let counts = Counts { published: 12, delivered: 30, ..Counts::default() };
         check(Counts::default(), 0, "No messages yet");
-        check(counts, 0, "12 published, none lost or doubled");
-        let of_a_will = Counts { unexplained: 1, ..Counts::default() };
-        check(of_a_will, 0, "None lost or doubled");
+        check(counts, 0, "12 published, none lost or duplicated");
         check(counts, 3, "12 published; 3 missing, as MQTT allows");
         let repeated = Counts { lost_on_the_way: 5, repeats: 1, ..counts };
-        check(repeated, 3, "12 published; 5 missing, 1 doubled, as MQTT allows");
-        check(Counts { under_way: 2, ..counts }, 0, "2 on their way");
+        check(repeated, 3, "12 published; 5 missing, 1 duplicated, as MQTT allows");
+        check(Counts { under_way: 2, ..counts }, 0, "2 messages are on the way");
+        check(Counts { waiting: 1, ..counts }, 0, "1 message is queued");
         check(Counts { missed: 300, ..counts }, 0, "Incomplete: 300 packets not seen");
-        check(Counts { lost: 1, ..counts }, 0, "1 lost: show");
     }
 }

@@ -4,7 +4,7 @@
 //! ```text
 //! question ---> answer -------------.                     .--> not right: a hint, and another try
 //!                                    +--> the story, ----+
-//! goal -------> a change, *Try it* -'     scene by scene  '--> right: the explanation, *And otherwise?*
+//! goal -------> a change, *Try it* -'     scene by scene  '--> right: the explanation, *What if…?*
 //! ```
 
 mod answers;
@@ -25,12 +25,13 @@ use self::text::{plain, show_text};
 use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
 use super::widgets::outbox::Outbox;
+use super::widgets::scene_text;
 use super::widgets::tokens::{bold_family, space};
 use super::widgets::{controls, dialog, names, theme};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::folder::Folder;
 use crate::run::course::Course;
-use crate::run::story::{Scene, Story, Tone};
+use crate::run::story::{Scene, Story};
 use crate::run::{course, lesson};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
@@ -39,7 +40,7 @@ use crate::world::Snapshot;
 pub(crate) use self::answers::Answers;
 
 /// In points.
-const ROOM_FOR_QUESTION: f32 = 250.0;
+const ROOM_FOR_TITLE: f32 = 250.0;
 
 /// A lesson, and how far the learner has come.
 #[derive(Debug)]
@@ -114,14 +115,17 @@ impl LessonPage {
         self.page.playback.is_some()
     }
 
-    /// What the map shows of the story. At its end, the place of the first loss stays marked.
-    pub(crate) fn scene(&self, snapshot: &Snapshot) -> Option<(Scene, f32)> {
+    /// What the map shows of the story. At its end, its result stays marked.
+    pub(crate) fn scenes(&self, snapshot: &Snapshot) -> Vec<(Scene, Option<f32>)> {
         if let Some(playback) = &self.page.playback {
-            return playback.scene().map(|(scene, done)| (scene.clone(), done));
+            return playback
+                .scene()
+                .map(|(scene, done)| (scene.clone(), Some(done)))
+                .into_iter()
+                .collect();
         }
-        let (story, _) =
-            self.page.run.as_ref().filter(|(story, _)| story.end.now == snapshot.now)?;
-        Some((story.scenes.iter().find(|scene| scene.tone == Tone::Lost)?.clone(), 1.0))
+        let run = self.page.run.iter().filter(|(story, _)| story.end.now == snapshot.now);
+        run.flat_map(|(story, _)| &story.result).map(|scene| (scene.clone(), None)).collect()
     }
 
     /// Shows the page in all of `ui`.
@@ -230,7 +234,7 @@ impl LessonPage {
             let (text, icon) =
                 if playback.is_paused { ("Continue", Icon::Play) } else { ("Pause", Icon::Pause) };
             playback.is_paused ^= Button::quiet(text).icon(icon).of("the messages").clicked(ui);
-            let count = playback.story.scenes.len();
+            let count = playback.story.played.len();
             ui.weak(format!("{} of {count}", count.min(playback.at + 1)));
             return;
         }
@@ -422,11 +426,11 @@ impl LessonPage {
         }
         let Some(run) = self.page.run.clone() else { return Ok(()) };
         if let Some(otherwise) = extras.otherwise.as_ref().filter(|_| tries.is_over())
-            && Button::new("And otherwise?").icon(Icon::FlaskConical).clicked(ui)
+            && Button::new("What if…?").icon(Icon::FlaskConical).clicked(ui)
         {
             let other = course.otherwise(page - 1, otherwise)?;
             let story = other.story(page)?;
-            let titles = ["As in the question", &format!("Otherwise: {}", plain(&otherwise.say))];
+            let titles = ["As in the question", &format!("What if: {}", plain(&otherwise.say))];
             let comparison = Comparison::new(titles, [&run.0, &story], |_| Vec::new());
             self.page.otherwise = Some(((Arc::new(story), Arc::new(other.folder)), comparison));
         }
@@ -442,7 +446,7 @@ impl LessonPage {
         else {
             return;
         };
-        let shown = dialog::show(ui, "And otherwise?", dialog::LARGE, |ui| {
+        let shown = dialog::show(ui, "What if…?", dialog::LARGE, |ui| {
             dialog::scrolled(ui, 1.0, |ui| comparison.show(ui));
             Button::primary("Play it on the map").icon(Icon::Play).clicked(ui)
         });
@@ -455,14 +459,16 @@ impl LessonPage {
     }
 }
 
-/// Says what the map shows now. If there is room, the question stays above that.
+/// Says what the map shows now, below the question.
 fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene, snapshot: &Snapshot) {
-    if let Some(part) = part.filter(|_| ui.available_height() > ROOM_FOR_QUESTION) {
-        ui.heading(&part.title);
+    if let Some(part) = part {
+        if ui.available_height() > ROOM_FOR_TITLE {
+            ui.heading(&part.title);
+        }
         show_text(ui, part.task.as_ref().map_or(&part.text, |task| &task.text));
     }
     theme::strip(theme::palette(ui).accent_fill).show(ui, |ui| {
         ui.set_min_width(ui.available_width());
-        ui.add(Label::new(names::in_text(&snapshot.system, &scene.sentence())).wrap());
+        ui.add(Label::new(scene_text::sentence(&snapshot.system, scene)).wrap());
     });
 }

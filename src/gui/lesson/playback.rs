@@ -34,17 +34,17 @@ impl Playback {
 
     /// The scene, and how far its packet has come; none at the end.
     pub(crate) fn scene(&self) -> Option<(&Scene, f32)> {
-        Some((self.story.scenes.get(self.at)?, (self.done / MOVING).min(1.0)))
+        Some((self.story.played.get(self.at)?, (self.done / MOVING).min(1.0)))
     }
 
     pub(crate) fn skip(&mut self) {
-        self.at = self.story.scenes.len();
+        self.at = self.story.played.len();
     }
 
     pub(crate) fn advance(&mut self, ui: &Ui, outbox: &Outbox) {
-        let scenes = &self.story.scenes;
+        let scenes = &self.story.played;
         if let Some(scene) = scenes.get(self.at).filter(|_| !self.is_paused) {
-            let time = if scene.tone == Tone::Lost {
+            let time = if scene.caption.tone == Tone::Lost {
                 TIMES.2
             } else if scenes.len() > SHORT_STORY {
                 TIMES.0

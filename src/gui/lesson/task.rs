@@ -95,6 +95,7 @@ pub(crate) fn show_fields(
     all.retain(|keys| programs.iter().any(|name| name == program::name(keys)));
     for keys in &all {
         for (key, value) in program::show(ui, keys) {
+            program::check(key, &value)?;
             files.set_program_key(program::name(keys), key, value)?;
         }
     }

@@ -5,6 +5,7 @@ use egui_kittest::kittest::Queryable;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::Answer;
 use crate::folder::Folder;
+use crate::gui::app::test_app::DESKTOP;
 use crate::gui::app::test_app::{PHONE, TestApp};
 use crate::gui::fixtures::MemoryStorage;
 use crate::run::lesson;
@@ -30,10 +31,9 @@ fn the_message_comes_before_the_result() {
     );
     learner.click_all(&["Packets"]);
     assert!(learner.shows_part("door QoS 2 open"), "the decisive packet");
-    learner.click_all(&["Next", "It forgets the message", "Skip"]);
-    assert!(
-        learner.painted().contains(&"garden \"wet\" ends here: no client has subscribed to it")
-    );
+    learner.click_all(&["Next", "It discards the message", "Skip"]);
+    learner
+        .expect(&["garden \"wet\": not delivered by the broker. No client subscribes to garden."]);
 }
 
 #[test]
@@ -41,11 +41,11 @@ fn the_other_possibility_is_below_the_first_run() {
     let mut learner = TestApp::playing("lower-qos", PHONE);
     learner.click_all(&["Next"]);
     learner.write("Your answer", "10");
-    learner.click_all(&["Answer", "Skip", "And otherwise?"]);
+    learner.click_all(&["Answer", "Skip", "What if…?"]);
     learner.frames(20);
     let top = |text| learner.harness.get_by_label_contains(text).rect().top();
     assert!(
-        top("end\nAnna: 2 received") < top("Otherwise: Anna has")
+        top("end\nAnna: 2 received") < top("What if: Anna has")
             && learner.shows_part("end\nAnna: 12 received")
     );
     assert!(learner.painted().contains(&"First packet that differs"));
@@ -106,13 +106,22 @@ fn a_goal_is_reached_with_a_field() {
         "Ben",
         "Skip",
         "Next",
-        "It forgets the message",
+        "It discards the message",
         "Skip",
         "Next",
         "Try it",
         "Skip",
     ]);
     learner.expect(&["Not yet: Ben has received nothing."]);
+    for (filter, why) in [
+        ("door/#/x", "whole last level"),
+        ("win#", "whole last level"),
+        ("door, a+/b", "exactly one level"),
+    ] {
+        learner.write("Topics of Ben", filter);
+        learner.press(egui::Key::Enter);
+        learner.expect(&["is not a valid topic filter", why]);
+    }
     learner.write("Topics of Ben", "door, window");
     learner.click_all(&["Try it", "Skip"]);
     learner.expect(&["You have reached the goal."]);
@@ -139,8 +148,50 @@ fn no_built_in_goal_needs_toml() {
 fn the_dual_board_is_compared_without_a_command() {
     let mut learner = TestApp::playing("dual-board", PHONE);
     learner.click_all(&["Menu", "Why does it restore?"]);
-    learner.expect(&["Without retain, states differ"]);
-    learner.click_all(&["QoS 2"]);
-    learner.expect(&["Without QoS 2, no state differs"]);
+    learner.expect(&[
+        "Nothing was restarted yet",
+        "The smallest change that loses a state: no program sets the retain flag.",
+    ]);
+    learner.click_all(&["retained messages", "QoS 2"]);
+    learner.frames(30);
+    learner.expect(&["Messages and rules have QoS 0", "The end is the same."]);
     assert_eq!(learner.snapshot().commands_done, 0);
+}
+
+#[test]
+fn the_question_stays_visible_on_a_phone_and_a_program_is_no_other_client() {
+    let mut learner = TestApp::playing("false-defaults", PHONE);
+    learner.click_all(&["Next", "OK"]);
+    assert!(learner.find("Skip").is_some());
+    assert!(
+        learner.painted().iter().any(|text| text.starts_with("Which state does")),
+        "{:?}",
+        learner.painted()
+    );
+    assert!(!learner.shows_part("Other clients"));
+}
+
+#[test]
+fn a_will_message_is_called_so_everywhere() {
+    let mut learner = TestApp::playing("last-will", DESKTOP);
+    for _ in 0..2 {
+        learner.click("Next");
+        let lesson = lesson::read(&Folder::builtin_lesson("last-will").expect("built in"))
+            .expect("a lesson");
+        let right = lesson.tasks().find_map(|task| match &task.answer {
+            Answer::Choice(all, right) => {
+                Some(super::text::plain(&all[*right])).filter(|own| learner.find(own).is_some())
+            }
+            _ => None,
+        });
+        learner.click_all(&[&right.expect("an answer"), "Skip"]);
+    }
+    learner.expect(&[
+        "Watcher received pump/state gone, will message",
+        "Delivered to Watcher: pump/state \"gone\", QoS 2, will message",
+    ]);
+    learner.click("Topics");
+    learner.expect(&["will message, not retained"]);
+    learner.click("Packets");
+    learner.expect(&["This is a will message"]);
 }

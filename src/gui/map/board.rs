@@ -15,6 +15,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::truth::{self, Accuracies, Accuracy, USUAL_DELAY};
 use crate::system::{Command, HostName};
 use crate::text::counted;
 use crate::world::Snapshot;
@@ -33,8 +34,11 @@ pub(super) struct BoardCard {
 pub(super) struct Sources<'a> {
     pub snapshot: &'a Snapshot,
     pub traffic: &'a Traffic,
+    pub accuracies: Accuracies,
     /// The ids of the cables that let nothing pass.
     pub cut: BTreeSet<&'a str>,
+    /// Whether the user can change the rules of bridges.
+    pub can_edit: bool,
     /// Whether the boards are only tiles, which need no details.
     pub are_tiles: bool,
 }
@@ -51,6 +55,10 @@ impl BoardCard {
             has_broker: host.broker().is_some(),
             nodes: nodes.chain(clients).collect(),
         }
+    }
+
+    pub(super) fn has_node(&self, id: &str) -> bool {
+        self.nodes.iter().any(|node| node.id.as_str() == id)
     }
 
     pub(super) fn has_sensors(&self) -> bool {
@@ -159,9 +167,14 @@ impl BoardCard {
     fn summary(&self, canvas: &Canvas<'_>, room: Rect) {
         let wrong = self.nodes.iter().find(|node| node.state.1 != Level::Good);
         let sensors = self.nodes.iter().flat_map(|node| &node.sensors).take(2);
-        let values: Vec<_> = sensors.map(|(sensor, _)| sensor.words()).collect();
+        let values: Vec<_> = sensors.map(|sensor| sensor.state.words()).collect();
+        let mut all = self.nodes.iter().flat_map(|node| &node.sensors);
+        let has_wrong_tile = all.any(|sensor| matches!(sensor.accuracy, Accuracy::Wrong(_)));
+        let id = canvas.id(&Selection::Host(self.id.clone())).with("wrong");
+        let has_wrong_tile = truth::lasts(canvas.ui, id, has_wrong_tile, USUAL_DELAY);
         let (words, level) = match wrong {
             Some(node) => node.state.clone(),
+            None if has_wrong_tile => ("Shows a wrong state".to_owned(), Level::Warn),
             None if values.is_empty() => ("Running".to_owned(), Level::Good),
             None => (values.join(" · "), Level::Good),
         };

@@ -6,27 +6,30 @@ use std::collections::BTreeMap;
 use egui::{Rect, Sense, Vec2, vec2};
 use lucide_icons::Icon;
 
+use super::Request;
 use super::Selection;
+use super::board::Sources;
 use super::canvas::{Canvas, take_top};
 use super::grid::Link;
 use super::look::{Detail, Look};
-use super::traffic::Traffic;
+use super::rule::{RuleRow, ShownRule};
 use crate::broker::status::Role;
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::part_text::{Rule, queued_text};
+use crate::gui::widgets::part_text::queued_text;
+use crate::gui::widgets::rule_switch;
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{names, text};
+use crate::mqtt::BridgeRule;
 use crate::system::{self, BridgeName, CableName, NodeName, Target};
+use crate::text::counted;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, HostView};
 
 /// A bridge with more rules than this shows how many more it has.
 const MAX_RULES: usize = 4;
-/// The width of a letter of code, as a part of its size.
-const CODE_WIDTH: f32 = 0.61;
 
 #[derive(Debug)]
 pub(super) struct CableCard {
@@ -43,7 +46,10 @@ pub(super) struct CableCard {
     pub from: usize,
     pub to: Option<usize>,
     ends: [String; 2],
-    rules: Vec<Rule>,
+    rules: Vec<BridgeRule>,
+    /// Whether the user can change its rules, and whether it holds all packets.
+    can_edit: bool,
+    is_held: bool,
     /// Its state in ever fewer words.
     state: (Vec<String>, Level),
     /// How many packets it holds, and how many messages it has lost.
@@ -51,11 +57,8 @@ pub(super) struct CableCard {
 }
 
 /// The cables that leave one of these boards for another one.
-pub(super) fn cables(
-    snapshot: &Snapshot,
-    hosts: &[&HostView],
-    traffic: &Traffic,
-) -> Vec<CableCard> {
+pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCard> {
+    let snapshot = sources.snapshot;
     let nodes = hosts.iter().enumerate().flat_map(|(index, host)| {
         let nodes = host.nodes.iter().map(|node| node.name().as_str());
         nodes.chain([host.name.as_str()]).map(move |id| (id, index))
@@ -71,7 +74,7 @@ pub(super) fn cables(
         let bridge = bridges.iter().find(|bridge| bridge.name.as_str() == cable.name.as_str());
         let leads_to_spare = to.is_none() && cable.target.as_board().is_some();
         let is_shown = !leads_to_spare && (bridge.is_some() || to != Some(from));
-        is_shown.then(|| CableCard::new(snapshot, hosts, (cable, bridge), (from, to), traffic))
+        is_shown.then(|| CableCard::new(sources, hosts, (cable, bridge), (from, to)))
     });
     let mut all: Vec<CableCard> = Vec::new();
     for card in cards {
@@ -129,11 +132,10 @@ pub(super) fn possible_links(
 
 impl CableCard {
     fn new(
-        snapshot: &Snapshot,
+        &Sources { snapshot, traffic, can_edit, .. }: &Sources<'_>,
         hosts: &[&HostView],
         (cable, bridge): (&CableView, Option<&BridgeView>),
         (from, to): (usize, Option<usize>),
-        traffic: &Traffic,
     ) -> Self {
         let state = bridge.map_or(cable.state, |bridge| bridge.cable);
         let is_connected = is_connected(snapshot, cable, bridge);
@@ -152,7 +154,14 @@ impl CableCard {
         let settings = bridge.and_then(|_| {
             snapshot.system.find(&NodeName::new(hosts[from].name.as_str()))?.as_broker()
         });
-        let file = settings.and_then(|broker| broker.conf.file.rsplit(['/', '\\']).next());
+        let file = settings.map(|broker| broker.conf.file_name());
+        let own = settings.and_then(|broker| {
+            broker.settings.bridges.iter().find(|own| own.name == cable.name.as_str())
+        });
+        let is_held = cable.is_holding();
+        if is_held && state == CableState::Whole && is_connected {
+            texts = ["Holds packets", "Holds"].map(str::to_owned).to_vec();
+        }
         Self {
             id: cable.name.clone(),
             opposite: None,
@@ -166,11 +175,9 @@ impl CableCard {
                 hosts[from].title.clone(),
                 to.map_or("the remote broker", |to| &hosts[to].title).to_owned(),
             ],
-            rules: bridge
-                .iter()
-                .flat_map(|bridge| &bridge.rules)
-                .map(|line| Rule::new(line))
-                .collect(),
+            rules: own.map(|own| own.rules.to_vec()).unwrap_or_default(),
+            can_edit: can_edit && own.is_some_and(|own| !own.peer),
+            is_held,
             state: (texts, level),
             packets: (cable.held.len(), traffic.lost(&cable.name)),
         }
@@ -192,21 +199,44 @@ impl CableCard {
 
     /// The height of a bridge with two rules.
     pub(super) fn usual_height(look: Look) -> f32 {
-        Self::height_with(2, look)
+        Self::head_height(look) + look.sizes.line() + 2.0 * RuleRow::usual_height(look) + space::S
     }
 
-    pub(super) fn height(&self, look: Look) -> f32 {
+    pub(super) fn height(&self, look: Look, width: f32) -> f32 {
         if self.is_one_line(look) {
-            Self::head_height(look)
-        } else {
-            Self::height_with(self.rules.len(), look)
+            return Self::head_height(look);
         }
+        let rules =
+            text::times(self.rules.len().min(MAX_RULES)) * self.rule_row(look, width).height();
+        Self::head_height(look) + look.sizes.line() + rules + self.foot_height(look) + space::S
     }
 
     /// The width that its longest rule needs.
     pub(super) fn width(&self, look: Look) -> f32 {
-        let letters = self.rules.iter().map(|rule| rule.line.chars().count()).max().unwrap_or(0);
-        text::times(letters) * look.sizes.code_font().size * CODE_WIDTH + 2.0 * look.padding()
+        let letters =
+            self.rules.iter().map(|rule| rule.to_string().chars().count()).max().unwrap_or(0);
+        look.sizes.code_width(letters)
+            + if self.can_edit { rule_switch::width(look.sizes) / 2.0 } else { 0.0 }
+            + 2.0 * look.padding()
+    }
+
+    fn rule_row(&self, look: Look, width: f32) -> RuleRow {
+        RuleRow::new(
+            look,
+            width - 2.0 * look.padding(),
+            if self.can_edit { &self.rules } else { &[] },
+        )
+    }
+
+    /// The last line leads to what the card does not show.
+    fn foot_height(&self, look: Look) -> f32 {
+        if self.can_edit && look.detail >= Detail::Brief && !self.rules.is_empty() {
+            look.sizes.target
+        } else if self.rules.len() > MAX_RULES {
+            look.sizes.line()
+        } else {
+            0.0
+        }
     }
 
     /// On a crowded map, a cable without rules has its name in its head.
@@ -214,21 +244,8 @@ impl CableCard {
         self.rules.is_empty() && look.detail <= Detail::Compact
     }
 
-    fn height_with(rules: usize, look: Look) -> f32 {
-        let more = if rules > MAX_RULES { look.sizes.line() } else { 0.0 };
-        let rules = text::times(rules.min(MAX_RULES)) * Self::rule_height(look);
-        Self::head_height(look) + look.sizes.line() + rules + more + space::S
-    }
-
     fn head_height(look: Look) -> f32 {
         look.sizes.control + if look.sizes.is_touch() { 0.0 } else { space::M }
-    }
-
-    fn rule_height(look: Look) -> f32 {
-        match look.detail {
-            Detail::Full => 2.0 * look.sizes.line() + space::S,
-            _ => look.sizes.line(),
-        }
     }
 
     /// Shows the card in `rect`. `direction` leads from the board that connects to the other one; without one, the card
@@ -255,18 +272,52 @@ impl CableCard {
             return;
         }
         self.show_name(canvas, take_top(&mut room, look.sizes.line()));
-        for rule in self.rules.iter().take(MAX_RULES) {
-            self.show_rule(canvas, rule, take_top(&mut room, Self::rule_height(look)), direction);
+        let (row, ends) =
+            (self.rule_row(look, rect.width()), self.ends.each_ref().map(String::as_str));
+        for (index, rule) in self.rules.iter().enumerate().take(MAX_RULES) {
+            let (id, place) = (canvas.id(&part).with(index), take_top(&mut room, row.height()));
+            let shown = ShownRule { rule, ends, direction, works: self.works };
+            if let Some(switch) = row.show(canvas, id, &shown, place) {
+                canvas.request = Some(Request::Switch(self.id.clone(), index, switch));
+            }
         }
-        if self.rules.len() > MAX_RULES {
-            let more = format!("and {} more", self.rules.len() - MAX_RULES);
-            canvas.remark(take_top(&mut room, look.sizes.line()), &[more], palette.weak);
+        self.show_foot(canvas, take_top(&mut room, self.foot_height(look)));
+    }
+
+    fn show_foot(&self, canvas: &mut Canvas<'_>, room: Rect) {
+        let more = self.rules.len().saturating_sub(MAX_RULES);
+        let more = (more > 0).then(|| counted(more, "more rule"));
+        if room.height() < canvas.look.sizes.target {
+            return canvas.remark(room, more.as_slice(), canvas.palette.weak);
+        }
+        let part = Selection::Cable(self.id.clone());
+        let texts = more
+            .map_or(["Prefixes, session and rules…", "More…"].map(str::to_owned), |more| {
+                [more.clone(), more]
+            });
+        let buttons = texts.map(|text| {
+            Button::quiet(text).icon(Icon::Settings2).sized(canvas.look.button_sizes())
+        });
+        let [long, short] = buttons.map(|own| own.named(format!("Settings of {}", self.name)));
+        let button = if long.size(canvas.ui).x <= room.width() { long } else { short };
+        let place = Rect::from_min_size(
+            room.min - vec2(space::S, 0.0),
+            vec2(button.size(canvas.ui).x, room.height()),
+        );
+        if button.show_at(canvas.ui, canvas.id(&part).with("settings"), place).clicked() {
+            canvas.clicked = Some(part);
         }
     }
 
     /// What it is, its state, and the button that cuts and mends.
-    fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
+    fn show_head(&self, canvas: &mut Canvas<'_>, mut room: Rect) {
         let (sizes, (texts, level)) = (canvas.look.sizes, &self.state);
+        let slow = ["Slow motion", "Slow"].map(str::to_owned);
+        let texts = if self.works && self.is_held && canvas.slow.contains(&self.id) {
+            &slow[..]
+        } else {
+            texts
+        };
         let mend = Button::primary("Mend").icon(Icon::Plug).sized(sizes);
         let place =
             egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), mend.size(canvas.ui));
@@ -282,6 +333,9 @@ impl CableCard {
             cut_or_mend(canvas.snapshot, &self.id, canvas.outbox);
         }
         room.max.x = place.left() - space::XS;
+        if canvas.has_buttons && !self.rules.is_empty() {
+            room.max.x -= self.show_slow_motion(canvas, room);
+        }
         let kind = if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
         if self.is_one_line(canvas.look) && *level == Level::Good {
             canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
@@ -299,6 +353,32 @@ impl CableCard {
         canvas.text(room.with_min_x(room.left() + space::M + 2.0), texts, sizes.font(), colour);
     }
 
+    /// Shows the button at the right edge of `room`, and returns its width.
+    fn show_slow_motion(&self, canvas: &mut Canvas<'_>, room: Rect) -> f32 {
+        let sizes = canvas.look.sizes;
+        let button = if self.is_held {
+            Button::choice("Slow motion", true)
+        } else {
+            Button::quiet("Slow motion")
+        };
+        let hint = "Each packet takes a few seconds, so that you can read it, hold it or drop it";
+        let button = button
+            .icon(Icon::Snail)
+            .with_text(false)
+            .of(&format!("on {}", self.name))
+            .hint(hint)
+            .sized(sizes);
+        let place =
+            egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), Vec2::splat(sizes.control));
+        if button
+            .show_at(canvas.ui, canvas.id(&Selection::Cable(self.id.clone())).with("slow"), place)
+            .clicked()
+        {
+            canvas.request = Some(Request::SlowMotion(self.id.clone(), !self.is_held));
+        }
+        place.width()
+    }
+
     /// Its name, and beside it the packets that it holds or has lost, or else the file of its bridge.
     fn show_name(&self, canvas: &Canvas<'_>, room: Rect) {
         let (palette, font) = (canvas.palette, canvas.look.sizes.small_font());
@@ -310,7 +390,8 @@ impl CableCard {
             let long = self.file.iter().flat_map(|file| {
                 [
                     format!("{}, defined in {}'s {file}", self.name, self.ends[0]),
-                    format!("{}, in {file}", self.name),
+                    format!("Defined in {}'s {file}", self.ends[0]),
+                    format!("In {file}"),
                 ]
             });
             let texts: Vec<_> = long.chain([self.name.clone()]).collect();
@@ -319,44 +400,5 @@ impl CableCard {
             let counts = counts.join(", ");
             canvas.text(room, &[format!("{}: {counts}", self.name), counts], font, palette.warn);
         }
-    }
-
-    /// The line of the config file, with an arrow, and in a large card its meaning.
-    fn show_rule(&self, canvas: &Canvas<'_>, rule: &Rule, mut room: Rect, direction: Option<Vec2>) {
-        let (look, palette) = (canvas.look, canvas.palette);
-        let colour = if self.works { palette.accent } else { palette.weak };
-        let with_arrow =
-            |room: Rect| direction.map_or(room, |way| canvas.icon(room, arrow(rule, way), colour));
-        let texts = [rule.line.as_str(), rule.line.trim_start_matches("topic ")];
-        if look.detail < Detail::Full {
-            canvas.text(with_arrow(room), &texts, look.sizes.code_font(), palette.text);
-            return;
-        }
-        let gap = take_top(&mut room, space::S);
-        canvas.ui.painter().hline(gap.x_range(), gap.center().y, (1.0, palette.edge));
-        canvas.text(
-            take_top(&mut room, look.sizes.line()),
-            &texts,
-            look.sizes.code_font(),
-            palette.text,
-        );
-        if direction.is_some() {
-            let way = text::capitalized(&rule.way(&self.ends[0], &self.ends[1]));
-            let texts = [format!("{way}, {}", rule.guarantee()), way, rule.guarantee().to_owned()];
-            canvas.remark(with_arrow(room), &texts, palette.weak);
-        }
-    }
-}
-
-/// The arrow of a rule, if `way` leads from the broker that has the bridge to the remote one.
-fn arrow(rule: &Rule, way: Vec2) -> Icon {
-    let (way, is_both) = (if rule.goes_out { way } else { -way }, rule.goes_out && rule.comes_in);
-    match (way.x.abs() > 1.0, is_both) {
-        (true, true) => Icon::ArrowLeftRight,
-        (false, true) => Icon::ArrowUpDown,
-        (true, false) if way.x > 0.0 => Icon::ArrowRight,
-        (true, false) => Icon::ArrowLeft,
-        (false, false) if way.y > 0.0 => Icon::ArrowDown,
-        (false, false) => Icon::ArrowUp,
     }
 }

@@ -6,6 +6,7 @@ use egui::{
 };
 use lucide_icons::Icon;
 
+use super::Request;
 use super::Selection;
 use super::look::Look;
 use crate::gui::widgets::clock::Clock;
@@ -15,6 +16,7 @@ use crate::gui::widgets::tokens::{Palette, radius, space};
 use crate::gui::widgets::{controls, text};
 use crate::system::CableName;
 use crate::world::Snapshot;
+use std::collections::BTreeSet;
 
 /// One frame of the map.
 pub(super) struct Canvas<'a> {
@@ -29,6 +31,12 @@ pub(super) struct Canvas<'a> {
     pub has_buttons: bool,
     /// What the user has clicked in this frame.
     pub clicked: Option<Selection>,
+    /// What the user has asked for in this frame.
+    pub request: Option<Request>,
+    /// The cables that are in slow motion, if they hold packets.
+    pub slow: BTreeSet<CableName>,
+    /// The places of the callouts so far.
+    pub taken: Vec<Rect>,
     /// The program whose last message the user wants to follow.
     pub followed: Option<CableName>,
 }

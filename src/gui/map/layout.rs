@@ -203,7 +203,8 @@ fn follow(grid: &mut Grid, cards: &Cards, conditions: Conditions, old: Option<&S
             let needed = |cell: Cell, look: Look| {
                 let above =
                     cards.cables.iter().filter(|own| taken.get(own.id.as_str()) == Some(&cell));
-                above.map(|own| own.height(look) + space::S).sum::<f32>() + cable.height(look)
+                above.map(|own| own.height(look, width) + space::S).sum::<f32>()
+                    + cable.height(look, width)
             };
             grid.add_cable(cable.id.as_str(), ends, |cell| {
                 has_room(cell, &|look| needed(cell, look))
@@ -224,7 +225,7 @@ impl Draft<'_> {
     fn heights(&self, look: Look) -> Vec<f32> {
         let (_, width, _) = self.conditions.columns(self.grid.columns);
         let boards = self.cards.boards.iter().map(|board| board.height(look, width));
-        boards.chain(self.cards.cables.iter().map(|cable| cable.height(look))).collect()
+        boards.chain(self.cards.cables.iter().map(|cable| cable.height(look, width))).collect()
     }
 
     /// The places with the largest look that fits. If there is an `old` state, its rows stay, and nothing gets larger.

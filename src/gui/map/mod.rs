@@ -10,15 +10,18 @@
 
 mod board;
 mod cable;
+mod callout;
 mod canvas;
 mod cluster;
 mod grid;
+mod held;
 mod layout;
 mod look;
 mod new_bridge;
 mod node;
 mod picture;
 mod routes;
+mod rule;
 mod scene;
 mod traffic;
 
@@ -29,9 +32,11 @@ use egui::{Rect, Response, ScrollArea, Sense, Stroke, StrokeKind, Ui, vec2};
 pub(crate) use self::board::shown_hosts;
 use self::board::{BoardCard, Sources};
 use self::cable::CableCard;
+pub(crate) use self::callout::Callout;
 use self::canvas::Canvas;
 pub(crate) use self::grid::Grid;
 use self::grid::Link;
+use self::held::Held;
 pub(crate) use self::layout::Room;
 use self::layout::{Conditions, Layout, Places};
 use self::new_bridge::NewBridge;
@@ -40,13 +45,20 @@ use self::traffic::Traffic;
 pub(crate) use self::traffic::way;
 use super::widgets::clock::Clock;
 use super::widgets::outbox::Outbox;
+use super::widgets::rule_switch::Switch;
 use super::widgets::theme;
 use super::widgets::tokens::{radius, space};
+use super::widgets::truth::Accuracies;
+use crate::cable::CableCommand;
 use crate::run::story::Scene;
+use crate::run::story::Tone;
+use crate::system::Command;
+use crate::system::run_control::RunControl;
 use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{Entry, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::CableState;
+use std::time::Duration;
 
 /// With more boards than this, each is only a tile.
 const MANY: usize = 8;
@@ -72,6 +84,26 @@ impl Selection {
     }
 }
 
+/// What the buttons of cards and callouts ask for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Request {
+    /// Changes the rule with this index.
+    Switch(CableName, usize, Switch),
+    SlowMotion(CableName, bool),
+    /// Ends the connections of a cable once.
+    Reconnect(CableName),
+    /// Lets a held packet stand still in slow motion.
+    Choose(Box<PacketEvent>),
+    Release(Box<PacketEvent>),
+    Drop(Box<PacketEvent>),
+    /// Lets a replay stand still at a packet, or go on.
+    StopReplay(Option<Box<PacketEvent>>),
+    /// Takes a simulated run back to a packet, and drops it.
+    DropEarlier(Box<PacketEvent>),
+    /// Hides the callout about what began at this time.
+    Close(Duration),
+}
+
 /// What the map remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Map {
@@ -87,7 +119,13 @@ pub(crate) struct Map {
     pub hides_arrows: bool,
     traffic: Traffic,
     /// What a lesson shows in place of the packets, and how far it has come, from 0 to 1.
-    pub scene: Option<(Scene, f32)>,
+    pub scenes: Vec<(Scene, Option<f32>)>,
+    /// What became of the last click. The first one for which there is no room is left in `unplaced`.
+    pub callouts: Vec<Callout>,
+    pub unplaced: Option<Callout>,
+    /// The id of a part that is scrolled into view in the next frame.
+    pub scrolls_to: Option<String>,
+    held: Held,
     pub is_of_lesson: bool,
     /// Whether the user can add bridges.
     pub can_build: bool,
@@ -107,6 +145,7 @@ impl Cards {
     fn new(
         snapshot: &Snapshot,
         traffic: &Traffic,
+        can_edit: bool,
         has_clients: impl Fn(&HostName) -> bool,
     ) -> Self {
         let hosts = shown_hosts(snapshot);
@@ -115,12 +154,14 @@ impl Cards {
         let sources = Sources {
             snapshot,
             traffic,
+            accuracies: Accuracies::of(snapshot),
+            can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
         };
         let boards =
             hosts.iter().map(|host| BoardCard::new(&sources, host, has_clients(&host.name)));
-        let cables = cable::cables(snapshot, &hosts, traffic);
+        let cables = cable::cables(&sources, &hosts);
         let links =
             if are_tiles { Vec::new() } else { cable::possible_links(snapshot, &hosts, &cables) };
         Self { boards: boards.collect(), cables, links, are_tiles }
@@ -145,8 +186,10 @@ impl Map {
             }
         }
         self.layout.custom.take_if(|grid| grid.system != snapshot.system.name);
-        self.traffic.update(ui, snapshot);
-        let cards = Cards::new(snapshot, &self.traffic, |host| self.with_clients.contains(host));
+        self.traffic.update(ui, snapshot, &self.held.slow_cables());
+        let cards = Cards::new(snapshot, &self.traffic, self.can_build, |host| {
+            self.with_clients.contains(host)
+        });
         let beside =
             cluster::height(ui, snapshot) + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
         (room.heights.min, room.heights.max) =
@@ -162,6 +205,7 @@ impl Map {
     }
 
     /// Shows the map in all of `ui`. `way` has the cables that a selected message passed.
+    /// Returns what the user has asked for.
     pub(crate) fn show(
         &mut self,
         ui: &mut Ui,
@@ -169,13 +213,13 @@ impl Map {
         Arranged { cards, places, height }: Arranged,
         way: Option<&BTreeSet<CableName>>,
         outbox: &Outbox,
-    ) {
+    ) -> Option<Request> {
         let height = height - cluster::height(ui, snapshot);
         cluster::show(ui, snapshot, outbox);
         let view = ui.available_size();
         let area =
             ScrollArea::vertical().id_salt("map").auto_shrink(false).min_scrolled_height(0.0);
-        area.show(ui, |ui| {
+        let shown = area.show(ui, |ui| {
             let (id, all) = ui.allocate_space(vec2(view.x, height.max(view.y - 1.0)));
             // A lesson gets no more boards, so it can stand in the middle.
             let above =
@@ -188,6 +232,11 @@ impl Map {
             if let Some(new) = places.boards.get(before).filter(|_| before > 0) {
                 ui.scroll_to_rect(new.expand(space::S), None);
             }
+            if let Some(place) =
+                self.scrolls_to.take().and_then(|id| callout::find(&cards, &places, &id))
+            {
+                ui.scroll_to_rect(place.expand(space::S), None);
+            }
             let mut canvas = Canvas {
                 ui,
                 palette: theme::palette(ui),
@@ -198,10 +247,13 @@ impl Map {
                 selected: self.selected.clone(),
                 has_buttons: !self.is_of_lesson,
                 clicked: None,
+                request: None,
+                slow: self.held.slow_cables(),
+                taken: Vec::new(),
                 followed: None,
             };
             self.show_cards(&mut canvas, &cards, &places, all);
-            self.show_traffic(&canvas, &cards, &places, way);
+            self.show_traffic(&mut canvas, &cards, &places, way);
             self.new_bridge.finish(&mut canvas, &cards.boards, &places.boards);
             if let Some(program) = &canvas.followed {
                 self.traffic.show_way(ui, snapshot, program);
@@ -209,7 +261,47 @@ impl Map {
             if let Some(part) = canvas.clicked {
                 (self.selected, self.was_clicked) = (Some(part), true);
             }
+            canvas.request
         });
+        shown.inner
+    }
+
+    /// Carries out a request about packets and cables. Returns any other one.
+    pub(crate) fn carry_out(
+        &mut self,
+        ui: &Ui,
+        request: Request,
+        outbox: &Outbox,
+    ) -> Option<Request> {
+        match request {
+            Request::SlowMotion(cable, is_on) => {
+                self.held.set_slow_motion(cable, is_on, ui.input(|input| input.time), outbox);
+            }
+            Request::Reconnect(cable) => {
+                outbox.send(Command::Cable { cable, command: CableCommand::Reset });
+            }
+            Request::Choose(packet) => self.held.choose(&packet),
+            Request::Release(packet) => held::release(&packet, outbox),
+            Request::Drop(packet) => {
+                held::drop_next(&packet, outbox);
+                held::release(&packet, outbox);
+            }
+            Request::StopReplay(packet) => self.traffic.stop_at(packet.map(|packet| *packet)),
+            Request::DropEarlier(packet) => {
+                let before = packet.received_at.saturating_sub(Duration::from_nanos(1));
+                outbox.send(Command::RunControl(RunControl::Jump(before)));
+                held::drop_next(&packet, outbox);
+                outbox.send(Command::RunControl(RunControl::Play));
+                self.traffic.stop();
+            }
+            Request::Switch(..) | Request::Close(_) => return Some(request),
+        }
+        None
+    }
+
+    /// Whether sensors show earlier states, because their messages are shown again.
+    pub(crate) fn shows_earlier_states(&self) -> bool {
+        self.traffic.shows_earlier_states()
     }
 
     /// Shows all cards in reading order, which is the order of the Tab key.
@@ -259,10 +351,10 @@ impl Map {
         }
     }
 
-    /// Paints the lines of the cables, and what moves along them.
+    /// Paints the lines of the cables, what moves along them, and the callouts.
     fn show_traffic(
         &mut self,
-        canvas: &Canvas<'_>,
+        canvas: &mut Canvas<'_>,
         cards: &Cards,
         places: &Places,
         way: Option<&BTreeSet<CableName>>,
@@ -287,8 +379,23 @@ impl Map {
             // A lesson jumps in time.
             self.traffic.hide_new();
         }
-        self.traffic.show(canvas, places, &routes);
-        if let Some(scene) = &self.scene {
+        let packet = self.traffic.show(canvas, &routes).or(self.held.show(canvas, &routes));
+        let is_other = |own: &&Callout| {
+            packet
+                .as_ref()
+                .is_none_or(|packet| packet.place != own.place && own.tone != Tone::Delivered)
+        };
+        let before = self.unplaced.take().map(|own| own.title);
+        for callout in packet.iter().chain(self.callouts.iter().filter(is_other)) {
+            if !canvas.callout(callout, cards, places) && self.unplaced.is_none() {
+                self.unplaced = Some(callout.clone());
+            }
+        }
+        if before.as_ref() != self.unplaced.as_ref().map(|own| &own.title) {
+            // The line at the bottom was painted before the map.
+            canvas.ui.ctx().request_repaint();
+        }
+        for scene in &self.scenes {
             canvas.scene(scene, (cards, places), &routes);
         }
     }

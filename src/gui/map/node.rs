@@ -18,6 +18,7 @@ use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::AppRequest;
 use crate::gui::widgets::text::{how_many, times};
 use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::truth::Accuracy;
 use crate::gui::widgets::{controls, names, text};
 use crate::mqtt::Filter;
 use crate::program::fence::is_internal;
@@ -46,10 +47,18 @@ pub(super) struct NodeCard {
     action: Option<Action>,
     /// What a broker retains and has queued.
     holdings: Option<Holdings>,
-    /// What a program shows of sensors, its own first; each with the time since which it may be out of date.
-    pub sensors: Vec<(SensorState, Option<Duration>)>,
+    /// What a program shows of sensors, its own first.
+    pub sensors: Vec<ShownSensor>,
     /// The lines below them.
     lines: Vec<Line>,
+}
+
+#[derive(Debug)]
+pub(super) struct ShownSensor {
+    pub state: SensorState,
+    /// Since when it may be out of date.
+    old_since: Option<Duration>,
+    pub accuracy: Accuracy,
 }
 
 #[derive(Debug)]
@@ -182,7 +191,8 @@ impl NodeCard {
             let shown =
                 sources.traffic.earlier_state(&program.name, &sensor.name).unwrap_or(sensor);
             let old = (!sources.are_tiles).then(|| sources.snapshot.old_since(program, sensor));
-            (shown.clone(), old.flatten())
+            let accuracy = sources.accuracies.get(&program.name, &sensor.name);
+            ShownSensor { state: shown.clone(), old_since: old.flatten(), accuracy }
         });
         self.sensors = sensors.collect();
         if state.own_sensors.is_empty() && facts.publishes.is_empty() {
@@ -256,7 +266,7 @@ impl NodeCard {
     /// The places of the sensors, from the top of `room` down. Its own begin a row, and so do the others.
     fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
         let (own, others) =
-            self.sensors.split_at(self.sensors.partition_point(|(own, _)| own.of.is_none()));
+            self.sensors.split_at(self.sensors.partition_point(|own| own.state.of.is_none()));
         let lines = match look.detail {
             Detail::Full if others.is_empty() => (3, 2),
             Detail::Full => (2, 2),
@@ -269,7 +279,7 @@ impl NodeCard {
             [(own, lines.0, raised), (others, lines.1, SensorFace::height(look.sizes, lines.1))]
         {
             let widths =
-                group.iter().map(|(sensor, _)| SensorFace::width(sensor, look.sizes, lines));
+                group.iter().map(|sensor| SensorFace::width(&sensor.state, look.sizes, lines));
             let most = how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
             let columns = group.len().div_ceil(group.len().div_ceil(most).max(1)).max(1);
             let step = (room.width() + space::XS) / times(columns);
@@ -311,8 +321,8 @@ impl NodeCard {
         }
         let places = self.sensor_places(room, look);
         room.min.y = places.last().map_or(room.top(), |last| last.bottom() + space::XS);
-        for ((sensor, old_since), place) in self.sensors.iter().zip(places) {
-            self.show_sensor(canvas, sensor, *old_since, place);
+        for (sensor, place) in self.sensors.iter().zip(places) {
+            self.show_sensor(canvas, sensor, place);
         }
         for line in self.lines.iter().filter(|line| line.height(look) > 0.0) {
             self.show_line(canvas, line, take_top(&mut room, line.height(look)));
@@ -386,13 +396,8 @@ impl NodeCard {
     }
 
     /// A click is the same as in the program's own window. If the program does not run, it selects the program.
-    fn show_sensor(
-        &self,
-        canvas: &mut Canvas<'_>,
-        sensor: &SensorState,
-        old_since: Option<Duration>,
-        rect: Rect,
-    ) {
+    fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
+        let ShownSensor { state: sensor, old_since, accuracy } = shown;
         let (title, now) =
             (sensor.name.title(), if self.runs { sensor.words() } else { "nothing" });
         let label = match (&sensor.of, old_since) {
@@ -401,11 +406,12 @@ impl NodeCard {
             (Some(_), Some(_)) => {
                 format!("{} shows {title} as {now}; this may be out of date", self.name)
             }
-        };
+        } + &accuracy.remark();
         let face = SensorFace {
             sensor,
             clock: canvas.clock,
-            old_since,
+            old_since: *old_since,
+            accuracy,
             runs: self.runs,
             sizes: canvas.look.sizes,
         };
@@ -501,7 +507,9 @@ fn outside_clients<'a>(
 ) -> impl Iterator<Item = &'a SessionView> {
     let sessions = host.broker().into_iter().flat_map(|broker| &broker.sessions);
     sessions.filter(|session| {
-        snapshot.program(&NodeName::new(&session.client)).is_none()
+        snapshot
+            .programs()
+            .all(|(_, own)| own.setup.facts.session.client_id.as_str() != session.client)
             && snapshot.bridge(&BridgeName::new(&session.client)).is_none()
     })
 }

@@ -8,11 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use egui::{Stroke, Ui};
 
+use super::callout::Callout;
 use super::canvas::Canvas;
-use super::layout::Places;
 use super::routes::{Route, Routes};
 use super::scene::DOT;
+use super::{Request, held};
 use crate::cable::Direction;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::theme::packet_colour;
 use crate::gui::widgets::{names, restore_text};
 use crate::mqtt::packet::Publish;
@@ -22,11 +24,16 @@ use crate::program::count::CountMessage;
 use crate::program::fence::{is_fence, is_internal};
 use crate::program::sensor::Kept;
 use crate::program::{Origin, SensorName, SensorState};
+use crate::run::story::Tone;
 use crate::run::story::payload_text;
 use crate::system::{Action, CableName, NodeName, System};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
+use crate::world::wills::Wills;
+use lucide_icons::Icon;
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 /// How long a packet moves, in seconds.
 const MOVES: f64 = 0.6;
@@ -72,7 +79,11 @@ pub(crate) struct Traffic {
     arrivals: BTreeMap<CableName, f64>,
     /// What sensors showed before the messages that are shown again, and until when they show it.
     earlier: BTreeMap<(NodeName, SensorName), (SensorState, f64)>,
-    /// The time of this frame.
+    /// The packet that the user has stopped while it was shown again, and the time at which all stands still.
+    stopped: Option<(PacketEvent, f64)>,
+    /// How long it has stood still so far, in seconds.
+    paused: f64,
+    /// The time of this frame, without that.
     now: f64,
     system: Arc<System>,
 }
@@ -114,8 +125,9 @@ struct Dot {
     /// When it begins to move, in egui's time, and for how long.
     start: f64,
     takes: f64,
-    /// What it is, if it is shown again.
+    /// What it is, and the packet, if it is shown again.
     label: Option<String>,
+    packet: Option<PacketEvent>,
     /// The same in words.
     text: Option<String>,
     /// How long its way stays lit after that.
@@ -123,9 +135,12 @@ struct Dot {
 }
 
 impl Traffic {
-    /// Reads the new entries of the trace.
-    pub(crate) fn update(&mut self, ui: &Ui, snapshot: &Snapshot) {
-        let now = ui.input(|input| input.time);
+    /// Reads the new entries of the trace. The packets of the `slow` cables were shown before they arrived.
+    pub(crate) fn update(&mut self, ui: &Ui, snapshot: &Snapshot, slow: &BTreeSet<CableName>) {
+        let time = ui.input(|input| input.time);
+        if let Some((_, at)) = self.stopped {
+            self.paused = time - at;
+        }
         let last = snapshot.entries.last_number();
         // In simulated time, a changed system begins again.
         let is_same = snapshot.run_status.is_none() || Arc::ptr_eq(&self.system, &snapshot.system);
@@ -134,18 +149,20 @@ impl Traffic {
             // The first look, or a step back in simulated time.
             *self = Self { system: Arc::clone(&snapshot.system), ..Self::default() };
         }
+        let now = time - self.paused;
         (self.seen, self.now) = (Some(last), now);
         let is_new = before.is_some();
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
-        let mut last_hop = None;
+        let (mut last_hop, wills) = (None, LazyCell::new(|| Wills::of(snapshot)));
         for entry in snapshot.entries.since(since + 1) {
             match &entry.event {
                 Event::Packet(event) => {
-                    if self.note(snapshot, entry.at, event) {
-                        last_hop = Some(event);
+                    let is_will = event.message().is_some() && wills.has_entry(entry);
+                    if self.note(snapshot, (entry.at, is_will), event) {
+                        last_hop = Some((event, is_will));
                     }
                     // What happened before the window opened is over.
-                    if is_new {
+                    if is_new && !slow.contains(&event.connection.cable) {
                         self.add(event, now);
                     }
                 }
@@ -158,8 +175,8 @@ impl Traffic {
                 _ => {}
             }
         }
-        if let Some(event) = last_hop {
-            self.last_hop = hop_text(snapshot, event);
+        if let Some((event, is_will)) = last_hop {
+            self.last_hop = hop_text(snapshot, event) + if is_will { ", will message" } else { "" };
         }
     }
 
@@ -185,7 +202,12 @@ impl Traffic {
     }
 
     /// Returns whether a message has arrived.
-    fn note(&mut self, snapshot: &Snapshot, at: Duration, event: &PacketEvent) -> bool {
+    fn note(
+        &mut self,
+        snapshot: &Snapshot,
+        (at, is_will): (Duration, bool),
+        event: &PacketEvent,
+    ) -> bool {
         let cable = &event.connection.cable;
         let publish = match event.packet() {
             Some(Packet::Connect(_)) => {
@@ -212,6 +234,8 @@ impl Traffic {
             let is_older =
                 self.published.get(&message).zip(connected).is_some_and(|(sent, at)| sent < at);
             let how = match (retain, is_older) {
+                (true, _) if is_will => "retained will message",
+                _ if is_will => "will message",
                 (true, _) => "retained",
                 (false, true) => "queued",
                 (false, false) => "live",
@@ -228,27 +252,43 @@ impl Traffic {
         true
     }
 
-    /// Paints all packets that are on their way, and the label of the newest one that has a label.
-    pub(super) fn show(&mut self, canvas: &Canvas<'_>, places: &Places, routes: &Routes) {
-        let (ui, now) = (canvas.ui, self.now);
+    /// Paints all packets that are on their way. Returns the callout of the newest one that is shown again.
+    pub(super) fn show(&mut self, canvas: &Canvas<'_>, routes: &Routes) -> Option<Callout> {
+        let now = self.now;
         self.dots.retain(|dot| dot.start + dot.takes + dot.lit > now);
-        if self.dots.is_empty() {
-            return;
-        }
-        let mut label = None;
+        let mut newest = None;
         for dot in self.dots.iter().filter(|dot| dot.start <= now) {
             if let Some(text) = dot.text.as_ref().filter(|_| dot.start + dot.takes > now) {
                 self.last_hop.clone_from(text);
             }
-            if let Some(route) = routes.get(&dot.cable) {
-                dot.paint(canvas, route, now);
-                label = dot.label.as_ref().map(|text| (text, dot, route)).or(label);
+            let Some(route) = routes.get(&dot.cable) else { continue };
+            let is_clicked = dot.paint(canvas, route, now);
+            if let Some((label, packet)) = dot.label.as_ref().zip(dot.packet.as_ref()) {
+                newest = Some((label, packet));
+                self.stopped = is_clicked.then(|| (packet.clone(), now)).or(self.stopped.take());
             }
         }
-        if let Some((text, dot, route)) = label {
-            canvas.label(places, route.along(0.5), text, dot.colour(canvas));
+        if let Some((packet, _)) = &self.stopped {
+            return Some(stopped_callout(canvas.snapshot, packet));
+        } else if !self.dots.is_empty() {
+            canvas.ui.ctx().request_repaint_after(FRAME);
         }
-        ui.ctx().request_repaint_after(FRAME);
+        let (label, packet) = newest?;
+        let tone = if packet.outcome.arrived() { Tone::Normal } else { Tone::Lost };
+        let callout =
+            Callout::new(packet.connection.cable.as_str(), tone, label.clone(), String::new());
+        let read = Button::quiet("Read").icon(Icon::Pause).of("this packet");
+        Some(callout.with(read, Request::StopReplay(Some(Box::new(packet.clone())))))
+    }
+
+    /// Lets what is shown again stand still at this packet, or go on.
+    pub(super) fn stop_at(&mut self, packet: Option<PacketEvent>) {
+        self.stopped = packet.map(|packet| (packet, self.now));
+    }
+
+    /// Whether sensors show earlier states, because their messages are shown again.
+    pub(super) fn shows_earlier_states(&self) -> bool {
+        self.earlier.values().any(|(_, until)| self.now < *until)
     }
 
     fn add(&mut self, event: &PacketEvent, start: f64) {
@@ -320,7 +360,7 @@ impl Traffic {
         events: impl Iterator<Item = (&'a PacketEvent, &'a str)>,
         is_short: bool,
     ) {
-        let mut start = ui.input(|input| input.time);
+        let mut start = ui.input(|input| input.time) - self.paused;
         self.stop();
         let mut dots = Vec::new();
         for (event, remark) in events.take(MAX_SHOWN_AGAIN) {
@@ -331,6 +371,7 @@ impl Traffic {
             } else {
                 (Some(dot.kind.to_string()), None)
             };
+            dot.packet = Some(event.clone());
             dot.takes = if is_message || dots.is_empty() { SLOWLY.0 } else { SLOWLY.1 };
             dot.lit = if is_message { LIT.0 } else { 0.0 };
             dots.push((dot, event));
@@ -397,6 +438,7 @@ impl Traffic {
     /// Nothing moves any more.
     pub(crate) fn stop(&mut self) {
         self.dots.clear();
+        self.stopped = None;
         self.arrivals.clear();
         self.earlier.clear();
     }
@@ -410,16 +452,36 @@ impl Traffic {
 
     /// Lights up these hops, one after the other.
     pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[&PacketEvent]) {
-        let mut start = ui.input(|input| input.time);
+        let mut start = ui.input(|input| input.time) - self.paused;
         self.stop();
         for event in hops {
             let Some(mut dot) = Dot::new(event) else { continue };
             (dot.label, dot.text) = (hop_label(event), Some(hop_text(snapshot, event)));
+            dot.packet = Some((*event).clone());
             (dot.start, dot.takes, dot.lit) = (start, SLOWLY.1, LIT.1);
             start += dot.takes;
             self.dots.push(dot);
         }
         ui.ctx().request_repaint();
+    }
+}
+
+/// The content of a packet that has passed its cable already. Only a simulated run can go back and drop it.
+fn stopped_callout(snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
+    let can_drop = snapshot.run_status.is_some() && packet.outcome.arrived();
+    let more = if can_drop {
+        "This is a replay. Dropping the packet takes the run back to that moment."
+    } else {
+        "This is a replay. To drop a packet, switch on the slow motion of its bridge first."
+    };
+    let callout = held::describe(snapshot, packet, more);
+    let callout = callout
+        .with(Button::new("Continue").icon(Icon::Play).of("the replay"), Request::StopReplay(None));
+    let drop = Button::new("Drop").icon(Icon::Trash2).of("this packet");
+    if can_drop {
+        callout.with(drop, Request::DropEarlier(Box::new(packet.clone())))
+    } else {
+        callout
     }
 }
 
@@ -520,6 +582,7 @@ impl Dot {
             start: 0.0,
             takes: MOVES,
             label: None,
+            packet: None,
             text: None,
             lit: 0.0,
         })
@@ -529,7 +592,8 @@ impl Dot {
         packet_colour(canvas.palette, self.arrived.then_some(self.kind))
     }
 
-    fn paint(&self, canvas: &Canvas<'_>, route: &Route, now: f64) {
+    /// Returns whether the user has clicked it.
+    fn paint(&self, canvas: &Canvas<'_>, route: &Route, now: f64) -> bool {
         if self.lit > 0.0 {
             let stroke = Stroke::new(5.0, canvas.palette.accent.gamma_multiply(0.4));
             route.paint(canvas.ui.painter(), stroke, false);
@@ -537,12 +601,12 @@ impl Dot {
         #[expect(clippy::cast_possible_truncation, reason = "it is between 0 and 1")]
         let done = ((now - self.start) / self.takes) as f32;
         if done > 1.0 {
-            return;
+            return false;
         }
         // A lost packet ends before the middle, where the card of its cable is.
         let done = if self.arrived { done } else { done * 0.4 };
         let at = route.along(if self.direction == Direction::In { 1.0 - done } else { done });
         let radius = if self.kind == PacketKind::PUBLISH { DOT - 1.0 } else { DOT - 3.0 };
-        canvas.packet(at, radius, self.colour(canvas), !self.arrived);
+        canvas.packet(at, radius, self.colour(canvas), !self.arrived)
     }
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use egui::{CollapsingHeader, Grid, Label, RichText, ScrollArea, Ui};
 
-use super::events;
 use crate::conf::mosquitto::without_passwords;
 use crate::conf::reach::{COLUMNS, Reach};
 use crate::gui::widgets::button::Button;
@@ -146,7 +145,7 @@ fn log(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, host: &HostView) {
     CollapsingHeader::new("Log").id_salt("log").show(ui, |ui| {
         let last: Vec<_> = snapshot.trace.iter().rev().filter(is_own).take(MAX_LOG).collect();
         for entry in last.into_iter().rev() {
-            ui.horizontal_wrapped(|ui| events::texts(ui, snapshot, clock, entry));
+            ui.horizontal_wrapped(|ui| event_text::show(ui, snapshot, clock, entry));
         }
     });
 }

@@ -6,18 +6,20 @@ use egui::{ComboBox, Label, RichText, Ui, vec2};
 use lucide_icons::Icon;
 
 use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
-use crate::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
+use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::part_text::Rule;
+use crate::gui::widgets::part_text;
 use crate::gui::widgets::tokens::{Palette, space};
 use crate::gui::widgets::{controls, names, theme};
+use crate::mqtt::BridgeRule;
 use crate::mqtt::{Packet, PacketKind};
 use crate::system::{CableName, Command};
 use crate::trace::{Event, PacketEvent};
 use crate::world::Snapshot;
+use crate::world::snapshot::CableView;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, HostView, RunState};
 
 /// The delay that the button sets, in milliseconds.
@@ -71,8 +73,11 @@ pub(super) fn show_bridge(
     state(ui, bridge, clock, outbox);
     let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let remote = remote.map_or("the remote broker", |remote| remote.title.as_str());
-    for rule in &bridge.rules {
-        ui.add(Label::new(sentence(rule, &host.title, remote)).wrap());
+    let broker = snapshot.system.bridge_index(&bridge.name).ok().and_then(|(node, index)| {
+        snapshot.system.node(node).as_broker()?.settings.bridges.get(index)
+    });
+    for rule in broker.into_iter().flat_map(|own| own.rules.iter()) {
+        ui.add(Label::new(sentence(rule, [&host.title, remote])).wrap());
     }
     show_end_states(ui, palette, snapshot, host, bridge);
     let (sent, received) = bridge.crossed;
@@ -85,14 +90,13 @@ pub(super) fn show_bridge(
 }
 
 /// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2 with QoS 2, exactly once".
-fn sentence(rule: &str, here: &str, remote: &str) -> String {
-    let rule = Rule::new(rule);
+fn sentence(rule: &BridgeRule, ends: [&str; 2]) -> String {
+    let ([from, to], qos) = (part_text::topics(rule), rule.qos());
+    let renamed = if from == to { String::new() } else { format!(" as {to}") };
     format!(
-        "{} goes {} with QoS {}, {}",
-        rule.topics,
-        rule.way(here, remote),
-        rule.qos,
-        rule.guarantee()
+        "{from} goes {}{renamed} with {qos}, {}",
+        part_text::way(rule.direction(), ends),
+        part_text::guarantee(qos)
     )
 }
 
@@ -118,7 +122,7 @@ pub(crate) fn faults(
     controls::status(ui, level, &format!("{cable_text} {text}"));
     let faults = cable.map_or(&[][..], |cable| &cable.faults);
     let held = cable.map_or(&[][..], |cable| &cable.held);
-    let is_held = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)));
+    let is_held = cable.is_some_and(CableView::is_holding);
     let is_open = state == Some(CableState::Whole);
     // A direction without a held packet would let the next one pass later.
     let direction = held.first().map_or(Direction::In, |packet| packet.direction);
@@ -174,7 +178,7 @@ pub(crate) fn faults(
         notice_times(ui, snapshot, clock, name);
     }
     for packet in held {
-        let text = format!("Held: {}", packet.description);
+        let text = format!("Held until you release it: {}", packet.description);
         ui.add(Label::new(text).wrap());
     }
     let unfinished = cable.map_or(&[][..], |cable| &cable.unfinished);
@@ -321,18 +325,36 @@ fn show_end_states(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::mqtt::Direction::{Both, In, Out};
+    use crate::mqtt::QoS;
 
     #[test]
     fn rules_are_sentences() {
-        let check = |rule: &str, expected: &str| {
-            assert_eq!(sentence(rule, "Board 2", "Board 1"), expected);
+        let check = |pattern, direction, qos, prefix, expected: &str| {
+            let rule = BridgeRule::new(pattern, direction, qos, prefix, "").expect("a rule");
+            assert_eq!(sentence(&rule, ["Board 2", "Board 1"]), expected);
         };
-        check("topic a in 2", "a goes from Board 1 to Board 2 with QoS 2, exactly once");
         check(
-            "topic a out 1 x/ \"\"",
-            "x/a goes from Board 2 to Board 1 with QoS 1, at least once",
+            "a",
+            In,
+            QoS::ExactlyOnce,
+            "",
+            "a goes from Board 1 to Board 2 with QoS 2, exactly once",
         );
-        check("topic # both", "# goes between Board 2 and Board 1 with QoS 0, at most once");
+        check(
+            "a",
+            Out,
+            QoS::AtLeastOnce,
+            "x/",
+            "x/a goes from Board 2 to Board 1 as a with QoS 1, at least once",
+        );
+        check(
+            "#",
+            Both,
+            QoS::AtMostOnce,
+            "",
+            "# goes between Board 2 and Board 1 with QoS 0, at most once",
+        );
     }
 
     #[test]

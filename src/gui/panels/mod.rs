@@ -1,12 +1,11 @@
-//! The tabs beside the map: the state of the selected part, topics, events and packets.
+//! The tabs beside the map: the state of the selected part, the timeline, topics and packets.
 //!
 //! Each owns its filters and its place in a list. They may use `map`, `boards` and `widgets`.
 
 pub(super) mod broker_details;
 pub(super) mod cable_details;
-pub(super) mod episodes;
-pub(super) mod events;
 pub(super) mod inspector;
 pub(super) mod ladder;
 pub(super) mod publish;
+pub(super) mod timeline;
 pub(super) mod topics;

@@ -147,16 +147,6 @@ fn a_fresh_start_lists_the_removed_data_and_asks_first() {
 }
 
 #[test]
-fn events_are_filtered_by_text() {
-    let mut app = TestApp::new(&fixtures::dual_board());
-    app.click("Events");
-    app.expect(&["sensor 2 is KO"]);
-    app.write("Filter events", "Bridge");
-    assert!(!app.shows("sensor 2 is KO"));
-    app.expect(&["No event contains this text."]);
-}
-
-#[test]
 fn buttons_keep_their_places() {
     let mut snapshot = fixtures::dual_board();
     let places = |app: &TestApp| -> BTreeMap<String, egui::Rect> {
@@ -315,7 +305,7 @@ fn a_fault_that_waits_for_its_packet_moves_no_button() {
 fn the_tab_key_follows_the_reading_order() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
     let mut reached = Vec::new();
-    for _ in 0..70 {
+    for _ in 0..100 {
         app.harness.key_press(Key::Tab);
         app.frames(1);
         let focused = app.harness.query_all_by(|_| true).rfind(Node::is_focused);
@@ -334,9 +324,10 @@ fn the_tab_key_follows_the_reading_order() {
         "Click sensor 4",
         "Click sensor 6",
         "Select Global display",
-        "Details",
+        "Timeline",
         "Files",
-        "Filter topics",
+        "1 min",
+        "Timeline of Sensor 1",
         "Pause the run",
         "Close the hints",
     ] {
@@ -368,7 +359,7 @@ fn each_part_has_one_name_and_internal_topics_are_hidden() {
         check(&app);
     }
     app.click("Give the tabs the whole window");
-    for tab in ["Topics", "Events", "Packets"] {
+    for tab in ["Topics", "Timeline", "Packets"] {
         app.click(tab);
         check(&app);
     }

@@ -91,7 +91,7 @@ impl Walk {
                 app.show_map();
             }
         }
-        for tab in ["Topics", "Events", "Packets", "Files"] {
+        for tab in ["Topics", "Timeline", "Packets", "Files"] {
             app.click(tab);
             self.look(app, &format!("{system}, {tab}"));
         }
@@ -128,8 +128,8 @@ impl Walk {
                     self.look(&app, &place);
                 }
             }
-            if app.find("And otherwise?").is_some() {
-                app.click("And otherwise?");
+            if app.find("What if…?").is_some() {
+                app.click("What if…?");
                 self.look(&app, &format!("{place}, otherwise"));
                 app.click("Close");
             }
@@ -173,10 +173,11 @@ fn all_tabs_with_three_and_five_boards() {
 
 #[test]
 fn all_dialogs_and_menus() {
-    let ways: [&[&str]; 12] = [
+    let ways: [&[&str]; 13] = [
         &["Menu"],
         &["Open"],
         &["Lessons"],
+        &["Export"],
         &["Add board"],
         &["Add board", "Cloud broker…"],
         &["Save as…"],
@@ -205,6 +206,29 @@ fn all_dialogs_and_menus() {
         }
         let mut app = TestApp::sized(&fixtures::dual_board(), walk.screen);
         walk_through(walk, &mut app, &["Stored data…"]);
+    });
+}
+
+#[test]
+fn callouts_and_marks_after_faults() {
+    Walk::on_all_screens(|walk| {
+        let mut app = TestApp::playing("dual-board", walk.screen);
+        let steps: [&[&str]; 6] = [
+            &["Click sensor 2*"],
+            &["Cut cable*", "Click sensor 1*"],
+            &["Mend cable*", "Direction out for sensors/card1 on the map", "Click sensor 3*"],
+            &["Direction in for sensors/card1 on the map", "Slow motion on*", "Click sensor 2*"],
+            &["Drop this packet", "Slow motion on*"],
+            &["Timeline", "Timeline of Sensor 2 at*"],
+        ];
+        app.frames(30);
+        for clicks in steps {
+            for name in clicks {
+                app.target(name).click_accesskit();
+                app.frames(if name.starts_with("Click") { 4 } else { 40 });
+            }
+            walk.look(&app, &clicks.join(", "));
+        }
     });
 }
 

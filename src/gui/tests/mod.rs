@@ -8,6 +8,7 @@ mod notices;
 mod opening;
 mod programs;
 mod time;
+mod truth;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -79,6 +79,10 @@ fn the_demo_plays_the_script_and_can_be_paused_and_stepped() {
     };
     let mut app = TestApp::new(&snapshot);
     app.click("Play demo");
+    assert_eq!(app.take_commands(), [Command::FreshStart]);
+    app.expect(&["The demo begins."]);
+    snapshot.archived_states = vec!["before".into()];
+    app.update(&snapshot);
     assert_eq!(app.take_commands(), [command(1)]);
     assert!(app.shows_part("Sensor 1 fails.") && app.shows_part("Step 1 of 3."));
     snapshot.commands_done = 1;

@@ -51,7 +51,7 @@ fn the_keys_work_in_every_window() {
 #[test]
 fn a_key_does_nothing_in_a_field_or_behind_a_dialog() {
     let mut app = TestApp::new(&fixtures::dual_board());
-    app.click("Filter topics");
+    app.click_all(&["Topics", "Filter topics"]);
     app.press(Key::Num2);
     app.choose("Help and keys");
     app.press(Key::C);

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
 
-use super::tokens::{NARROW, Palette};
+use super::tokens::NARROW;
 use super::{names, symbol, theme};
-use crate::run::story::{Place, Scene, Story, Tone};
+use super::{scene_text, text};
+use crate::run::story::{Scene, Story, Tone};
 use crate::system::System;
 
 /// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
@@ -52,10 +53,6 @@ impl Comparison {
         Self { sides, age: 0.0, shows_all: false }
     }
 
-    pub(crate) fn ends_alike(&self) -> bool {
-        self.sides.iter().all(|side| side.states.is_empty())
-    }
-
     pub(crate) fn show(&mut self, ui: &mut Ui) {
         self.age += ui.input(|input| input.stable_dt);
         let progress = [f32::MAX, if self.shows_all { f32::MAX } else { self.age / SCENE_TIME }];
@@ -82,8 +79,8 @@ impl Side {
     fn shown(&self, shows_all: bool) -> Vec<usize> {
         let first = self.first_own(|_| true);
         let before = first.unwrap_or(self.scenes.len()).checked_sub(1);
-        let decisive =
-            [Tone::Waits, Tone::Lost].map(|tone| self.first_own(|scene| scene.tone == tone));
+        let decisive = [Tone::Waits, Tone::Ends, Tone::Lost]
+            .map(|tone| self.first_own(|scene| scene.caption.tone == tone));
         let packets = self
             .first_own(Scene::is_packet)
             .or(first)
@@ -157,39 +154,22 @@ fn left_out(ui: &mut Ui, from: usize, to: usize) {
 }
 
 fn show_scene(ui: &mut Ui, system: &System, scene: &Scene, done: f32) {
-    let colour = colour(theme::palette(ui), scene.tone);
-    if let Place::Way(.., [from, to]) = &scene.place {
+    let (_, colour) = scene_text::tint(theme::palette(ui), scene.caption.tone);
+    if let Some([from, to]) = scene_text::ends(system, scene) {
         ui.spacing_mut().interact_size.y = 0.0;
         ui.horizontal_wrapped(|ui| {
-            ui.label(names::in_text(system, from));
+            ui.label(text::capitalized(&from));
             let (way, _) = ui.allocate_exact_size(vec2(56.0, 12.0), Sense::hover());
-            symbol::arrow(
-                ui.painter(),
-                way.left_center(),
-                way.right_center(),
-                Stroke::new(1.5, colour),
-                scene.tone == Tone::Lost,
-            );
+            let (start, end, is_lost) =
+                (way.left_center(), way.right_center(), scene.caption.tone == Tone::Lost);
+            symbol::arrow(ui.painter(), start, end, Stroke::new(1.5, colour), is_lost);
             if done < 1.0 {
-                ui.painter().circle_filled(
-                    way.left_center().lerp(way.right_center(), done),
-                    6.0,
-                    colour,
-                );
+                ui.painter().circle_filled(start.lerp(end, done), 6.0, colour);
             }
-            ui.label(names::in_text(system, to));
+            ui.label(to);
         });
     }
-    ui.add(Label::new(RichText::new(names::in_text(system, &scene.text())).color(colour)).wrap());
-}
-
-pub(crate) fn colour(palette: &Palette, tone: Tone) -> Color32 {
-    match tone {
-        Tone::Step => palette.text,
-        Tone::Normal => palette.accent,
-        Tone::Waits => palette.warn,
-        Tone::Lost => palette.bad,
-    }
+    ui.add(Label::new(RichText::new(scene_text::text(system, scene)).color(colour)).wrap());
 }
 
 #[cfg(test)]
@@ -210,11 +190,14 @@ mod tests {
     #[test]
     fn the_short_form_has_what_decides() {
         for (lesson, part, wanted) in
-            [("four-packets", 1, "PUBREL"), ("lower-qos", 2, "session of ben")]
+            [("four-packets", 1, "PUBREL"), ("lower-qos", 2, "queued at the broker")]
         {
             let [_, side] = sides(lesson, part);
-            let scenes: Vec<_> =
-                side.shown(false).iter().map(|at| side.scenes[*at].0.sentence()).collect();
+            let scenes: Vec<_> = side
+                .shown(false)
+                .iter()
+                .map(|at| scene_text::sentence(&side.system, &side.scenes[*at].0))
+                .collect();
             assert!(scenes.iter().any(|scene| scene.contains(wanted)), "{lesson}: {scenes:?}");
         }
     }
@@ -222,6 +205,6 @@ mod tests {
     #[test]
     fn the_end_has_no_message_of_an_earlier_question() {
         let [Side { states, .. }, _] = sides("topics", 2);
-        assert!(states.contains(&"anna: got nothing".to_owned()), "{states:?}");
+        assert!(states.contains(&"anna: received nothing".to_owned()), "{states:?}");
     }
 }

@@ -3,14 +3,18 @@
 use egui::Color32;
 use lucide_icons::Icon;
 
+use super::clock::Clock;
 use super::names;
+use super::theme;
 use super::tokens::Palette;
 use crate::broker;
 use crate::broker::event::DropReason;
 use crate::program::Event as ProgramEvent;
 use crate::program::fence::is_fence;
+use crate::trace::Entry;
 use crate::trace::Event;
 use crate::world::Snapshot;
+use egui::{Label, RichText, Ui};
 
 pub(crate) use crate::trace::action_text::Level;
 
@@ -74,11 +78,6 @@ impl EventText {
         };
         Self { subject, text: names::in_text(system, &text), level }
     }
-
-    /// Whether the subject or the text contains `search`, which must be in lower case.
-    pub(crate) fn contains(&self, search: &str) -> bool {
-        self.subject.to_lowercase().contains(search) || self.text.to_lowercase().contains(search)
-    }
 }
 
 /// Whether an event is about a topic that programs use only for themselves.
@@ -134,6 +133,18 @@ fn program_text(event: &ProgramEvent) -> (String, Level) {
         E::Sensor { .. } | E::LimitReached { .. } => Level::Normal,
     };
     (event.to_string(), level)
+}
+
+/// Adds the time, the subject and the text of an event to a row.
+pub(crate) fn show(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, entry: &Entry) {
+    let palette = theme::palette(ui);
+    let EventText { subject, text, level } = EventText::of(snapshot, &entry.event);
+    // Simulated time is often stepped event by event, so it needs milliseconds.
+    let at = if clock.is_real_time() { clock.hms(entry.at) } else { clock.hms_milli(entry.at) };
+    let at = RichText::new(at).monospace().color(palette.weak);
+    ui.label(at).on_hover_text(format!("{}, event {}", clock.hms_milli(entry.at), entry.number));
+    ui.add(Label::new(theme::bold(subject)));
+    ui.label(RichText::new(text.replace('\n', " ")).color(colour(palette, level)));
 }
 
 pub(crate) fn colour(palette: &Palette, level: Level) -> Color32 {
@@ -236,7 +247,7 @@ mod tests {
         let by = Some(client.clone());
         check_text(
             published(by, true, 52),
-            "c published a/b (QoS 2, retained, 52 bytes)",
+            "published the will message of c on a/b (QoS 2, retained, 52 bytes)",
             Level::Normal,
         );
         let own = published(None, false, 1);

@@ -11,10 +11,13 @@ pub(super) mod names;
 pub(super) mod outbox;
 pub(super) mod part_text;
 pub(super) mod restore_text;
+pub(super) mod rule_switch;
+pub(super) mod scene_text;
 pub(super) mod symbol;
 pub(super) mod text;
 pub(super) mod theme;
 pub(super) mod tokens;
+pub(super) mod truth;
 
 /// Whether this is a web page. A browser has no files, no other windows and no real brokers.
 pub(super) const IN_BROWSER: bool = cfg!(target_arch = "wasm32");

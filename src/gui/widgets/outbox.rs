@@ -6,8 +6,8 @@
 //!        --- AppRequest -> application: this window was closed, show only one window
 //! ```
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
@@ -42,18 +42,37 @@ pub(crate) struct Outbox {
     requests: Sender<AppRequest>,
     ctx: Context,
     sent: Arc<AtomicU64>,
+    publisher: Arc<Mutex<Option<NodeName>>>,
 }
 
 impl Outbox {
     /// An outbox that sends to `commands`, and the receiver of the application's requests.
     pub(crate) fn new(ctx: &Context, commands: Sender<Command>) -> (Self, Receiver<AppRequest>) {
         let (sender, receiver) = crossbeam_channel::unbounded();
-        (Self { commands, requests: sender, ctx: ctx.clone(), sent: Arc::default() }, receiver)
+        (
+            Self {
+                commands,
+                requests: sender,
+                ctx: ctx.clone(),
+                sent: Arc::default(),
+                publisher: Arc::default(),
+            },
+            receiver,
+        )
     }
 
     /// Sends `command` without waiting. If the channel is full, the Lab shows an error.
     pub(crate) fn send(&self, command: Command) {
         self.sent.fetch_add(1, Ordering::Relaxed);
+        match &command {
+            Command::Publish { program, .. } | Command::Message { program, .. } => {
+                *self.publisher() = Some(program.clone());
+            }
+            Command::Toggle { .. } | Command::Set { .. } | Command::FreshStart => {
+                *self.publisher() = None;
+            }
+            _ => {}
+        }
         match self.commands.try_send(command) {
             Ok(()) => {}
             Err(TrySendError::Full(command)) => self.request(AppRequest::CommandFailed(format!(
@@ -65,6 +84,11 @@ impl Outbox {
                 tracing::debug!(?command, "the world has ended already");
             }
         }
+    }
+
+    /// The program that the user has last told to publish, unless a sensor was clicked since.
+    pub(crate) fn publisher(&self) -> MutexGuard<'_, Option<NodeName>> {
+        self.publisher.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// How many commands all windows have sent.

@@ -82,6 +82,40 @@ impl Restore {
         Some((Arc::clone(start), format!("{subject} started: {}.", parts.join("; "))))
     }
 
+    /// The entry of the start, and two sentences: what came back, and why.
+    pub(crate) fn explanation(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
+        let (start, first) = self.update(snapshot)?;
+        let has = |fits: fn(&Source) -> bool| self.sources.values().any(fits);
+        let is_program =
+            matches!(&start.event, Event::Node { node, .. } if snapshot.program(node).is_some());
+        let reasons = [
+            (
+                !is_program,
+                "a broker with persistence keeps its retained messages and sessions on its disk",
+            ),
+            (
+                has(|own| matches!(own, Source::Retained(_))),
+                "a broker sends the retained message of a topic to each new subscription",
+            ),
+            (
+                has(|own| *own == Source::Session),
+                "a persistent session queues the messages that come while its client is offline",
+            ),
+            (
+                has(|own| *own == Source::Default),
+                "a program uses a default when no broker has a state for it",
+            ),
+        ];
+        let reasons: Vec<_> =
+            reasons.into_iter().filter_map(|(fits, reason)| fits.then_some(reason)).collect();
+        let second = if reasons.is_empty() {
+            "No message has brought a state back".to_owned()
+        } else {
+            format!("That is because {}", reasons.join(", and "))
+        };
+        Some((start, format!("{first} {second}.")))
+    }
+
     fn collect(&mut self, snapshot: &Snapshot, start: &Entry, started: &[(&HostView, &NodeView)]) {
         let is_system = !start.event.is_command();
         for (_, program) in snapshot.programs() {
@@ -98,7 +132,7 @@ impl Restore {
         }
     }
 
-    /// "sensors 1, 2 came from the waiting session, sensor 4 from the retained sensors/all".
+    /// "sensors 1, 2 came from the queue of its session, sensor 4 from a default".
     fn states_text(&self, snapshot: &Snapshot, subject: &str) -> Option<String> {
         let retained = self.sources.values().filter(|source| matches!(source, Source::Retained(_)));
         let topics = retained.collect::<BTreeSet<_>>().len();
@@ -106,10 +140,10 @@ impl Restore {
         for ((program, sensor), source) in &self.sources {
             let program = names::part(&snapshot.system, program.as_str());
             let from = match source {
-                Source::Session if program == subject => "the waiting session".to_owned(),
-                Source::Session => format!("the waiting session of {program}"),
+                Source::Session if program == subject => "the queue of its session".to_owned(),
+                Source::Session => format!("the queue of {program}'s session"),
                 Source::Retained(_) if topics > MAX_NAMES => counted(topics, "retained message"),
-                Source::Retained(topic) => format!("the retained {topic}"),
+                Source::Retained(topic) => format!("the retained message on {topic}"),
                 Source::Default => "a default".to_owned(),
             };
             match groups.iter_mut().find(|(known, _)| *known == from) {
@@ -200,7 +234,7 @@ fn disks_text(snapshot: &Snapshot, started: &[(&HostView, &NodeView)]) -> (Optio
             crate::text::joined(clients, "and")
         };
         text += &format!(
-            ", in which {} waited for {names}",
+            ", with {} queued for {names}",
             counted(waiting().map(|(_, count)| count).sum::<usize>(), "message")
         );
     }
@@ -219,11 +253,11 @@ fn session_text(snapshot: &Snapshot, start: &Entry, node: &NodeView) -> Option<S
     let retained = counted(retained.len(), "retained message");
     Some(if session_present {
         format!(
-            "it got {retained}, and {} from the waiting session",
+            "it received {retained}, and {} from the queue of its session",
             counted(waiting.len(), "message")
         )
     } else {
-        format!("it got {retained}, and has a new session")
+        format!("it received {retained}, and has a new session")
     })
 }
 
@@ -270,15 +304,15 @@ mod tests {
         assert_eq!(sentence(&mut lab), "", "a first start");
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Restart)),
-            "Card 2 monitor started: sensors 1, 2, 3 came from the retained sensors/card1, sensors 4, 5, 6 from the \
-             retained sensors/all."
+            "Card 2 monitor started: sensors 1, 2, 3 came from the retained message on sensors/card1, \
+             sensors 4, 5, 6 from the retained message on sensors/all."
         );
         assert_eq!(sentence(lab.click("card1_monitor", 1)), "", "a click ends it");
         lab.act("card2_monitor", Action::Kill).click("card1_monitor", 3);
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Start)),
-            "Card 2 monitor started: sensors 1, 2, 3 came from the waiting session, sensors 4, 5, 6 from the retained \
-             sensors/all."
+            "Card 2 monitor started: sensors 1, 2, 3 came from the queue of its session, \
+             sensors 4, 5, 6 from the retained message on sensors/all."
         );
     }
 
@@ -288,8 +322,8 @@ mod tests {
         lab.cut("bridge_to_broker1").click("card1_monitor", 1).power("board1", false);
         assert_eq!(
             sentence(lab.power("board1", true)),
-            "Board 1 started: sensors 1, 2, 3 came from the retained sensors/card1; the disk had 2 retained messages \
-             and 2 sessions, in which 1 message waited for bridge_to_broker1."
+            "Board 1 started: sensors 1, 2, 3 came from the retained message on sensors/card1; \
+             the disk had 2 retained messages and 2 sessions, with 1 message queued for bridge_to_broker1."
         );
         let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
         for text in folder.files.values_mut() {
@@ -308,7 +342,7 @@ mod tests {
             .execute(Command::Publish { program: NodeName::new("counter"), count: 30 });
         assert_eq!(
             sentence(lab.act("tally2", Action::Start)),
-            "Tally 2 started: it got 0 retained messages, and 30 messages from the waiting session."
+            "Tally 2 started: it received 0 retained messages, and 30 messages from the queue of its session."
         );
     }
 }

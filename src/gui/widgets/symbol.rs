@@ -1,5 +1,6 @@
 //! Symbols that are drawn as shapes, because their sizes and directions vary. This file defines no colours.
 
+use super::tokens::radius;
 use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, Vec2, pos2, vec2};
 
 /// The symbol of a sensor's state, about `size` points high: a tick, a cross or an empty ring.
@@ -36,6 +37,16 @@ pub(crate) fn hatch(painter: &Painter, rect: Rect, colour: Color32) {
         painter.line_segment([pos2(x, rect.bottom()), pos2(x + rect.height(), rect.top())], stroke);
         x += 12.0;
     }
+}
+
+/// An outline around `rect`, with an exclamation mark on its upper right corner: what it shows is wrong.
+pub(crate) fn wrong(painter: &Painter, rect: Rect, fill: Color32, colour: Color32) {
+    painter.rect_stroke(rect, radius::S, Stroke::new(2.5, fill), egui::StrokeKind::Inside);
+    let centre = rect.right_top() + vec2(-2.0, 1.5);
+    painter.circle_filled(centre, 6.0, fill);
+    painter
+        .line_segment([centre - vec2(0.0, 3.8), centre + vec2(0.0, 1.0)], Stroke::new(1.8, colour));
+    painter.circle_filled(centre + vec2(0.0, 3.2), 1.1, colour);
 }
 
 /// An arrow from `from` to `to` with a filled head.

@@ -7,6 +7,8 @@ use egui::text::{LayoutJob, TextWrapping};
 use egui::{Align2, Color32, FontId, Galley, Painter, Pos2, Rect};
 use lucide_icons::Icon;
 
+pub(crate) use crate::text::capitalized;
+
 /// A line of text that is cut off after `width` points. It gets its colour when it is painted.
 pub(crate) fn line(painter: &Painter, text: &str, font: FontId, width: f32) -> Arc<Galley> {
     let whole = painter.layout_no_wrap(text.replace('\n', " "), font.clone(), Color32::PLACEHOLDER);
@@ -61,10 +63,13 @@ pub(crate) fn icon(painter: &Painter, centre: Pos2, icon: Icon, font: FontId, co
     painter.text(centre, Align2::CENTER_CENTER, icon.unicode(), font, colour);
 }
 
-/// The text with a capital at its beginning.
-pub(crate) fn capitalized(text: &str) -> String {
-    let mut chars = text.chars();
-    chars.next().map_or_else(String::new, |first| first.to_uppercase().chain(chars).collect())
+/// "43 s", "5 min", "3 h".
+pub(crate) fn duration(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        _ => format!("{} h", seconds / 3_600),
+    }
 }
 
 /// A count as a factor for a size.

@@ -83,6 +83,11 @@ impl Sizes {
         FontId::monospace(self.text - 1.0)
     }
 
+    /// The width of so many letters of code.
+    pub(crate) fn code_width(self, letters: usize) -> f32 {
+        super::text::times(letters) * self.code_font().size * 0.61
+    }
+
     pub(crate) fn icon_font(self) -> FontId {
         FontId::new(self.text + 2.0, icon_family())
     }
@@ -107,7 +112,9 @@ pub(crate) const OK: Color32 = rgb(0x004C_AF50);
 pub(crate) const KO: Color32 = rgb(0x00F4_5B50);
 /// A sensor whose state is unknown.
 pub(crate) const UNKNOWN: Color32 = rgb(0x00A8_AEB5);
-/// Text and symbols on the three colours above. White would have a contrast below 4 to 1.
+/// The outline of a tile that differs from its sensor.
+pub(crate) const WRONG: Color32 = rgb(0x00E8_8A00);
+/// Text and symbols on the colours above. White would have a contrast below 4 to 1.
 pub(crate) const ON_STATE: Color32 = rgb(0x0012_1518);
 
 /// The colours that differ between light and dark.

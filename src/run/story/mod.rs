@@ -2,15 +2,22 @@
 //!
 //! ```text
 //! System, steps ---> World ---> trace ---> scenes ---> Story ---> compared with another Story
+//!                     Snapshot ------> scenes ---> the Fate of one click
 //! ```
 
-mod scenes;
+mod fate;
+mod readers;
+mod scene;
+mod selection;
+mod teller;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use scenes::{Focus, HANDSHAKE, Place, Scene, Tone, payload_text};
+pub(crate) use fate::{Fate, Subject};
+pub(crate) use scene::{Caption, Place, Scene, Tone, payload_text};
+pub(crate) use teller::{Focus, HANDSHAKE, tell_part};
 
 use super::lesson::{SEED, SETTLE};
 use super::player::ScriptPlayer;
@@ -31,6 +38,9 @@ pub(crate) struct Story {
     /// Its steps are all commands with their times, so a timeline can repeat the run.
     pub system: Arc<System>,
     pub scenes: Vec<Scene>,
+    /// Those that decide its question, and those that stay on the map at its end.
+    pub played: Vec<Scene>,
+    pub result: Vec<Scene>,
     /// The first trace entry of the last act.
     pub since: u64,
     pub end: Snapshot,
@@ -60,15 +70,25 @@ impl Story {
         }
         world.run_until(world.now() + LAST_PACKETS);
         let end = world.snapshot();
-        let scenes = scenes::tell(&end, since, &done[first..], focus);
+        let scenes = teller::tell(&end, since, &done[first..], focus);
+        let played = selection::deciding(&scenes, focus, &end);
+        let result = selection::result(&played, focus);
         done.retain(|step| !step.action.is_wait());
-        Ok(Self { system: Arc::new(System { steps: done, ..system }), scenes, since, end, unmet })
+        Ok(Self {
+            system: Arc::new(System { steps: done, ..system }),
+            scenes,
+            played,
+            result,
+            since,
+            end,
+            unmet,
+        })
     }
 
     /// For each scene, whether the other story has none like it. The order does not count, because it depends on latencies.
     pub(crate) fn own_scenes(&self, other: &Self) -> Vec<bool> {
-        let mut others: Vec<_> = other.scenes.iter().map(Scene::sentence).collect();
-        let own = self.scenes.iter().map(Scene::sentence).map(|own| {
+        let mut others: Vec<_> = other.scenes.iter().map(Scene::identity).collect();
+        let own = self.scenes.iter().map(Scene::identity).map(|own| {
             others.iter().position(|other| *other == own).map(|at| others.remove(at)).is_none()
         });
         own.collect()
@@ -99,7 +119,7 @@ impl Story {
             let last = new.map(|message| format!("{} \"{}\"", message.topic, message.payload));
             let last = last
                 .reduce(|one, other| format!("{one} and {other}"))
-                .map_or("got nothing".to_owned(), |last| format!("got {last}"));
+                .map_or("received nothing".to_owned(), |last| format!("received {last}"));
             let sensors = program
                 .state
                 .sensors()

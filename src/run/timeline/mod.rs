@@ -172,7 +172,9 @@ impl Timeline {
     }
 
     pub fn snapshot(&mut self) -> Snapshot {
-        self.run.snapshot()
+        let mut snapshot = self.run.snapshot();
+        self.run.world().inspect(&mut snapshot);
+        snapshot
     }
 
     /// Goes one turn forward. Returns false if nothing more will happen.

@@ -53,6 +53,7 @@ use crate::mqtt::ClientId;
 use crate::net::{Clock, ConnectionCounter};
 use crate::system::{Command, HostName, NodeIndex, NodeName, System, Target};
 use crate::trace::{BridgeFacts, EntryHandler, Event};
+use crate::verdict::Breach;
 use crate::world::snapshot_sender::SnapshotSender;
 
 /// The time between two snapshots: windows paint again for each.
@@ -189,6 +190,8 @@ struct World {
     record: WorldRecord,
     /// The earliest time for the next preliminary verdict.
     judge_again: Duration,
+    /// What was found besides the packets at the last of these verdicts.
+    breaches: Vec<Breach>,
     program_path: PathBuf,
     /// Read only when they may have changed, not for each snapshot.
     archived_states: Vec<PathBuf>,
@@ -222,6 +225,7 @@ impl World {
             reports,
             record: WorldRecord::default(),
             judge_again: Duration::ZERO,
+            breaches: Vec::new(),
             program_path,
             archived_states: data.archived_states(),
             data,

@@ -17,7 +17,7 @@ use crate::trace::{CableEnds, Event};
 use crate::world::backend::WorldBackend;
 use crate::world::commands::watch_fuse;
 use crate::world::live::reports::WorldReport;
-use crate::world::snapshot::{CableView, Snapshot};
+use crate::world::snapshot::Snapshot;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 use crate::world::{cable_events, observed};
 
@@ -95,17 +95,23 @@ impl World {
         }
         let now = self.clock.now();
         // A new preliminary verdict is made at most every `JUDGE_EVERY`.
-        if self.record.is_verdict_stale() && now >= self.judge_again {
+        let is_due = self.record.is_verdict_stale() && now >= self.judge_again;
+        if is_due {
             // On a busy machine, packets are reported later.
             self.record.judge(now.saturating_sub(REPORT_DELAY));
             self.judge_again = now + JUDGE_EVERY;
         }
-        Snapshot {
+        let mut snapshot = Snapshot {
             epoch: self.epoch,
             data: self.data.folder().to_owned(),
             archived_states: self.archived_states.clone(),
             ..self.record.snapshot(&self.system, now, &hosts, self.cable_views())
+        };
+        if is_due {
+            self.breaches = self.record.inspect(&snapshot);
         }
+        snapshot.lab.breaches.clone_from(&self.breaches);
+        snapshot
     }
 
     async fn host_info(&mut self, host: usize) -> HostInfo {
@@ -182,7 +188,7 @@ impl World {
         }
     }
 
-    fn cable_views(&self) -> Vec<CableView> {
+    fn cable_views(&self) -> view::Cables {
         let cables = self.hosts.iter().flat_map(Host::cables).map(|named| {
             let (cable, held) = (named.cable.now(), named.cable.held());
             (&*named.cable_ends, cable, held.into_iter().collect())

@@ -3,7 +3,6 @@
 use super::world::{Node, NodeKind, World};
 use crate::broker::status::TopicTable;
 use crate::system::Role;
-use crate::world::snapshot::CableView;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 
 impl World {
@@ -46,7 +45,7 @@ impl World {
         HostInfo { power: hosts[host].power, disk, nodes }
     }
 
-    pub(super) fn cable_views(&self) -> Vec<CableView> {
+    pub(super) fn cable_views(&self) -> view::Cables {
         let connections = &self.sim.connections;
         let mut held = connections.held();
         let cables = self.wiring.cables.iter().flatten().map(|ends| {

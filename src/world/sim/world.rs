@@ -266,6 +266,11 @@ impl World {
         let hosts: Vec<_> = (0..self.hosts.len()).map(|host| self.host_info(host)).collect();
         self.world_record().snapshot(&self.system, self.now(), &hosts, self.cable_views())
     }
+
+    /// Adds to a snapshot of this world what a final verdict would find in it. Only the windows need that.
+    pub(crate) fn inspect(&self, snapshot: &mut Snapshot) {
+        snapshot.lab.breaches = self.world_record().inspect(snapshot);
+    }
 }
 
 /// The system with Twinboard's broker in the place of each mosquitto.

@@ -74,6 +74,23 @@ fn separate_windows(sway: &Sway) {
 
 #[test]
 #[ignore = "needs sway, grim and wtype"]
+fn the_windows_record_a_trace_and_a_capture() {
+    let (sway, folder) =
+        (Sway::start([1366, 768], FLOATING), tempfile::tempdir().expect("a folder"));
+    let [trace, capture] =
+        ["run.jsonl", "run.pcapng"].map(|name| folder.path().join(name).display().to_string());
+    let program =
+        start(&sway, &["dual-board", "--ports", "auto", "--trace", &trace, "--pcapng", &capture]);
+    wait_for_sensor(&sway, LAB, is_green);
+    quit(&sway, program);
+    for file in [trace, capture] {
+        let bytes = std::fs::read(&file).expect("a file");
+        assert!(String::from_utf8_lossy(&bytes).contains("sensors/all"), "{file}");
+    }
+}
+
+#[test]
+#[ignore = "needs sway, grim and wtype"]
 fn the_first_window_fills_the_screen() {
     for (size, scale, arguments) in [
         ([1366, 768], 1, &["dual-board", "--ports", "auto"][..]),

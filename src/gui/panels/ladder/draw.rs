@@ -103,16 +103,19 @@ impl<'a> Diagram<'a> {
         system: &System,
         (rect, left, fill): (Rect, f32, Color32),
         (time, entry): (&str, &Entry),
+        is_will: bool,
     ) {
         let (painter, palette, small) = (ui.painter(), theme::palette(ui), theme::sizes(ui).small);
-        let named =
-            |text: &str| names::in_text(system, &without_fence(&entry.event, text.to_owned()));
+        let will = if is_will { " (will message)" } else { "" };
+        let named = |text: &str| {
+            names::in_text(system, &without_fence(&entry.event, text.to_owned())) + will
+        };
         if self.list_width.is_some() {
             return draw_text_row(
                 ui,
                 rect,
                 time,
-                &super::text(system, &entry.event),
+                &(super::text(system, &entry.event) + will),
                 colour(palette, entry),
             );
         }

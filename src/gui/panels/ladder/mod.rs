@@ -41,6 +41,7 @@ use crate::system::{CableName, System};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, remark};
 use crate::verdict::ladder::Columns;
 use crate::world::Snapshot;
+use crate::world::wills::Wills;
 use lucide_icons::Icon;
 
 /// The number of bytes of a payload that are shown in the details.
@@ -278,6 +279,7 @@ impl LadderView {
         palette: &Palette,
         entries: &[&Arc<Entry>],
     ) -> Option<u64> {
+        let wills = Wills::of(snapshot);
         let (left, visible) = (ui.max_rect().left(), ui.clip_rect());
         let diagram = Diagram::new(&self.columns, visible.width());
         diagram.draw_columns(ui.painter(), left, palette.edge);
@@ -315,7 +317,13 @@ impl LadderView {
                 let bar = Rect::from_min_size(rect.min, vec2(3.0, self.row_height));
                 ui.painter().rect_filled(bar, 0.0, palette.accent);
             }
-            diagram.draw_row(ui, &snapshot.system, (rect, left, fill), (&time, entry));
+            diagram.draw_row(
+                ui,
+                &snapshot.system,
+                (rect, left, fill),
+                (&time, entry),
+                wills.has_entry(entry),
+            );
             if response.clicked() {
                 response.request_focus();
                 chosen = Some(entry.number);
@@ -384,8 +392,8 @@ fn show_details(
         ui.spacing_mut().item_spacing.y = 2.0;
         ui.add(Label::new(theme::bold(text(system, &entry.event))).wrap());
         let mut more = format!("{}, entry {}", clock.hms_milli(entry.at), entry.number);
-        if let Event::Packet(event) = &entry.event {
-            for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
+        if Wills::of(snapshot).has_entry(entry) { ui.add(Label::new("This is a will message: the broker published it for a client whose connection had ended without DISCONNECT.").wrap()); }
+if let Event::Packet(event) = &entry.event { for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
             {
                 show_field(ui, field);
             }

@@ -13,10 +13,12 @@ use crate::broker::topics::TopicState;
 use crate::gui::panels::ladder;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::{names, theme};
+use crate::mqtt::Topic;
 use crate::system::BridgeName;
 use crate::text::shortened;
 use crate::world::Snapshot;
 use crate::world::snapshot::BrokerView;
+use crate::world::wills::Wills;
 
 const CHART_WIDTH: f32 = 56.0;
 const PADDING: f32 = 4.0;
@@ -68,7 +70,11 @@ impl Cell {
                     .is_some_and(|others| !others.split_inclusive(", ").any(|other| other == part));
                 add(part, sizes.text, if differs { palette.bad } else { palette.text });
             }
-            add(&format!("\n{}", origin_text(snapshot, clock, own)), sizes.small, palette.weak);
+            add(
+                &format!("\n{}", origin_text(snapshot, clock, (&place.1, own))),
+                sizes.small,
+                palette.weak,
+            );
             numbers.extend(own.history.iter().filter_map(|payload| number(payload)));
         } else if other.is_some() {
             add("missing here", sizes.text, palette.bad);
@@ -126,7 +132,7 @@ pub(crate) fn queues(
 }
 
 /// "retained, QoS 2, 12:00:04 over bridge_to_broker1".
-fn origin_text(snapshot: &Snapshot, clock: Clock, state: &TopicState) -> String {
+fn origin_text(snapshot: &Snapshot, clock: Clock, (topic, state): (&Topic, &TopicState)) -> String {
     let last = &state.last;
     let (retained, older) = match &state.retained {
         Some(retained) if retained == last => ("retained", String::new()),
@@ -143,7 +149,9 @@ fn origin_text(snapshot: &Snapshot, clock: Clock, state: &TopicState) -> String 
             if snapshot.bridge(&BridgeName::new(&name)).is_some() { "over" } else { "from" }
         )
     });
-    format!("{retained}, {}, {at}{}{older}", last.qos, client.collect::<String>())
+    let is_will = last.at.is_some_and(|at| Wills::of(snapshot).has(at, topic, last.payload.len()));
+    let will = if is_will { "will message, " } else { "" };
+    format!("{will}{retained}, {}, {at}{}{older}", last.qos, client.collect::<String>())
 }
 
 /// The payload in one short line. A JSON object has no braces, and its keys have no quotes.

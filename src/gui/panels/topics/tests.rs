@@ -56,7 +56,7 @@ fn a_value_says_where_it_is_from_and_can_be_followed_and_deleted() {
         .click("card1_monitor", 1)
         .act("board1", Action::Restart);
     let mut app = TestApp::new(&lab.snapshot());
-    app.click("Give the tabs the whole window");
+    app.click_all(&["Topics", "Give the tabs the whole window"]);
     app.expect(&[
         "The brokers differ in 1 of 2 topics",
         "retained, QoS 2, read from disk, over bridge_to_broker1",
@@ -91,7 +91,7 @@ fn ten_thousand_topics_are_in_branches_and_can_be_filtered() {
     assert_eq!(rows(Choice { filter: "plant/+/part7".to_owned(), ..Choice::default() }), 1 + 100);
     assert_eq!(rows(Choice { only_differences: true, ..Choice::default() }), 0);
     let mut app = TestApp::new(&snapshot);
-    for button in ["Give the tabs the whole window", "plant/", "plant/line0/"] {
+    for button in ["Topics", "Give the tabs the whole window", "plant/", "plant/line0/"] {
         app.click(button);
     }
     app.expect(&["plant/line0/part1 at Board 1: 1"]);

@@ -1,0 +1,64 @@
+//! Gives the user a file: on the desktop in a folder, and in a browser as a download.
+
+use std::path::{Path, PathBuf};
+
+/// The user's folder for downloads, or else the one in which the program was started.
+pub(super) fn usual_folder() -> PathBuf {
+    let downloads =
+        std::env::home_dir().map(|home| home.join("Downloads")).filter(|own| own.is_dir());
+    downloads.or_else(|| std::env::current_dir().ok()).unwrap_or_default()
+}
+
+/// Writes a new file, and returns its name. If the name is taken, a number is added to `stem`.
+#[cfg(not(target_arch = "wasm32"))]
+pub(super) fn save(
+    folder: &Path,
+    (stem, extension): (&str, &str),
+    bytes: &[u8],
+) -> Result<String, String> {
+    use std::io::{ErrorKind, Write};
+
+    let failed =
+        |why| format!("{stem}.{extension} cannot be written to {}: {why}", folder.display());
+    std::fs::create_dir_all(folder).map_err(failed)?;
+    let mut number = 1;
+    loop {
+        let name = if number == 1 {
+            format!("{stem}.{extension}")
+        } else {
+            format!("{stem}-{number}.{extension}")
+        };
+        match std::fs::File::create_new(folder.join(&name)) {
+            Ok(mut file) => return file.write_all(bytes).map(|()| name).map_err(failed),
+            Err(why) if why.kind() == ErrorKind::AlreadyExists => number += 1,
+            Err(why) => return Err(failed(why)),
+        }
+    }
+}
+
+/// The browser chooses the folder, and makes the name unique.
+#[cfg(target_arch = "wasm32")]
+pub(super) fn save(
+    _: &Path,
+    (stem, extension): (&str, &str),
+    bytes: &[u8],
+) -> Result<String, String> {
+    use web_sys::js_sys::{Array, Uint8Array};
+    use web_sys::wasm_bindgen::{JsCast, JsValue};
+    use web_sys::{Blob, HtmlElement, Url};
+
+    let name = format!("{stem}.{extension}");
+    let download = || -> Result<(), JsValue> {
+        let document =
+            web_sys::window().and_then(|window| window.document()).ok_or("there is no page")?;
+        let blob = Blob::new_with_u8_array_sequence(&Array::of1(&Uint8Array::from(bytes)))?;
+        let (link, address) =
+            (document.create_element("a")?, Url::create_object_url_with_blob(&blob)?);
+        link.set_attribute("href", &address)?;
+        link.set_attribute("download", &name)?;
+        link.unchecked_into::<HtmlElement>().click();
+        Url::revoke_object_url(&address)
+    };
+    download().map_err(|why| format!("the browser did not take {name}: {why:?}"))?;
+    Ok(name)
+}

@@ -1,0 +1,217 @@
+//! The dialog that exports the run: its packets, a report, its messages, and a picture of the map.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crossbeam_channel::Receiver;
+use egui::{Align2, ColorImage, Rect, Ui, vec2};
+use lucide_icons::Icon;
+
+use super::download;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::tokens::{radius, space};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
+use crate::report::export;
+use crate::text::joined;
+use crate::world::Snapshot;
+
+/// The dialog has faded after this time, and a picture that has not come after the second one will not come; in seconds.
+const TIMES: (f64, f64) = (0.3, 10.0);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Capture,
+    Report,
+    Messages,
+    Picture,
+}
+
+const KINDS: [(Kind, Icon, &str, &str); 4] = [
+    (Kind::Capture, Icon::Network, "Wireshark capture", "pcapng"),
+    (Kind::Report, Icon::FileText, "Report", "html"),
+    (Kind::Messages, Icon::Table, "Messages as a table", "csv"),
+    (Kind::Picture, Icon::Image, "Picture of the map", "png"),
+];
+
+#[derive(Debug, Default)]
+pub(crate) struct Export {
+    is_open: bool,
+    folder: String,
+    error: Option<String>,
+    /// The names of the files that the last click has written.
+    saved: Vec<String>,
+    picture: Option<Picture>,
+}
+
+/// A picture that was asked for.
+#[derive(Debug)]
+struct Picture {
+    /// In the time of egui.
+    asked: f64,
+    /// The picture of the whole window, once it is ordered, and the part that is wanted.
+    ordered: Option<(Receiver<Arc<ColorImage>>, Rect)>,
+}
+
+impl Export {
+    pub(crate) fn open(&mut self) {
+        if self.folder.is_empty() && !IN_BROWSER {
+            self.folder = download::usual_folder().display().to_string();
+        }
+        (self.is_open, self.error) = (true, None);
+    }
+
+    /// Whether the map must be visible.
+    pub(crate) fn wants_picture(&self) -> bool {
+        self.picture.is_some()
+    }
+
+    /// Shows the dialog while it is open. Returns what was saved, or why a picture was not.
+    pub(crate) fn show(&mut self, ui: &Ui, snapshot: &Snapshot) -> Option<Result<String, String>> {
+        if self.is_open {
+            let shown = dialog::show(ui, "Export", dialog::SMALL, |ui| {
+                dialog::scrolled(ui, 0.0, |ui| self.content(ui, snapshot))
+            });
+            self.error = shown
+                .inner
+                .iter()
+                .try_for_each(|kind| self.save(ui, *kind, snapshot))
+                .err()
+                .or(self.error.take().filter(|_| shown.inner.is_empty()));
+            self.is_open = !shown.is_closed && (shown.inner.is_empty() || self.error.is_some());
+        }
+        if let Err(why) = self.receive_picture(ui, snapshot) {
+            self.picture = None;
+            return Some(Err(why));
+        }
+        (!self.is_open && self.picture.is_none() && !self.saved.is_empty()).then(|| {
+            let place = if IN_BROWSER {
+                "your downloads".to_owned()
+            } else {
+                self.folder().display().to_string()
+            };
+            Ok(format!("Saved {} in {place}.", joined(self.saved.drain(..), "and")))
+        })
+    }
+
+    fn folder(&self) -> PathBuf {
+        controls::typed_path(&self.folder)
+    }
+
+    /// Returns what the user wants to save.
+    fn content(&mut self, ui: &mut Ui, snapshot: &Snapshot) -> Vec<Kind> {
+        let mut chosen = Vec::new();
+        controls::remark(
+            ui,
+            format!(
+                "The files cover {}. The picture shows the present moment.",
+                export::coverage(snapshot)
+            ),
+        );
+        for (kind, icon, text, extension) in KINDS {
+            chosen.extend(
+                Button::item(text).icon(icon).remark(extension).clicked(ui).then_some(kind),
+            );
+        }
+        if !IN_BROWSER {
+            ui.horizontal(|ui| {
+                ui.label("Folder");
+                controls::field(
+                    ui,
+                    &mut self.folder,
+                    ui.available_width() - space::L,
+                    "",
+                    "Folder for the export",
+                );
+            });
+        }
+        if Button::primary("Export all four").icon(Icon::Download).clicked(ui) {
+            chosen = KINDS.map(|(kind, ..)| kind).into();
+        }
+        self.error.iter().for_each(|why| dialog::error(ui, why));
+        chosen
+    }
+
+    fn save(&mut self, ui: &Ui, kind: Kind, snapshot: &Snapshot) -> Result<(), String> {
+        let bytes = match kind {
+            Kind::Capture => export::capture(snapshot),
+            Kind::Report => export::report(snapshot).into_bytes(),
+            Kind::Messages => export::messages(snapshot).into_bytes(),
+            Kind::Picture => {
+                self.picture = Some(Picture { asked: ui.input(|input| input.time), ordered: None });
+                return Ok(());
+            }
+        };
+        self.write(kind, snapshot, &bytes)
+    }
+
+    fn write(&mut self, kind: Kind, snapshot: &Snapshot, bytes: &[u8]) -> Result<(), String> {
+        let extension = KINDS.iter().find(|own| own.0 == kind).map_or("", |own| own.3);
+        let name = snapshot.system.name.replace(|letter: char| !letter.is_alphanumeric(), "-");
+        self.saved.push(download::save(&self.folder(), (&name, extension), bytes)?);
+        Ok(())
+    }
+
+    /// If a picture is wanted, this writes its time on the map, and orders a picture of `rect`.
+    pub(crate) fn take_picture(&mut self, ui: &Ui, rect: Rect, snapshot: &Snapshot) {
+        let Some(picture) = &mut self.picture else { return };
+        let (palette, painter) = (theme::palette(ui), ui.painter());
+        let galley = text::line(
+            painter,
+            &export::moment(snapshot),
+            theme::sizes(ui).small_font(),
+            rect.width(),
+        );
+        let place = Align2::RIGHT_BOTTOM.anchor_size(rect.max - vec2(space::L, 1.0), galley.size());
+        painter.rect_filled(place.expand2(vec2(space::XS, 0.0)), radius::S, palette.window);
+        painter.galley(place.min, galley, palette.weak);
+        if picture.ordered.is_none() && ui.input(|input| input.time) > picture.asked + TIMES.0 {
+            let (sender, receiver) = crossbeam_channel::bounded(1);
+            // Nobody listens if the picture comes too late.
+            ui.ctx().request_screenshot(move |image| drop(sender.send(image)));
+            picture.ordered = Some((receiver, rect));
+        }
+    }
+
+    fn receive_picture(&mut self, ui: &Ui, snapshot: &Snapshot) -> Result<(), String> {
+        let Some(Picture { asked, ordered }) = &self.picture else { return Ok(()) };
+        ui.ctx().request_repaint();
+        match ordered.as_ref().and_then(|(receiver, rect)| Some((receiver.try_recv().ok()?, *rect)))
+        {
+            Some((image, rect)) => {
+                self.picture = None;
+                let bytes = encode(&image, rect * ui.pixels_per_point(), snapshot)
+                    .map_err(|why| format!("the picture cannot be encoded: {why}"))?;
+                self.write(Kind::Picture, snapshot, &bytes)
+            }
+            None if ui.input(|input| input.time) > asked + TIMES.1 => {
+                Err("the window gave no picture of itself".to_owned())
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// The pixels in `rect`, as a PNG file.
+fn encode(
+    image: &ColorImage,
+    rect: Rect,
+    snapshot: &Snapshot,
+) -> Result<Vec<u8>, png::EncodingError> {
+    let whole = Rect::from_min_size(
+        egui::Pos2::ZERO,
+        vec2(text::times(image.width()), text::times(image.height())),
+    );
+    let (image, mut bytes) = (image.region(&rect.intersect(whole), None), Vec::new());
+    let [width, height] = image.size.map(|pixels| u32::try_from(pixels).unwrap_or_default());
+    let mut encoder = png::Encoder::new(&mut bytes, width, height);
+    encoder.set_color(png::ColorType::Rgb);
+    encoder.set_compression(png::Compression::Fast);
+    encoder.add_itxt_chunk(
+        "Description".to_owned(),
+        format!("{} at {}", snapshot.system.title, export::moment(snapshot)),
+    )?;
+    let pixels: Vec<_> =
+        image.pixels.iter().flat_map(|pixel| [pixel.r(), pixel.g(), pixel.b()]).collect();
+    encoder.write_header()?.write_image_data(&pixels)?;
+    Ok(bytes)
+}

@@ -1,0 +1,162 @@
+//! Chooses the callouts of the map: what became of the last click, and why a tile is wrong.
+
+use std::time::Duration;
+
+use egui::Ui;
+use lucide_icons::Icon;
+
+use super::{Lab, Now};
+use crate::gui::map::{Callout, Request, Selection};
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::truth::{USUAL_DELAY, lasts};
+use crate::gui::widgets::{scene_text, text};
+use crate::program::Origin;
+use crate::run::story::{Fate, Subject, Tone};
+use crate::system::{CableName, NodeName};
+use crate::world::{Snapshot, truth};
+
+/// The trace is read again at most this often, in seconds.
+const READ_EVERY: f64 = 0.2;
+
+#[derive(Debug, Default)]
+pub(super) struct Fates {
+    /// The last click, and the sensor of the first wrong tile.
+    subjects: [Option<Subject>; 2],
+    known: Vec<Fate>,
+    /// The last trace entry and the number of held packets when the trace was read, and the time of that frame.
+    read: ((u64, usize), f64),
+    /// When that began whose callout the user has closed.
+    closed: Vec<Duration>,
+}
+
+impl Fates {
+    /// The sensor of the last click, or of a wrong tile.
+    pub(super) fn sensor(&self) -> Option<&Subject> {
+        self.subjects.iter().flatten().find(|own| matches!(own, Subject::Sensor(..)))
+    }
+
+    fn update(&mut self, ui: &Ui, Now { snapshot, outbox, .. }: Now<'_>) {
+        let sensors = snapshot
+            .programs()
+            .flat_map(|(_, own)| own.state.own_sensors.iter().map(move |sensor| (own, sensor)));
+        let clicks = sensors.filter_map(|(program, sensor)| match sensor.origin? {
+            (Origin::Clicked, at) => {
+                Some((at, Subject::Sensor(program.name.clone(), sensor.name.clone())))
+            }
+            _ => None,
+        });
+        let click = clicks.max_by_key(|(at, _)| *at).map(|(_, subject)| subject);
+        let click = outbox.publisher().clone().map(Subject::Message).or(click);
+        let tiles = truth::tiles(snapshot);
+        let wrong = tiles.iter().filter(|tile| tile.is_wrong());
+        let wrong = wrong
+            .map(|tile| Subject::Sensor(tile.owner.name.clone(), tile.truth.name.clone()))
+            .find(|own| Some(own) != click.as_ref());
+        let is_lasting = lasts(ui, ui.scope_id().with("wrong tile"), wrong.is_some(), USUAL_DELAY);
+        let subjects = [click, wrong.filter(|_| is_lasting)];
+        let (state, now) = (
+            (snapshot.entries.last_number(), snapshot.lab.held.len()),
+            ui.input(|input| input.time),
+        );
+        if subjects == self.subjects && state == self.read.0 {
+            return;
+        } else if subjects == self.subjects && now < self.read.1 + READ_EVERY {
+            return ui.ctx().request_repaint_after(Duration::from_secs_f64(READ_EVERY));
+        }
+        self.known =
+            subjects.iter().flatten().filter_map(|subject| Fate::of(snapshot, subject)).collect();
+        // One cause needs one callout.
+        self.known.dedup_by(|one, other| one.caption == other.caption);
+        self.closed.retain(|began| self.known.iter().any(|fate| fate.began == *began));
+        (self.subjects, self.read) = (subjects, (state, now));
+    }
+}
+
+impl Lab {
+    /// Gives the map its callouts.
+    pub(super) fn follow_fates(&mut self, ui: &Ui, now: Now<'_>) {
+        let Now { snapshot, clock, .. } = now;
+        self.fates.update(ui, now);
+        let last_command = snapshot.lab.history.last_command.as_ref().map(|entry| entry.at);
+        let mut callouts = Vec::new();
+        for index in 0..self.fates.subjects.len() {
+            let fate =
+                self.fates.known.get(index).filter(|fate| !self.fates.closed.contains(&fate.began));
+            let is_open = fate.is_some_and(|fate| fate.caption.tone != Tone::Delivered);
+            // Each message is on its way for a moment.
+            let is_lasting = lasts(ui, ui.scope_id().with(("fate", index)), is_open, USUAL_DELAY);
+            let Some(fate) = fate
+                .filter(|fate| if is_open { is_lasting } else { last_command <= Some(fate.since) })
+            else {
+                continue;
+            };
+            let mut callout = callout(snapshot, fate);
+            let waited = clock.now().saturating_sub(fate.since).as_secs();
+            if fate.caption.tone == Tone::Waits {
+                callout.title += &if waited > 0 {
+                    format!(", for {}", text::duration(waited))
+                } else {
+                    String::new()
+                };
+                if clock.is_real_time() {
+                    ui.ctx().request_repaint_after(Duration::from_secs(if waited < 120 {
+                        1
+                    } else {
+                        60
+                    }));
+                }
+            }
+            callouts.push(callout);
+        }
+        self.map.callouts = callouts;
+    }
+
+    /// Selects the part at which the state of a wrong tile was held up, and says why.
+    pub(super) fn show_wrong_tile(&mut self, ui: &Ui, snapshot: &Snapshot) {
+        self.fates.closed.clear();
+        let Some(fate) = self.fates.known.iter().find(|fate| fate.caption.tone != Tone::Delivered)
+        else {
+            return;
+        };
+        let Callout { place, title, text, .. } = callout(snapshot, fate);
+        self.line.explain(ui, format!("{title}."), text);
+        let node = NodeName::new(&place);
+        self.select(if snapshot.node(&node).is_some() {
+            Selection::Node(node)
+        } else {
+            Selection::Cable(CableName::new(&place))
+        });
+        (self.map.scrolls_to, self.covers_map, self.split.is_large) = (Some(place), false, false);
+    }
+
+    /// Carries out what a button on the map asks for.
+    pub(super) fn request(&mut self, ui: &Ui, request: Request, Now { outbox, .. }: Now<'_>) {
+        match self.map.carry_out(ui, request, outbox) {
+            Some(Request::Switch(bridge, index, switch)) => {
+                self.line.failure =
+                    self.rules.switch_rule(bridge.as_str(), (index, switch), outbox).err();
+            }
+            Some(Request::Close(began)) => self.fates.closed.push(began),
+            _ => {}
+        }
+        ui.ctx().request_repaint();
+    }
+}
+
+fn callout(snapshot: &Snapshot, fate: &Fate) -> Callout {
+    let (system, caption) = (&snapshot.system, &fate.caption);
+    let title = scene_text::title(system, &fate.subject, &caption.words);
+    let mut callout =
+        Callout::new(caption.place.id(), caption.tone, title, scene_text::why(system, caption));
+    callout.close = Some(Request::Close(fate.began));
+    match &fate.stalled {
+        Some(cable) => {
+            let hint = "End the connection once, so that a new one begins";
+            callout.with(
+                Button::new("Reconnect").icon(Icon::RefreshCw).hint(hint),
+                Request::Reconnect(cable.clone()),
+            )
+        }
+        None => callout,
+    }
+}

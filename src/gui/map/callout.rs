@@ -1,0 +1,167 @@
+//! A few sentences beside the card that they are about. A callout stands in the free room, so that it covers no text.
+
+use egui::text::LayoutJob;
+use egui::{Align2, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat, Vec2, pos2, vec2};
+use lucide_icons::Icon;
+
+use super::canvas::Canvas;
+use super::layout::Places;
+use super::{Cards, Request};
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::tokens::{radius, space};
+use crate::gui::widgets::{controls, scene_text};
+use crate::run::story::Tone;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Callout {
+    /// The id of the node or the cable that it is about; may be empty.
+    pub place: String,
+    pub tone: Tone,
+    /// The first words, which are bold.
+    pub title: String,
+    pub text: String,
+    pub buttons: Vec<(Button<'static>, Request)>,
+    /// What its button for closing asks for, if it has one.
+    pub close: Option<Request>,
+}
+
+impl Callout {
+    pub(crate) fn new(place: &str, tone: Tone, title: String, text: String) -> Self {
+        Self { place: place.to_owned(), tone, title, text, buttons: Vec::new(), close: None }
+    }
+
+    pub(crate) fn with(mut self, button: Button<'static>, request: Request) -> Self {
+        self.buttons.push((button, request));
+        self
+    }
+}
+
+impl Canvas<'_> {
+    /// Marks the card of a callout, and shows the callout in the nearest free room. Returns false if there is none.
+    pub(super) fn callout(&mut self, callout: &Callout, cards: &Cards, places: &Places) -> bool {
+        let (painter, sizes, (fill, colour)) = (
+            self.ui.painter(),
+            self.look.button_sizes(),
+            scene_text::tint(self.palette, callout.tone),
+        );
+        let card = find(cards, places, &callout.place);
+        if let Some(card) = card {
+            painter.rect_stroke(card, radius::M, Stroke::new(2.5, colour), StrokeKind::Inside);
+        }
+        let (view, padding) = (self.ui.clip_rect().shrink(space::XS), vec2(space::M, space::S));
+        let near = card.map_or(view.center_bottom(), |card| card.center());
+        let buttons: Vec<_> =
+            callout.buttons.iter().map(|(button, _)| button.clone().sized(sizes)).collect();
+        let row = vec2(
+            button::row_width(self.ui, &buttons),
+            buttons.first().map_or(0.0, |own| own.size(self.ui).y + space::XS),
+        );
+        let for_close = callout.close.as_ref().map_or(0.0, |_| sizes.target - space::S);
+        let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
+        let found =
+            [column, sizes.text * 16.0, 2.0 * column, view.width()].into_iter().find_map(|width| {
+                let mut job = LayoutJob::default();
+                job.append(
+                    &callout.title,
+                    0.0,
+                    TextFormat::simple(sizes.bold_font(), self.palette.text),
+                );
+                if !callout.text.is_empty() {
+                    job.append(
+                        &format!("\n{}", callout.text),
+                        0.0,
+                        TextFormat::simple(sizes.font(), self.palette.text),
+                    );
+                }
+                job.wrap.max_width = width.min(view.width()) - 2.0 * padding.x - for_close;
+                let galley = painter.layout_job(job);
+                let size = vec2((galley.size().x + for_close).max(row.x), galley.size().y + row.y)
+                    + 2.0 * padding;
+                let size = size.max(Vec2::splat(for_close + space::S)).ceil();
+                Some((
+                    free_place(places.cards().chain(self.taken.iter().copied()), view, size, near)?,
+                    galley,
+                ))
+            });
+        let Some((rect, galley)) = found else { return false };
+        let id = self.ui.scope_id().with(("callout", self.taken.len()));
+        self.taken.push(rect);
+        // A click on it is no click on the map.
+        self.ui.interact(rect, id, Sense::CLICK);
+        painter.rect(rect, radius::M, fill, Stroke::new(1.5, colour), StrokeKind::Inside);
+        painter.extend(
+            card.map(|card| Shape::convex_polygon(pointer(rect, card), colour, Stroke::NONE)),
+        );
+        let place = Rect::from_min_size(rect.min + padding, galley.size());
+        painter.galley(place.min, galley, self.palette.text);
+        let words = format!("{}. {}", callout.title, callout.text);
+        controls::name_painted(self.ui, id.with("text"), place, words.trim_end());
+        let below = rect.shrink2(padding).with_min_y(place.bottom() + space::XS);
+        let responses = button::row_at_right(self.ui, id.with(&callout.place), below, buttons);
+        let clicked =
+            callout.buttons.iter().zip(responses).find(|(_, response)| response.clicked());
+        self.request = clicked.map(|((_, request), _)| request.clone()).or(self.request.take());
+        if let Some(request) = &callout.close {
+            let corner = Align2::RIGHT_TOP
+                .anchor_size(rect.right_top() + vec2(-2.0, 2.0), Vec2::splat(sizes.target));
+            if Button::symbol(Icon::X, "Close the explanation")
+                .sized(sizes)
+                .show_at(self.ui, id.with("close"), corner)
+                .clicked()
+            {
+                self.request = Some(request.clone());
+            }
+        }
+        true
+    }
+}
+
+/// The corners of a small triangle on the edge of `rect` that faces `card`.
+fn pointer(rect: Rect, card: Rect) -> Vec<Pos2> {
+    let inner = rect.shrink(space::L.min(rect.height() / 2.0));
+    let near = inner.clamp(card.center());
+    let (base, outward) =
+        if card.bottom() <= rect.top() && card.x_range().intersects(inner.x_range()) {
+            (pos2(near.x, rect.top()), -Vec2::Y)
+        } else if card.top() >= rect.bottom() && card.x_range().intersects(inner.x_range()) {
+            (pos2(near.x, rect.bottom()), Vec2::Y)
+        } else if card.center().x < rect.center().x {
+            (pos2(rect.left(), near.y), -Vec2::X)
+        } else {
+            (pos2(rect.right(), near.y), Vec2::X)
+        };
+    let side = outward.rot90() * radius::S;
+    vec![base + side, base + outward * radius::S, base - side]
+}
+
+/// The place of this size in `view` that touches no card and is nearest to `near`.
+fn free_place(
+    cards: impl Iterator<Item = Rect> + Clone,
+    view: Rect,
+    size: Vec2,
+    near: Pos2,
+) -> Option<Rect> {
+    let cards = cards.filter(move |card| card.intersects(view)).map(|card| card.expand(space::S));
+    let wanted = near - size / 2.0;
+    let lefts = cards.clone().flat_map(|card| [card.left(), card.right(), card.left() - size.x]);
+    let tops = cards.clone().flat_map(|card| [card.bottom(), card.top() - size.y]);
+    let lefts = lefts.chain([wanted.x.min(view.right() - size.x).max(view.left())]);
+    let all = lefts.flat_map(|x| {
+        tops.clone().chain([wanted.y]).map(move |y| Rect::from_min_size(pos2(x, y), size))
+    });
+    let free = all.filter(|rect| {
+        view.contains_rect(*rect) && !cards.clone().any(|card| card.intersects(rect.shrink(0.5)))
+    });
+    let distance = |rect: &Rect| rect.distance_to_pos(near) + 0.1 * rect.center().distance(near);
+    free.min_by(|one, other| distance(one).total_cmp(&distance(other)))
+}
+
+/// The card of a node or of a cable. A node that has no card has the place of its board.
+pub(super) fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
+    let cable = cards.cables.iter().position(|cable| cable.id.as_str() == id);
+    let boards = || cards.boards.iter().zip(&places.boards);
+    let mut nodes = boards().flat_map(|(board, rect)| board.nodes(*rect, places.look));
+    let node = nodes.find(|(node, _)| node.id.as_str() == id).map(|(_, rect)| rect);
+    let board = || boards().find(|(board, _)| board.has_node(id)).map(|(_, rect)| *rect);
+    node.or(cable.map(|index| places.cables[index]).filter(Rect::is_positive)).or_else(board)
+}

@@ -1,0 +1,194 @@
+//! The packets that cables hold. Each stands on its line, where it can be read, released or dropped. In slow motion, it
+//! moves along the line and is released at the end.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use lucide_icons::Icon;
+
+use super::Request;
+use super::callout::Callout;
+use super::canvas::Canvas;
+use super::routes::Routes;
+use super::scene::DOT;
+use crate::cable::fault::{Drop, Hold};
+use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::names;
+use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::theme::packet_colour;
+use crate::mqtt::{Packet, PacketKind, QoS};
+use crate::run::story::{Tone, payload_text};
+use crate::system::{CableName, Command};
+use crate::text::{shortened, visible};
+use crate::trace::PacketEvent;
+use crate::world::Snapshot;
+
+/// How long a message, and any other packet, takes in slow motion; in seconds.
+const TAKES: (f32, f32) = (4.0, 1.0);
+/// A world has carried out a command after this time, in seconds.
+const ANSWER_TIME: f64 = 1.0;
+const MAX_PAYLOAD_CHARS: usize = 160;
+
+/// A held packet: its connection, its direction and its bytes.
+type Key = (u64, Direction, Bytes);
+
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    /// The cables in slow motion, each with the time at which the user asked for it.
+    slow: BTreeMap<CableName, f64>,
+    /// How far each packet has come, from 0 to 1, and when it was released.
+    progress: BTreeMap<Key, (f32, Option<f64>)>,
+    /// The packet that the user has clicked. It stands still, and so do all others.
+    chosen: Option<Key>,
+}
+
+fn key(packet: &PacketEvent) -> Key {
+    (packet.connection.number, packet.direction, packet.bytes.clone())
+}
+
+impl Held {
+    pub(super) fn slow_cables(&self) -> BTreeSet<CableName> {
+        self.slow.keys().cloned().collect()
+    }
+
+    pub(super) fn set_slow_motion(
+        &mut self,
+        cable: CableName,
+        is_on: bool,
+        now: f64,
+        outbox: &Outbox,
+    ) {
+        let hold = Fault::both(Hold::default());
+        let command = if is_on {
+            CableCommand::Set(hold)
+        } else {
+            CableCommand::Clear(hold.kind.name().to_owned())
+        };
+        outbox.send(Command::Cable { cable: cable.clone(), command });
+        self.slow.insert(cable, now);
+    }
+
+    pub(super) fn choose(&mut self, packet: &PacketEvent) {
+        self.chosen = Some(key(packet));
+    }
+
+    /// Moves and paints the packets. Returns the callout of the chosen one, or else of the first message.
+    pub(super) fn show(&mut self, canvas: &Canvas<'_>, routes: &Routes) -> Option<Callout> {
+        let (snapshot, (now, step)) =
+            (canvas.snapshot, canvas.ui.input(|input| (input.time, input.unstable_dt.min(0.25))));
+        let holding = snapshot.cables.iter().filter(|cable| cable.is_holding());
+        let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
+        self.slow.retain(|cable, asked| holding.contains(cable) || now <= *asked + ANSWER_TIME);
+        let packets: Vec<_> = snapshot
+            .lab
+            .held
+            .iter()
+            .filter(|own| holding.contains(&own.connection.cable))
+            .collect();
+        // An equal packet may follow the one that was released.
+        self.progress.retain(|known, (_, released)| {
+            packets.iter().any(|own| key(own) == *known)
+                && released.is_none_or(|at| now < at + ANSWER_TIME)
+        });
+        self.chosen.take_if(|chosen| !self.progress.contains_key(chosen));
+        let moves =
+            self.chosen.is_none() && snapshot.run_status.as_ref().is_none_or(|run| run.playing);
+        for packet in &packets {
+            let (cable, kind) = (&packet.connection.cable, packet.packet().map(Packet::kind));
+            let is_slow = self.slow.contains_key(cable);
+            let (done, released) = self
+                .progress
+                .entry(key(packet))
+                .or_insert((if is_slow { 0.0 } else { 0.25 }, None));
+            if is_slow && moves {
+                *done = (*done + step / if packet.message().is_some() { TAKES.0 } else { TAKES.1 })
+                    .min(1.0);
+                if *done >= 1.0 && released.is_none() {
+                    *released = Some(now);
+                    release(packet, canvas.outbox);
+                }
+                canvas.ui.ctx().request_repaint_after(Duration::from_millis(33));
+            }
+            let Some(route) = routes.get(cable) else { continue };
+            let at =
+                route.along(if packet.direction == Direction::In { 1.0 - *done } else { *done });
+            if canvas.packet(at, DOT, packet_colour(canvas.palette, kind), false) {
+                self.chosen = Some(key(packet));
+            }
+        }
+        let chosen = packets.iter().find(|own| Some(key(own)) == self.chosen);
+        let packet =
+            *chosen.or(packets.iter().find(|own| own.message().is_some())).or(packets.first())?;
+        Some(self.callout(snapshot, packet))
+    }
+
+    fn callout(&self, snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
+        let is_slow = self.slow.contains_key(&packet.connection.cable);
+        let (is_moving, boxed) = (is_slow && self.chosen.is_none(), || Box::new(packet.clone()));
+        let state =
+            if is_moving { "It is on its way." } else { "It is held until you release it." };
+        let mut callout = describe(snapshot, packet, &format!("{state} {}", if_dropped(packet)));
+        callout.tone = if is_moving { Tone::Normal } else { Tone::Waits };
+        let go = match (is_slow, is_moving) {
+            (true, true) => (Button::new("Hold").icon(Icon::Pause), Request::Choose(boxed())),
+            _ => (Button::new("Release").icon(Icon::Play), Request::Release(boxed())),
+        };
+        callout
+            .with(go.0.of("this packet"), go.1)
+            .with(Button::new("Drop").icon(Icon::Trash2).of("this packet"), Request::Drop(boxed()))
+    }
+}
+
+/// A callout with the content of a packet, and then `more`.
+pub(super) fn describe(snapshot: &Snapshot, packet: &PacketEvent, more: &str) -> Callout {
+    let [from, to] =
+        [packet.sender(), packet.receiver()].map(|end| names::endpoint(&snapshot.system, end));
+    let name = packet.packet().map_or("A packet", Packet::name);
+    let (title, payload) = match packet.message().zip(packet.topic()) {
+        Some((publish, topic)) => {
+            let (short, whole) =
+                (payload_text(&publish.payload), String::from_utf8_lossy(&publish.payload));
+            let payload = if short == whole {
+                String::new()
+            } else {
+                visible(shortened(&whole, MAX_PAYLOAD_CHARS)) + "\n"
+            };
+            (format!("{name} {topic} \"{short}\", {}", publish.qos), payload)
+        }
+        None => (name.to_owned(), String::new()),
+    };
+    Callout::new(
+        packet.connection.cable.as_str(),
+        Tone::Normal,
+        title,
+        format!("{payload}From {from} to {to}. {more}"),
+    )
+}
+
+fn if_dropped(packet: &PacketEvent) -> &'static str {
+    match packet.packet() {
+        Some(Packet::Publish(publish)) if publish.qos == QoS::AtMostOnce => {
+            "If you drop it, it is lost."
+        }
+        Some(Packet::Publish(_)) => "If you drop it, it is sent again only on a new connection.",
+        _ => "If you drop it, the exchange waits for a new connection.",
+    }
+}
+
+pub(super) fn release(packet: &PacketEvent, outbox: &Outbox) {
+    let command = CableCommand::Release { direction: Some(packet.direction), packets: 1 };
+    outbox.send(Command::Cable { cable: packet.connection.cable.clone(), command });
+}
+
+/// Lets the cable of a packet drop the next one of its kind and direction.
+pub(super) fn drop_next(packet: &PacketEvent, outbox: &Outbox) {
+    let selector =
+        PacketSelector::next_of(packet.packet().map_or(PacketKind::PUBLISH, Packet::kind));
+    let fault = Fault { direction: Some(packet.direction), ..Fault::both(Drop(selector)) };
+    outbox.send(Command::Cable {
+        cable: packet.connection.cable.clone(),
+        command: CableCommand::Set(fault),
+    });
+}

@@ -1,0 +1,145 @@
+//! One rule on the card of a bridge: its line of the config file, with switches for the direction and the QoS, and what
+//! it means.
+
+use egui::{Id, Rect, Vec2};
+use lucide_icons::Icon;
+
+use super::canvas::{Canvas, take_top};
+use super::look::{Detail, Look};
+use crate::gui::widgets::rule_switch::{self, Switch};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{controls, part_text, text};
+use crate::mqtt::{BridgeRule, Direction};
+
+/// The switches stand beside the topic if all of it fits there, or so many letters: on a large card, and on a compact one.
+const LETTERS: (usize, usize) = (28, 13);
+
+pub(super) struct ShownRule<'a> {
+    pub rule: &'a BridgeRule,
+    /// The titles of the board that has the bridge, and of the other one.
+    pub ends: [&'a str; 2],
+    /// From the first of these boards to the other one. Without it, the card does not tell where messages go.
+    pub direction: Option<Vec2>,
+    pub works: bool,
+}
+
+/// How the rules of one card are laid out.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RuleRow {
+    look: Look,
+    switches: Option<Switches>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Switches {
+    Beside,
+    Below,
+}
+
+impl RuleRow {
+    /// `rules` are those that the user can change.
+    pub(super) fn new(look: Look, width: f32, rules: &[BridgeRule]) -> Self {
+        let longest = rules
+            .iter()
+            .map(|rule| "topic ".len() + rule.pattern().chars().count())
+            .max()
+            .unwrap_or(0);
+        let letters = longest.min(if look.detail >= Detail::Brief { LETTERS.0 } else { LETTERS.1 });
+        let fits =
+            width >= rule_switch::width(look.sizes) + look.sizes.code_width(letters) + space::XS;
+        let switches = if fits { Switches::Beside } else { Switches::Below };
+        let has_room = width >= rule_switch::width(look.sizes);
+        Self { look, switches: (!rules.is_empty() && has_room).then_some(switches) }
+    }
+
+    pub(super) fn usual_height(look: Look) -> f32 {
+        Self { look, switches: None }.height()
+    }
+
+    pub(super) fn height(self) -> f32 {
+        let sizes = self.look.sizes;
+        let line = match self.switches {
+            None => sizes.line(),
+            Some(Switches::Beside) => sizes.target + 2.0,
+            Some(Switches::Below) => sizes.line() + sizes.target + 2.0,
+        };
+        line + if self.look.detail == Detail::Full { sizes.line() + space::S } else { 0.0 }
+    }
+
+    /// Shows a rule in `room`. Returns the switch that was clicked.
+    pub(super) fn show(
+        self,
+        canvas: &Canvas<'_>,
+        id: Id,
+        shown: &ShownRule<'_>,
+        mut room: Rect,
+    ) -> Option<Switch> {
+        let (sizes, palette, rule) = (self.look.sizes, canvas.palette, shown.rule);
+        let colour = if shown.works { palette.accent } else { palette.weak };
+        let with_arrow =
+            |room| shown.direction.map_or(room, |way| canvas.icon(room, arrow(rule, way), colour));
+        let is_full = self.look.detail == Detail::Full;
+        if is_full {
+            let gap = take_top(&mut room, space::S);
+            canvas.ui.painter().hline(gap.x_range(), gap.center().y, (1.0, palette.edge));
+        }
+        let is_beside = self.switches == Some(Switches::Beside);
+        let mut line =
+            take_top(&mut room, if is_beside { sizes.target + 2.0 } else { sizes.line() });
+        let switches = self.switches.map(|place| match place {
+            Switches::Below => take_top(&mut room, sizes.target + 2.0),
+            Switches::Beside => {
+                let place = line.with_min_x(line.right() - rule_switch::width(sizes));
+                line.max.x = place.left() - space::XS;
+                place
+            }
+        });
+        let (whole, topic) = (rule.to_string(), part_text::topics(rule));
+        let short = match (is_beside, rule.has_prefix()) {
+            (false, _) => whole.trim_start_matches("topic ").to_owned(),
+            (true, true) if !is_full => topic.join(" as "),
+            (true, _) => rule.pattern().to_owned(),
+        };
+        let texts = [format!("topic {short}"), short];
+        let has_arrow = !is_full && line.width() >= sizes.code_width(texts[1].chars().count() + 3);
+        controls::name_painted(canvas.ui, id, line, &whole);
+        canvas.text(
+            if has_arrow { with_arrow(line) } else { line },
+            &texts,
+            sizes.code_font(),
+            palette.text,
+        );
+        if is_full && shown.direction.is_some() {
+            let way = text::capitalized(&part_text::way(rule.direction(), shown.ends));
+            let renamed = format!("{} becomes {}", topic[0], topic[1]);
+            let texts = if rule.has_prefix() {
+                [format!("{way}: {renamed}"), renamed, format!("As {}", topic[1])]
+            } else {
+                let guarantee = part_text::guarantee(rule.qos());
+                [format!("{way}, {guarantee}"), way, guarantee.to_owned()]
+            };
+            canvas.remark(with_arrow(room), &texts, palette.weak);
+        }
+        let name = format!("{} on the map", rule.pattern());
+        rule_switch::show(
+            canvas.ui,
+            (id, switches?.shrink2(egui::vec2(0.0, 1.0)), sizes),
+            rule,
+            (shown.ends, &name),
+        )
+    }
+}
+
+/// The arrow of a rule, if `way` leads from the broker that has the bridge to the remote one.
+fn arrow(rule: &BridgeRule, way: Vec2) -> Icon {
+    let (way, is_both) =
+        (if rule.goes(Direction::Out) { way } else { -way }, rule.direction() == Direction::Both);
+    match (way.x.abs() > 1.0, is_both) {
+        (true, true) => Icon::ArrowLeftRight,
+        (false, true) => Icon::ArrowUpDown,
+        (true, false) if way.x > 0.0 => Icon::ArrowRight,
+        (true, false) => Icon::ArrowLeft,
+        (false, false) if way.y > 0.0 => Icon::ArrowDown,
+        (false, false) => Icon::ArrowUp,
+    }
+}

@@ -1,0 +1,192 @@
+//! The explanation of a mark of the timeline: what happened, what that means, and the messages that followed.
+
+use egui::{Label, RichText, ScrollArea, Ui};
+use lucide_icons::Icon;
+
+use crate::cable::{CableCommand, FaultKind};
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::event_text::EventText;
+use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{controls, names, scene_text, theme};
+use crate::program::SensorState;
+use crate::run::story::{Focus, Scene, tell_part};
+use crate::system::run_control::RunControl;
+use crate::system::{Action, Command};
+use crate::trace::Event;
+use crate::world::Snapshot;
+use crate::world::history::{Change, What};
+
+/// What follows a mark is read from at most so many entries, and so many of its scenes are listed.
+const MAX_ENTRIES: u64 = 2_000;
+const MAX_SCENES: usize = 20;
+/// The packet that brings a state is reported at most so many entries before the state.
+const BEFORE: u64 = 12;
+
+#[derive(Debug)]
+pub(super) struct Explanation {
+    /// The name of its lane.
+    lane: String,
+    pub change: Change,
+    scenes: Vec<Scene>,
+    /// The last entry that was read for the scenes.
+    read: Option<u64>,
+}
+
+/// What the user has clicked.
+pub(super) enum Choice {
+    Close,
+    /// The earlier or the later mark of the same lane.
+    Step(isize),
+    Packet(u64),
+}
+
+impl Explanation {
+    pub(super) fn new(lane: String, change: Change) -> Self {
+        Self { lane, change, scenes: Vec::new(), read: None }
+    }
+
+    pub(super) fn is_of(&self, lane: &str) -> bool {
+        self.lane == lane
+    }
+
+    /// The entries from the mark to the next command.
+    fn numbers(&self, snapshot: &Snapshot) -> std::ops::Range<u64> {
+        let number = self.change.number;
+        let next = snapshot
+            .lab
+            .history
+            .commands()
+            .into_iter()
+            .map(|entry| entry.number)
+            .find(|own| *own > number);
+        let first =
+            if self.change.command().is_some() { number } else { number.saturating_sub(BEFORE) };
+        first
+            ..next
+                .unwrap_or(u64::MAX)
+                .min(number + MAX_ENTRIES)
+                .min(snapshot.entries.last_number() + 1)
+    }
+
+    pub(super) fn show(
+        &mut self,
+        ui: &mut Ui,
+        (snapshot, clock): (&Snapshot, Clock),
+        outbox: &Outbox,
+    ) -> Option<Choice> {
+        let (numbers, at, system) = (self.numbers(snapshot), self.change.at, &snapshot.system);
+        let is_kept = snapshot.entries.get(self.change.number).is_some();
+        let begin = at.saturating_sub(std::time::Duration::from_millis(5));
+        if self.read.replace(numbers.end) != Some(numbers.end) && is_kept {
+            self.scenes = tell_part(snapshot, numbers.clone(), begin, &Focus::default());
+        }
+        let mut packets = snapshot.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end).filter(|entry| {
+            entry.at >= begin && matches!(&entry.event, Event::Packet(own) if own.packet().is_some_and(|own| !own.kind().is_ping()))
+        });
+        let (packet, mut choice) =
+            (packets.next().filter(|_| is_kept).map(|entry| entry.number), None);
+        ui.horizontal_wrapped(|ui| {
+            ui.spacing_mut().item_spacing.x = space::XS;
+            let buttons = [
+                (Button::symbol(Icon::X, "Close the mark"), Choice::Close),
+                (Button::symbol(Icon::ChevronLeft, "Earlier mark"), Choice::Step(-1)),
+                (Button::symbol(Icon::ChevronRight, "Later mark"), Choice::Step(1)),
+                (
+                    Button::new("Show its packets").enabled(packet.is_some()),
+                    Choice::Packet(packet.unwrap_or_default()),
+                ),
+            ];
+            for (button, own) in buttons {
+                choice = button.clicked(ui).then_some(own).or(choice.take());
+            }
+            if snapshot.run_status.is_some()
+                && Button::quiet("Go there").icon(Icon::History).clicked(ui)
+            {
+                outbox.send(Command::RunControl(RunControl::Pause));
+                outbox.send(Command::RunControl(RunControl::Jump(at)));
+            }
+        });
+        let area = ScrollArea::vertical()
+            .id_salt(self.change.number)
+            .auto_shrink(false)
+            .min_scrolled_height(0.0);
+        area.show(ui, |ui| {
+            ui.spacing_mut().item_spacing.y = space::XS;
+            ui.add(
+                Label::new(theme::bold(format!("{} {}", clock.hms(at), self.title(snapshot))))
+                    .wrap(),
+            );
+            if let Some(meaning) = self.change.command().and_then(|event| meaning(snapshot, event))
+            {
+                ui.add(Label::new(meaning).wrap());
+            }
+            for scene in self.scenes.iter().take(MAX_SCENES) {
+                let (_, colour) = scene_text::tint(theme::palette(ui), scene.caption.tone);
+                ui.add(
+                    Label::new(RichText::new(scene_text::sentence(system, scene)).color(colour))
+                        .wrap(),
+                );
+            }
+            if !is_kept && self.scenes.is_empty() {
+                controls::remark(ui, "Its packets are no longer kept.");
+            }
+        });
+        choice
+    }
+
+    fn title(&self, snapshot: &Snapshot) -> String {
+        let lane = &self.lane;
+        match &self.change.what {
+            What::Command(entry) => {
+                let EventText { subject, text, .. } = EventText::of(snapshot, &entry.event);
+                format!("{subject}: {text}")
+            }
+            What::Value(state, text) => {
+                let sensor =
+                    SensorState { state: *state, text: text.clone(), ..SensorState::default() };
+                format!("{lane} becomes {}", sensor.words())
+            }
+            What::Problem(words) => format!("{lane}: {}", names::in_text(&snapshot.system, words)),
+            What::Connected | What::Disconnected => lane.clone(),
+        }
+    }
+}
+
+/// What a command means for messages and states.
+fn meaning(snapshot: &Snapshot, event: &Event) -> Option<&'static str> {
+    let is_broker = |node| snapshot.system.find(node).is_some_and(|own| own.as_broker().is_some());
+    Some(match event {
+        Event::Cable { command: CableCommand::Set(fault), .. } => match fault.kind {
+            FaultKind::Cut(_) => {
+                "The connection ends. A persistent session queues messages with QoS 1 and 2 until the cable is mended."
+            }
+            FaultKind::Silent(_) => {
+                "No packet passes. Each end notices that only when its keep-alive time is over."
+            }
+            FaultKind::Hold(_) => "Each packet waits on the cable until it is released.",
+            FaultKind::Drop(_) => {
+                "MQTT sends a dropped packet again only on a new connection, and never with QoS 0."
+            }
+            _ => return None,
+        },
+        Event::Cable { command: CableCommand::Mend | CableCommand::Reset, .. } => {
+            "On the next connection, a persistent session delivers what was queued or not acknowledged."
+        }
+        Event::Node { node, action: Action::Start | Action::Restart } if is_broker(node) => {
+            "With persistence, the broker restores its retained messages and sessions from its disk."
+        }
+        Event::Node { action: Action::Start | Action::Restart, .. } => {
+            "The program knows nothing from before. It receives retained messages, and what is queued in its session."
+        }
+        Event::Node { action: Action::Kill, .. } | Event::Power { on: false, .. } => {
+            "Everything in memory is lost, and no connection is closed properly. Only what is on the disk remains."
+        }
+        Event::Node { action: Action::Stop, .. } => "It closes its connections properly, and ends.",
+        Event::Power { on: true, .. } => {
+            "The broker restores what is on its disk, and the programs restore their states from it."
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,303 @@
+//! The timeline: a lane for each sensor, tile, bridge, broker and program. A click on a mark explains it. In simulated
+//! time, a click anywhere else goes to that moment.
+
+mod draw;
+mod explanation;
+mod lanes;
+
+use std::time::Duration;
+
+use egui::{
+    Align2, CursorIcon, Rangef, Rect, Response, Role, ScrollArea, Sense, Stroke, Ui, WidgetInfo,
+    pos2, vec2,
+};
+
+use self::draw::{Axis, Canvas};
+use self::explanation::{Choice, Explanation};
+use self::lanes::Source;
+use crate::gui::widgets::button;
+use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{controls, text, theme};
+use crate::run::story::Subject;
+use crate::system::Command;
+use crate::system::run_control::RunControl;
+use crate::world::Snapshot;
+use crate::world::history::Change;
+
+/// How much time the timeline shows. Without a length, that is all of the run.
+const LENGTHS: [(Option<Duration>, &str); 3] = [
+    (Some(Duration::from_mins(1)), "1 min"),
+    (Some(Duration::from_mins(10)), "10 min"),
+    (None, "All"),
+];
+/// The width of the titles, of the room for the last value of a chart, and of an explanation; in points.
+const TITLES: f32 = 200.0;
+const LAST_VALUE: f32 = 56.0;
+const EXPLANATION: f32 = 420.0;
+/// How near to a mark a click must be, in points.
+const REACH: f32 = 14.0;
+
+#[derive(Debug, Default)]
+pub(crate) struct Timeline {
+    /// The index in [`LENGTHS`].
+    length: usize,
+    explanation: Option<Explanation>,
+    /// The sensor whose lanes are at the top.
+    focus: Option<Subject>,
+    /// The end of the axis in the last frame. It stays there while the user goes back in simulated time.
+    end: Duration,
+}
+
+/// What all lanes get in one frame.
+#[derive(Clone, Copy)]
+struct Frame<'a> {
+    snapshot: &'a Snapshot,
+    outbox: &'a Outbox,
+    axis: Axis,
+    now: Duration,
+}
+
+impl Timeline {
+    /// Shows the timeline in all of `ui`. Returns the entry of a packet that the user wants to see.
+    pub(crate) fn show(
+        &mut self,
+        ui: &mut Ui,
+        (snapshot, clock): (&Snapshot, Clock),
+        focus: Option<&Subject>,
+        outbox: &Outbox,
+    ) -> Option<u64> {
+        self.focus = focus.cloned().or(self.focus.take());
+        let start = snapshot.lab.history.start.unwrap_or_default();
+        self.explanation.take_if(|own| own.change.number < start.0 || own.change.at > snapshot.now);
+        let (sources, mut all) =
+            (lanes::sources(snapshot, self.focus.as_ref()), ui.available_rect_before_wrap());
+        let mut packet = None;
+        if let Some(explanation) = &mut self.explanation {
+            let place = all.with_min_x(if all.width() < 2.0 * EXPLANATION {
+                all.left()
+            } else {
+                all.right() - EXPLANATION
+            });
+            all.max.x = place.left() - space::L;
+            match controls::show_in(ui, "mark", place, |ui| {
+                explanation.show(ui, (snapshot, clock), outbox)
+            }) {
+                None => {}
+                Some(Choice::Close) => self.explanation = None,
+                Some(Choice::Packet(number)) => packet = Some(number),
+                Some(Choice::Step(step)) => {
+                    self.explanation =
+                        self.neighbour(snapshot, &sources, step).or(self.explanation.take());
+                }
+            }
+        }
+        if all.is_positive() {
+            controls::show_in(ui, "lanes", all, |ui| {
+                self.show_lanes(ui, (snapshot, clock), &sources, outbox);
+            });
+        }
+        packet
+    }
+
+    /// The explanation of the earlier or the later mark of the same lane.
+    fn neighbour(
+        &self,
+        snapshot: &Snapshot,
+        sources: &[Source<'_>],
+        step: isize,
+    ) -> Option<Explanation> {
+        let shown = self.explanation.as_ref()?;
+        let source = sources.iter().find(|own| shown.is_of(&own.name(snapshot)))?;
+        let marks = source.marks(snapshot);
+        let index = marks
+            .iter()
+            .position(|own| own.number == shown.change.number)?
+            .checked_add_signed(step)?;
+        Some(Explanation::new(source.name(snapshot), Change::clone(marks.get(index)?)))
+    }
+
+    fn axis(&mut self, snapshot: &Snapshot, now: Duration, range: Rangef) -> Axis {
+        let start = snapshot.lab.history.start.map_or(now, |(_, at)| at);
+        let known = snapshot.run_status.as_ref().map_or(now, |run| run.known_until.max(now));
+        let length = LENGTHS[self.length]
+            .0
+            .unwrap_or(known.saturating_sub(start))
+            .max(Duration::from_secs(1));
+        let is_visible = (self.end.saturating_sub(length)..=self.end).contains(&now);
+        self.end = match (now < known, is_visible) {
+            (false, _) => now,
+            (true, true) => self.end.min(known),
+            (true, false) => (now + length / 2).min(known),
+        }
+        .max(start + length);
+        Axis { from: self.end.saturating_sub(length), length, range }
+    }
+
+    fn show_lanes(
+        &mut self,
+        ui: &mut Ui,
+        (snapshot, clock): (&Snapshot, Clock),
+        sources: &[Source<'_>],
+        outbox: &Outbox,
+    ) {
+        let (all, sizes, now) = (ui.available_rect_before_wrap(), theme::sizes(ui), clock.now());
+        // On a phone, the title of a lane is above it.
+        let titles = if all.width() < NARROW { 0.0 } else { TITLES };
+        let has_charts = snapshot.programs().any(|(_, own)| {
+            !own.state.shown.points.is_empty() || own.state.sensors().any(|own| own.text.is_some())
+        });
+        let range = Rangef::new(
+            all.left() + titles,
+            all.right() - if has_charts { LAST_VALUE } else { space::M },
+        );
+        ui.spacing_mut().item_spacing.y = 0.0;
+        let lengths = LENGTHS.iter().enumerate().map(|(index, (_, words))| (index, *words));
+        let choices =
+            ui.horizontal(|ui| button::choices(ui, &mut self.length, lengths)).response.rect;
+        let frame = Frame { snapshot, outbox, axis: self.axis(snapshot, now, range), now };
+        let place = if titles > 0.0 {
+            choices
+        } else {
+            ui.allocate_space(vec2(all.width(), sizes.target)).1
+        };
+        show_axis(ui, frame, clock, Rect::from_x_y_ranges(range, place.y_range()));
+        let area = ScrollArea::vertical()
+            .id_salt(("lanes", &self.focus))
+            .auto_shrink(false)
+            .min_scrolled_height(0.0);
+        let height =
+            if titles > 0.0 { sizes.target } else { sizes.target.max(sizes.line() + space::XL) };
+        area.show_rows(ui, height, sources.len(), |ui, rows| {
+            for index in rows {
+                let (_, row) = ui.allocate_space(vec2(ui.available_width(), height));
+                self.show_lane(ui, frame, (index, sources[index]), row);
+            }
+        });
+    }
+
+    fn show_lane(
+        &mut self,
+        ui: &Ui,
+        frame: Frame<'_>,
+        (index, source): (usize, Source<'_>),
+        row: Rect,
+    ) {
+        let Frame { snapshot, axis, now, .. } = frame;
+        let (palette, sizes, name) = (theme::palette(ui), theme::sizes(ui), source.name(snapshot));
+        let (title, lane) = if axis.range.min > row.left() {
+            row.split_left_right_at_x(axis.range.min)
+        } else {
+            row.split_top_bottom_at_y(row.top() + sizes.line())
+        };
+        show_title(ui, title, source.title(snapshot));
+        for at in axis.ticks(tick_gap(ui)) {
+            ui.painter().vline(axis.x(at), lane.y_range(), (1.0, palette.edge));
+        }
+        let (canvas, spans) = (Canvas::new(ui, axis, lane), source.spans(snapshot, now));
+        canvas.spans(&spans, matches!(source, Source::Truth(..)));
+        if let Source::Numbers(program) = source {
+            canvas.numbers(&program.state.shown.points, now);
+        }
+        let mut marks = source.marks(snapshot);
+        marks.retain(|mark| axis.contains(mark.at));
+        let chosen =
+            self.explanation.as_ref().filter(|own| own.is_of(&name)).map(|own| own.change.number);
+        for mark in &marks {
+            canvas.mark(mark, chosen == Some(mark.number));
+        }
+        if snapshot.run_status.is_some() {
+            ui.painter().vline(axis.x(now), lane.y_range(), Stroke::new(1.5, palette.accent));
+        }
+        let response = ui.interact(row, ui.scope_id().with(index), Sense::click());
+        let state = spans
+            .iter()
+            .rfind(|span| span.to >= now && !span.text.is_empty())
+            .map(|span| format!(": {}", span.text));
+        response.widget_info(|| {
+            WidgetInfo::labeled(
+                Role::Button,
+                true,
+                format!("Timeline of {name}{}", state.as_deref().unwrap_or_default()),
+            )
+        });
+        let near = |x: f32| {
+            let distance = |mark: &Change| (axis.x(mark.at) - x).abs();
+            marks
+                .iter()
+                .filter(|own| distance(own) <= REACH)
+                .min_by(|one, other| distance(one).total_cmp(&distance(other)))
+        };
+        if response.hover_pos().is_some_and(|at| near(at.x).is_some()) {
+            ui.ctx().set_cursor_icon(CursorIcon::PointingHand);
+        }
+        if !response.clicked() {
+            return;
+        }
+        let pointer =
+            response.interact_pointer_pos().map(|at| at.x).filter(|x| *x >= axis.range.min - REACH);
+        let earlier = |x: f32| {
+            marks.iter().rfind(|own| axis.x(own.at) <= x).filter(|_| snapshot.run_status.is_none())
+        };
+        match pointer.map_or(marks.last(), |x| near(x).or_else(|| earlier(x))) {
+            Some(mark) => self.explanation = Some(Explanation::new(name, Change::clone(mark))),
+            None => jump(frame, &response),
+        }
+    }
+}
+
+fn tick_gap(ui: &Ui) -> f32 {
+    theme::sizes(ui).small * 7.0
+}
+
+fn show_title(ui: &Ui, room: Rect, (title, words): (String, String)) {
+    let (painter, palette, sizes) = (ui.painter(), theme::palette(ui), theme::sizes(ui));
+    let galley = text::line(painter, &title, sizes.bold_font(), room.width() - space::S);
+    let used = text::put(painter, room.left_center(), Align2::LEFT_CENTER, galley, palette.text);
+    let left = (used.right() + space::S).max(room.left() + sizes.text * 4.8);
+    if let Some(galley) =
+        text::fitting(painter, &[words], &sizes.small_font(), room.right() - left - space::XS)
+    {
+        text::put(painter, pos2(left, room.center().y), Align2::LEFT_CENTER, galley, palette.weak);
+    }
+}
+
+/// Shows the times in `rect`. In simulated time, the user can drag the present moment along them.
+fn show_axis(ui: &Ui, frame: Frame<'_>, clock: Clock, rect: Rect) {
+    let (painter, palette, axis) = (ui.painter(), theme::palette(ui), frame.axis);
+    for at in axis.ticks(tick_gap(ui)) {
+        let words =
+            if clock.is_real_time() { clock.hms(at) } else { format!("{} s", at.as_secs()) };
+        let galley = text::line(painter, &words, theme::sizes(ui).small_font(), f32::INFINITY);
+        let half = galley.size().x / 2.0;
+        let x = axis.x(at).max(rect.left() + half).min(rect.right() - half);
+        text::put(painter, pos2(x, rect.center().y), Align2::CENTER_CENTER, galley, palette.weak);
+    }
+    if frame.snapshot.run_status.is_some() {
+        painter.circle_filled(
+            pos2(axis.x(frame.now), rect.bottom() - space::XS),
+            space::XS,
+            palette.accent,
+        );
+        let response = ui.interact(rect, ui.scope_id().with("axis"), Sense::CLICK | Sense::DRAG);
+        let response = response
+            .on_hover_cursor(CursorIcon::ResizeHorizontal)
+            .on_hover_text("Click or drag to go to this time");
+        if response.clicked() || response.dragged() {
+            jump(frame, &response);
+        }
+    }
+}
+
+/// Takes a simulated run to the time under the pointer, and pauses it there.
+fn jump(Frame { snapshot, outbox, axis, .. }: Frame<'_>, response: &Response) {
+    if let Some((run, pointer)) = snapshot.run_status.as_ref().zip(response.interact_pointer_pos())
+    {
+        if run.playing {
+            outbox.send(Command::RunControl(RunControl::Pause));
+        }
+        outbox
+            .send(Command::RunControl(RunControl::Jump(axis.time(pointer.x).min(run.known_until))));
+    }
+}

@@ -1,0 +1,330 @@
+//! A teacher's demo with the dual board: after each click, the header and the map say what became of it.
+
+use egui::Key;
+
+use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
+use crate::world::truth;
+
+const RIGHT: &str = "The displays show the truth";
+
+pub(super) fn lab() -> TestApp {
+    let mut app = TestApp::playing("dual-board", LAPTOP);
+    wait(&mut app, 3);
+    app.expect(&[RIGHT]);
+    app
+}
+
+/// Lets so many seconds of simulated time pass. No tile may stay wrong under a green header meanwhile.
+pub(super) fn wait(app: &mut TestApp, seconds: usize) {
+    let mut frames = 0;
+    for _ in 0..10 * seconds {
+        app.frames(1);
+        let is_wrong = truth::tiles(&app.snapshot()).iter().any(truth::Tile::is_wrong);
+        frames =
+            if is_wrong && app.harness.state().lab.verdict.text == RIGHT { frames + 1 } else { 0 };
+        assert!(frames < 3, "a wrong tile under a green header");
+    }
+}
+
+pub(super) fn click_sensor(app: &mut TestApp, number: u8) {
+    app.show_map();
+    app.click(&format!("Click sensor {number} of *"));
+    wait(app, 1);
+}
+
+fn conf(app: &mut TestApp) -> String {
+    app.harness.state().lab.rules.folder().expect("files").0.files["board2.conf"].clone()
+}
+
+#[test]
+fn a_click_is_delivered() {
+    let mut app = lab();
+    click_sensor(&mut app, 2);
+    app.expect(&[RIGHT, "Sensor 2 = KO: delivered to Card 2 monitor and Global display. It took"]);
+    app.click("Close the explanation");
+    assert!(!app.shows_part("delivered to"));
+}
+
+#[test]
+fn a_wrong_direction_is_named_and_undone() {
+    let mut app = lab();
+    app.click("Direction out for sensors/card1 on the map");
+    assert!(conf(&mut app).contains("\ntopic sensors/card1 out 2\n"));
+    click_sensor(&mut app, 2);
+    app.expect(&[
+        "The displays show wrong states",
+        "Global display shows sensor 2 as unknown; wrong, the sensor is KO",
+        "Sensor 2 = KO: not forwarded by the bridge. No rule matches it in this direction. Add a rule such as \"topic sensors/card1 in 2\" to board2.conf.",
+    ]);
+    app.click("The displays show wrong states");
+    app.expect(&["Rules in Board 2's board2.conf"]);
+    app.choose("Undo");
+    wait(&mut app, 1);
+    assert!(conf(&mut app).contains("\ntopic sensors/card1 in 2\n"));
+    app.expect(&[RIGHT, "Sensor 2 = KO: delivered"]);
+}
+
+#[test]
+fn two_quick_clicks_change_one_rule() {
+    let mut app = lab();
+    for name in ["Direction both for sensors/all on the map", "QoS 1 for sensors/all on the map"] {
+        app.target(name).click();
+    }
+    app.frames(8);
+    let rules: Vec<_> = conf(&mut app)
+        .lines()
+        .filter(|line| line.starts_with("topic "))
+        .map(str::to_owned)
+        .collect();
+    assert_eq!(rules, ["topic sensors/card1 in 2", "topic sensors/all both 1"]);
+}
+
+#[test]
+fn a_queued_state_says_how_long_it_took() {
+    let mut app = lab();
+    app.click("Cut cable bridge_to_broker1");
+    click_sensor(&mut app, 2);
+    wait(&mut app, 4);
+    app.expect(&[
+        "The displays are behind: 1 message is queued",
+        "Sensor 2 = KO: queued at Board 1's broker, for 5 s.",
+    ]);
+    let window = TestApp::window(&app.snapshot(), "global_display", LAPTOP);
+    assert_eq!(
+        window.names().iter().filter(|name| name.contains("wrong, the sensor is KO")).count(),
+        1
+    );
+    app.click("Mend cable bridge_to_broker1");
+    wait(&mut app, 10);
+    app.expect(&[
+        RIGHT,
+        "delivered to Card 2 monitor and Global display. It was queued at Board 1's broker for",
+    ]);
+    let names = TestApp::window(&app.snapshot(), "global_display", LAPTOP).names();
+    assert!(
+        names
+            .iter()
+            .any(|name| name.starts_with("Sensor 2: KO, arrived ") && name.ends_with(" s late")),
+        "{names:?}"
+    );
+}
+
+#[test]
+fn a_lower_qos_and_a_clean_session_queue_nothing() {
+    for (change, expected) in [
+        (
+            "QoS 0 for sensors/card1",
+            "Sensor 2 = KO: dropped by Board 1's broker. A broker does not queue QoS 0 messages, and the bridge is offline.",
+        ),
+        (
+            "Persistent session",
+            "The broker queues nothing for the bridge, which is offline and has a clean session.",
+        ),
+    ] {
+        let mut app = lab();
+        app.click_all(&["Settings of bridge_to_broker1", change, "Cut cable bridge_to_broker1"]);
+        click_sensor(&mut app, 2);
+        app.expect(&["The displays are behind", expected]);
+    }
+}
+
+#[test]
+fn a_prefix_renames_the_message_so_that_nobody_subscribes() {
+    let mut app = lab();
+    app.click("Settings of bridge_to_broker1");
+    app.write("Prefix at Board 2 for sensors/card1", "site");
+    app.press(Key::Enter);
+    assert!(conf(&mut app).contains("\ntopic sensors/card1 in 2 site/ \"\"\n"));
+    click_sensor(&mut app, 2);
+    app.expect(&[
+        "changed sensors/card1 to site/sensors/card1, and no client subscribes to that topic.",
+    ]);
+}
+
+#[test]
+fn rules_are_added_and_removed() {
+    let mut app = lab();
+    app.click_all(&["Settings of bridge_to_broker1", "Remove the rule for sensors/card1"]);
+    assert!(!conf(&mut app).contains("topic sensors/card1"));
+    app.click("Add the rule sensors/card1 in");
+    app.write("Topic of a new rule", "a/#/b");
+    app.press(Key::Enter);
+    app.expect(&["is not a valid topic filter"]);
+    assert!(conf(&mut app).contains("topic sensors/card1 in 2") && !conf(&mut app).contains("a/#"));
+}
+
+#[test]
+fn an_older_message_overwrites_the_click_and_the_command_line_agrees() {
+    let mut app = lab();
+    app.click_all(&["Settings of bridge_to_broker1", "drop it *"]);
+    click_sensor(&mut app, 1);
+    app.expect(&[
+        "1 message is stalled",
+        "Sensor 1 = KO: dropped on the cable of the bridge.",
+        "only on a new connection",
+    ]);
+    click_sensor(&mut app, 3);
+    app.click_all(&["Cut cable bridge_to_broker1", "Mend cable bridge_to_broker1"]);
+    wait(&mut app, 10);
+    app.expect(&[
+        "The displays show a wrong state",
+        "Sensor 3 = KO: overwritten by an older message.",
+    ]);
+    assert!(!app.snapshot().full_verdict().is_kept());
+}
+
+#[test]
+fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
+    let mut app = lab();
+    app.click("Slow motion on bridge_to_broker1");
+    app.click("Click sensor 2 of *");
+    app.click("Hold this packet");
+    wait(&mut app, 3);
+    app.expect(&[
+        "PUBLISH sensors/card1 \"KO: 2\", QoS 2",
+        "\"sensor_2\": false",
+        "It is held until you release it.",
+    ]);
+    app.click("Drop this packet");
+    app.click("Slow motion on bridge_to_broker1");
+    app.expect(&["Sensor 2 = KO: dropped on the cable of the bridge."]);
+    app.click("Reconnect");
+    wait(&mut app, 10);
+    app.expect(&[RIGHT, "It was sent again, and arrived after"]);
+}
+
+#[test]
+fn slow_motion_delivers_by_itself() {
+    let mut app = lab();
+    app.click("Slow motion on bridge_to_broker1");
+    app.click("Click sensor 2 of *");
+    app.expect(&["The displays are behind", "It is on its way."]);
+    wait(&mut app, 12);
+    app.expect(&[RIGHT, "Sensor 2 = KO: delivered"]);
+}
+
+#[test]
+fn a_replayed_packet_is_dropped_by_going_back() {
+    let mut app = lab();
+    click_sensor(&mut app, 2);
+    app.click("Replay slowly");
+    app.target("Read this packet").click_accesskit();
+    app.frames(20);
+    app.expect(&["This is a replay."]);
+    app.click("Drop this packet");
+    wait(&mut app, 1);
+    app.expect(&["The displays are behind", "Sensor 2 = KO: dropped on the cable of"]);
+}
+
+#[test]
+fn stopped_parts_are_named() {
+    for (part, expected) in [
+        ("Card 2 monitor", "Sensor 2 = KO: queued at Board 2's broker"),
+        ("Global display", "Global display does not run"),
+        ("Board 1's broker", "Sensor 2 = KO: not published yet"),
+        ("Board 2's broker", "Sensor 2 = KO: queued at Board 1's broker"),
+    ] {
+        let mut app = lab();
+        app.select(part);
+        app.click(&format!("Kill {part}"));
+        click_sensor(&mut app, 2);
+        app.expect(&[expected]);
+        assert!(!app.shows(RIGHT), "{part}");
+    }
+}
+
+#[test]
+fn a_phone_has_the_fate_in_its_line() {
+    let mut app = TestApp::playing("dual-board", PHONE);
+    wait(&mut app, 3);
+    app.click("Cut cable bridge_to_broker1");
+    click_sensor(&mut app, 2);
+    app.expect(&["Sensor 2 = KO: queued at Board 1's broker"]);
+}
+
+#[test]
+fn the_timeline_shows_the_gap_explains_a_mark_and_goes_back() {
+    let mut app = lab();
+    app.click("Cut cable bridge_to_broker1");
+    click_sensor(&mut app, 2);
+    wait(&mut app, 4);
+    app.expect(&[
+        "Timeline of Sensor 2 at Card 1 monitor: KO",
+        "Timeline of Sensor 2 on Global display: out of date for 5 s",
+        "Timeline of Bridge bridge_to_broker1: cut",
+    ]);
+    let lane = app.place("Timeline of Bridge *");
+    app.target("Timeline of Bridge *").click_accesskit();
+    app.frames(2);
+    app.expect(&[
+        "cable cut",
+        "A persistent session queues messages",
+        "sensors/card1 \"KO: 2\": queued at Board 1's broker",
+    ]);
+    app.click("Show its packets");
+    app.expect(&["Close details"]);
+    app.click_all(&["Timeline", "Close the mark"]);
+    let early = egui::pos2(lane.left() + 220.0, lane.center().y);
+    app.drag(early, early);
+    let snapshot = app.snapshot();
+    assert!(snapshot.now.as_secs() < 3 && snapshot.run_status.is_some_and(|run| run.is_behind()));
+    app.expect(&["Timeline of Bridge bridge_to_broker1: connected"]);
+}
+
+#[test]
+fn why_explains_the_restart_that_has_happened() {
+    let mut app = lab();
+    click_sensor(&mut app, 2);
+    app.click("Restart Card 1 monitor on the map");
+    wait(&mut app, 1);
+    app.click("Why?");
+    app.expect(&[
+        "Card 1 monitor started: sensors 1, 2, 3 came from the retained message on sensors/card1. That is because a broker sends",
+        "The smallest change that loses a state: no program sets the retain flag.",
+    ]);
+}
+
+#[test]
+fn why_says_that_retained_messages_and_the_session_each_suffice() {
+    let mut app = lab();
+    click_sensor(&mut app, 2);
+    app.select("Global display");
+    app.click("Stop Global display");
+    click_sensor(&mut app, 5);
+    app.click("Start Global display");
+    wait(&mut app, 1);
+    app.click("Why?");
+    app.expect(&[
+        "came from the queue of its session",
+        "Retained messages and persistent sessions each suffice here.",
+    ]);
+}
+
+#[test]
+fn the_export_has_the_run_and_overwrites_nothing() {
+    let (mut app, folder) = (lab(), tempfile::tempdir().expect("a folder"));
+    app.click("Cut cable bridge_to_broker1");
+    click_sensor(&mut app, 2);
+    for kind in ["Wireshark capture", "Report", "Messages as a table", "Report"] {
+        app.choose("Export");
+        app.write("Folder for the export", &folder.path().display().to_string());
+        app.click(kind);
+    }
+    app.expect(&["Saved dual-board-2.html in"]);
+    let read = |name: &str| {
+        String::from_utf8_lossy(&std::fs::read(folder.path().join(name)).expect(name)).into_owned()
+    };
+    for name in ["dual-board.pcapng", "dual-board.html", "dual-board.csv"] {
+        assert!(read(name).contains("the whole run, from 0.0 s to "), "{name}");
+    }
+    assert!(read("dual-board.html").contains("card2_monitor shows sensor 2 as OK, but it is KO"));
+    let row = r#","card1_monitor","board1","sensors/card1","{""sensor_1"": true, ""sensor_2"": false, ""sensor_3"": true}",2,1,0,1,"""#;
+    assert!(
+        read("dual-board.csv").lines().last().is_some_and(|last| last.ends_with(r#",1,"""#))
+            && read("dual-board.csv").contains(row)
+    );
+    app.choose("Export");
+    app.write("Folder for the export", &folder.path().join("dual-board.csv").display().to_string());
+    app.click("Report");
+    app.expect(&["dual-board.html cannot be written to"]);
+}

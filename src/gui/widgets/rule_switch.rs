@@ -1,0 +1,123 @@
+//! The two switches of a bridge's rule, with the words of the config file: `in out both` and `0 1 2`.
+
+use egui::{Align2, CursorIcon, Id, Rect, Role, Sense, Ui, WidgetInfo};
+
+use super::tokens::{Sizes, radius, space};
+use super::{part_text, text, theme};
+use crate::mqtt::{BridgeRule, Direction, QoS};
+
+/// What a click changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Switch {
+    Direction(Direction),
+    Qos(QoS),
+}
+
+const SWITCHES: [[Switch; 3]; 2] = [
+    [
+        Switch::Direction(Direction::In),
+        Switch::Direction(Direction::Out),
+        Switch::Direction(Direction::Both),
+    ],
+    [Switch::Qos(QoS::AtMostOnce), Switch::Qos(QoS::AtLeastOnce), Switch::Qos(QoS::ExactlyOnce)],
+];
+
+impl Switch {
+    fn word(self) -> String {
+        match self {
+            Self::Direction(direction) => direction.to_string(),
+            Self::Qos(qos) => qos.level().to_string(),
+        }
+    }
+
+    fn width(self, sizes: Sizes) -> f32 {
+        (sizes.code_width(self.word().len()) + radius::S).ceil().max(sizes.target)
+    }
+
+    /// The rule after the click.
+    pub(crate) fn apply(self, rule: &BridgeRule) -> Result<BridgeRule, String> {
+        let (direction, qos) = match self {
+            Self::Direction(direction) => (direction, rule.qos()),
+            Self::Qos(qos) => (rule.direction(), qos),
+        };
+        let changed = BridgeRule::new(
+            rule.pattern(),
+            direction,
+            qos,
+            rule.local_prefix(),
+            rule.remote_prefix(),
+        );
+        changed.map_err(|why| why.to_string())
+    }
+}
+
+pub(crate) fn width(sizes: Sizes) -> f32 {
+    SWITCHES.as_flattened().iter().map(|own| own.width(sizes)).sum::<f32>() + space::XS
+}
+
+/// Shows both switches from the left edge of `rect` on. `ends` are the titles of the board that has the bridge and of the
+/// other one, and `name` ends the accessible names.
+pub(crate) fn show(
+    ui: &Ui,
+    (id, rect, sizes): (Id, Rect, Sizes),
+    rule: &BridgeRule,
+    (ends, name): ([&str; 2], &str),
+) -> Option<Switch> {
+    let (palette, painter) = (theme::palette(ui), ui.painter());
+    let (mut left, mut clicked) = (rect.left(), None);
+    for group in SWITCHES {
+        let width: f32 = group.iter().map(|own| own.width(sizes)).sum();
+        let face =
+            rect.y_range().shrink(((rect.height() - sizes.line() - space::M) / 2.0).max(0.0));
+        painter.rect_filled(
+            Rect::from_x_y_ranges(left..=left + width, face),
+            radius::S,
+            palette.button,
+        );
+        for switch in group {
+            let place = Rect::from_x_y_ranges(left..=left + switch.width(sizes), rect.y_range());
+            left = place.right();
+            let (is_chosen, what, hint) = match switch {
+                Switch::Direction(own) => {
+                    (own == rule.direction(), "Direction", part_text::way(own, ends))
+                }
+                Switch::Qos(own) => {
+                    (own == rule.qos(), "QoS", part_text::guarantee(own).to_owned())
+                }
+            };
+            let word = switch.word();
+            let response = ui.interact(place, id.with(&word), Sense::click());
+            response.widget_info(|| {
+                WidgetInfo::selected(
+                    Role::Button,
+                    true,
+                    is_chosen,
+                    format!("{what} {word} for {name}"),
+                )
+            });
+            if response.gained_focus() {
+                response.scroll_to_me(None);
+            }
+            let chip = Rect::from_x_y_ranges(place.x_range(), face);
+            if is_chosen {
+                painter.rect_filled(chip, radius::S, palette.accent);
+            } else if response.hovered() {
+                painter.rect_filled(chip, radius::S, palette.text.gamma_multiply(0.1));
+            }
+            let galley = text::line(painter, &word, sizes.code_font(), f32::INFINITY);
+            text::put(
+                painter,
+                place.center(),
+                Align2::CENTER_CENTER,
+                galley,
+                if is_chosen { palette.on_accent } else { palette.text },
+            );
+            let response = response
+                .on_hover_cursor(CursorIcon::PointingHand)
+                .on_hover_text(format!("{what} {word}: {hint}"));
+            clicked = (response.clicked() && !is_chosen).then_some(switch).or(clicked);
+        }
+        left += space::XS;
+    }
+    clicked
+}

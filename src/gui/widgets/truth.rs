@@ -1,0 +1,71 @@
+//! How the tiles of all windows compare with their sensors.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use egui::{Id, Ui};
+
+use crate::program::SensorName;
+use crate::system::NodeName;
+use crate::world::{Snapshot, truth};
+
+/// A tile is behind for a moment after each change of its sensor. It is marked after this time, in seconds.
+pub(crate) const USUAL_DELAY: f64 = 0.2;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Accuracy {
+    #[default]
+    Right,
+    /// It is right, but the state has taken this long to arrive.
+    Late(Duration),
+    /// The sensor has this other state.
+    Wrong(String),
+}
+
+impl Accuracy {
+    /// The end of a tile's accessible name.
+    pub(crate) fn remark(&self) -> String {
+        match self {
+            Self::Wrong(truth) => format!("; wrong, the sensor is {truth}"),
+            Self::Right | Self::Late(_) => String::new(),
+        }
+    }
+}
+
+/// The tiles that are late or wrong, by program and sensor.
+#[derive(Debug, Default)]
+pub(crate) struct Accuracies(BTreeMap<(NodeName, SensorName), Accuracy>);
+
+impl Accuracies {
+    pub(crate) fn of(snapshot: &Snapshot) -> Self {
+        let all = truth::tiles(snapshot).into_iter().filter_map(|tile| {
+            let accuracy = if tile.is_wrong() {
+                Accuracy::Wrong(tile.truth.words().to_owned())
+            } else {
+                let is_live = tile.shown.message.as_ref().is_some_and(|own| own.kept.is_none());
+                Accuracy::Late(is_live.then(|| tile.delay(snapshot))??)
+            };
+            Some(((tile.viewer.name.clone(), tile.shown.name.clone()), accuracy))
+        });
+        Self(all.collect())
+    }
+
+    pub(crate) fn get(&self, program: &NodeName, sensor: &SensorName) -> Accuracy {
+        self.0.get(&(program.clone(), sensor.clone())).cloned().unwrap_or_default()
+    }
+}
+
+/// Whether a condition has been true in all frames of the last `seconds`. There will be a frame when that time is over.
+pub(crate) fn lasts(ui: &Ui, id: Id, condition: bool, seconds: f64) -> bool {
+    if !condition {
+        ui.data_mut(|data| data.remove::<f64>(id));
+        return false;
+    }
+    let now = ui.input(|input| input.time);
+    let left = ui.data_mut(|data| *data.get_temp_mut_or(id, now)) + seconds - now;
+    if left > 0.0 {
+        // egui paints one predicted frame time earlier than it is asked to.
+        ui.ctx().request_repaint_after(Duration::from_secs_f64(left + 0.02));
+    }
+    left <= 0.0
+}

@@ -1,0 +1,176 @@
+//! The files that a window exports from its snapshot: a capture, a report and a table of the messages. Each says which
+//! part of the run it covers.
+
+use std::time::Duration;
+
+use super::detail::{Detail, Topology};
+use super::entry_text::{clock, date_time};
+use super::format::Format;
+use super::history::RunHistory;
+use super::pcapng::PcapNg;
+use super::{ExpectationReport, Report, VerdictReport, html};
+use crate::trace::{Event, remark};
+use crate::world::wills::Wills;
+use crate::world::{Snapshot, truth};
+
+const COLUMNS: [&str; 10] =
+    ["time", "from", "to", "topic", "payload", "qos", "retain", "dup", "arrived", "note"];
+
+/// The time of a snapshot: "2026-01-01 12:03:04", or "63.0 s of simulated time".
+pub(crate) fn moment(snapshot: &Snapshot) -> String {
+    time_text(snapshot, snapshot.now)
+        + if snapshot.run_status.is_some() { " of simulated time" } else { "" }
+}
+
+fn time_text(snapshot: &Snapshot, at: Duration) -> String {
+    match snapshot.run_status {
+        Some(_) => format!("{:.1} s", at.as_secs_f64()),
+        None => {
+            format!("{}:{:02}", date_time(at.as_secs(), snapshot.epoch.offset()), at.as_secs() % 60)
+        }
+    }
+}
+
+/// The part of the run whose packets the snapshot has: "the whole run, from … to …".
+pub(crate) fn coverage(snapshot: &Snapshot) -> String {
+    let (number, start) = snapshot.lab.history.start.unwrap_or((0, snapshot.now));
+    // The log begins after the entry of a fresh start.
+    let (part, from) =
+        match snapshot.entries.iter().next().filter(|first| first.number > number + 1) {
+            Some(first) => ("only the last part of the run", first.at),
+            None => ("the whole run", start),
+        };
+    let missed = match snapshot.verdict.counts.missed {
+        0 => String::new(),
+        missed => format!(", without {missed} packets that came too fast"),
+    };
+    format!("{part}, from {} to {}{missed}", time_text(snapshot, from), moment(snapshot))
+}
+
+/// All packets, for Wireshark.
+pub(crate) fn capture(snapshot: &Snapshot) -> Vec<u8> {
+    let mut format = PcapNg::new(&format!("{}: {}", snapshot.system.name, coverage(snapshot)));
+    let mut bytes = Vec::new();
+    let written = format.begin(&mut bytes).and_then(|()| {
+        snapshot.entries.iter().try_for_each(|entry| format.entry(entry, &mut bytes))
+    });
+    written.expect("writing to memory cannot fail");
+    bytes
+}
+
+/// The HTML report. Its verdict and its counts are those of the whole run.
+pub(crate) fn report(snapshot: &Snapshot) -> String {
+    let (system, verdict) = (&snapshot.system, snapshot.full_verdict());
+    let mut history = RunHistory::default();
+    snapshot.entries.iter().for_each(|entry| history.record(entry));
+    let tiles = truth::tiles(snapshot);
+    let why = tiles.iter().find(|tile| tile.is_wrong()).map(|tile| {
+        let (sensor, truth) = (tile.truth.name.title(), tile.truth.words());
+        format!("{} shows {sensor} as {}, but it is {truth}", tile.viewer.name, tile.shown.words())
+    });
+    let what = "the displays show the true states at the end".to_owned();
+    let expectation = (!tiles.is_empty()).then(|| ExpectationReport {
+        what,
+        kept: why.is_none(),
+        why: why.clone(),
+    });
+    let detail = Detail::new(&system.title, Topology::of(system), &history);
+    let report = Report {
+        scenario: format!("{}: {}", system.name, coverage(snapshot)),
+        passed: verdict.is_kept() && why.is_none(),
+        seconds: snapshot
+            .now
+            .saturating_sub(snapshot.entries.iter().next().map_or(snapshot.now, |first| first.at))
+            .as_secs_f64(),
+        findings: system.findings.to_vec(),
+        steps: Vec::new(),
+        expectations: expectation.into_iter().collect(),
+        verdict: VerdictReport::from(&verdict),
+        detail: Some(detail),
+    };
+    html::page(&report, snapshot.epoch.offset())
+}
+
+/// One row for each PUBLISH on a cable, as CSV. [RFC 4180] The note of the first row says what the file covers.
+pub(crate) fn messages(snapshot: &Snapshot) -> String {
+    let (wills, offset) = (Wills::of(snapshot), snapshot.epoch.offset());
+    let time = |at: Duration| match snapshot.run_status {
+        Some(_) => format!("{:.6}", at.as_secs_f64()),
+        None => format!(
+            "{} {}",
+            date_time(at.as_secs(), offset).split(' ').next().unwrap_or_default(),
+            clock(at, offset)
+        ),
+    };
+    // Without the byte order mark, Excel does not read UTF-8.
+    let mut text = format!("\u{feff}{}\r\n", COLUMNS.join(","));
+    text += &format!(
+        "{}{}\r\n",
+        ",".repeat(COLUMNS.len() - 1),
+        cell(&format!("This file covers {}.", coverage(snapshot)))
+    );
+    for entry in snapshot.entries.iter() {
+        let Event::Packet(packet) = &entry.event else { continue };
+        let Some((publish, topic)) = packet.message().zip(packet.topic()) else { continue };
+        let mut notes = vec![remark(packet)];
+        let payload = std::str::from_utf8(&publish.payload)
+            .ok()
+            .filter(|own| !own.contains('\0'))
+            .map_or_else(
+                || {
+                    notes.push("payload in hexadecimal".to_owned());
+                    publish.payload.iter().map(|byte| format!("{byte:02x}")).collect()
+                },
+                str::to_owned,
+            );
+        notes.extend(wills.has_entry(entry).then(|| "will message".to_owned()));
+        notes.retain(|note| !note.is_empty());
+        let texts = [packet.sender().name(), packet.receiver().name(), topic.as_str(), &payload]
+            .map(cell)
+            .join(",");
+        let flags = [publish.retain, publish.dup, packet.outcome.arrived()]
+            .map(|flag| u8::from(flag).to_string())
+            .join(",");
+        text += &format!(
+            "{},{texts},{},{flags},{}\r\n",
+            time(entry.at),
+            publish.qos.level(),
+            cell(&notes.join("; "))
+        );
+    }
+    text
+}
+
+/// A quoted cell. A spreadsheet would run a formula, or change a number or a date, so all that may be one gets a `'` in
+/// front.
+fn cell(text: &str) -> String {
+    let trimmed = text.trim();
+    let is_text = trimmed
+        .starts_with(|first: char| first.is_alphabetic() || "{[\"/_".contains(first))
+        && !["true", "false"].iter().any(|word| trimmed.eq_ignore_ascii_case(word));
+    format!(
+        "\"{}{}\"",
+        if is_text || text.is_empty() { "" } else { "'" },
+        text.replace('"', "\"\"")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cell_stays_text() {
+        for formula in [
+            "=1+1", "+49 30", "-1", "@SUM(A1)", "\t=1", "\r=1", " =1", "007", "1/2", "TRUE", "＝1",
+            "'a", "$5",
+        ] {
+            assert_eq!(cell(formula), format!("\"'{formula}\""));
+        }
+        assert_eq!(cell("{\"a\": 1,\n\"b\": 2}"), "\"{\"\"a\"\": 1,\n\"\"b\"\": 2}\"");
+        assert_eq!(
+            (cell("offen; Tür"), cell("")),
+            ("\"offen; Tür\"".to_owned(), "\"\"".to_owned())
+        );
+    }
+}

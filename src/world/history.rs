@@ -1,0 +1,246 @@
+//! How each sensor and each part of a system changed over time, for the timeline. It lasts longer than the entries of the
+//! trace, because it has no single messages. Each lane forgets its oldest changes, so its memory is bounded.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::broker::Event as BrokerEvent;
+use crate::broker::event::DropReason;
+use crate::cable::CableCommand;
+use crate::mqtt::Packet;
+use crate::program::fence::is_internal;
+use crate::program::{Event as ProgramEvent, SensorName, SensorState};
+use crate::system::name::NodeName;
+use crate::text::shortened;
+use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
+
+/// How many changes a lane keeps.
+pub(crate) const MAX_CHANGES: usize = 500;
+/// A longer value or text is shortened.
+const MAX_CHARS: usize = 200;
+/// Problems of one part that follow each other within this time are one change.
+const BURST: Duration = Duration::from_secs(1);
+
+/// The changes of one sensor or part, oldest first.
+pub(crate) type Lane = VecDeque<Change>;
+
+static EMPTY: Lane = VecDeque::new();
+
+#[derive(Debug, Clone)]
+pub(crate) struct Change {
+    pub at: Duration,
+    /// The number of its entry in the trace.
+    pub number: u64,
+    pub what: What,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum What {
+    /// The new state of a sensor, and its value if that is more than OK or KO.
+    Value(Option<bool>, Option<Arc<str>>),
+    Connected,
+    Disconnected,
+    /// A command that breaks or repairs the part.
+    Command(Arc<Entry>),
+    /// Something was lost or refused, in words.
+    Problem(Arc<str>),
+}
+
+impl Change {
+    pub(crate) fn has_value_of(&self, sensor: &SensorState) -> bool {
+        matches!(&self.what, What::Value(state, text) if (*state, text) == (sensor.state, &sensor.text))
+    }
+
+    pub(crate) fn command(&self) -> Option<&Event> {
+        match &self.what {
+            What::Command(entry) => Some(&entry.event),
+            _ => None,
+        }
+    }
+}
+
+/// A copy is cheap: it shares all that has not changed since.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct History {
+    /// The number and the time of the first entry.
+    pub start: Option<(u64, Duration)>,
+    /// How many messages clients have published for their own purposes, such as fences.
+    pub internal_messages: u64,
+    /// Whether any other message has passed a cable.
+    pub has_messages: bool,
+    /// The last command that broke or repaired a part.
+    pub last_command: Option<Arc<Entry>>,
+    sensors: Arc<BTreeMap<(NodeName, SensorName), Arc<Lane>>>,
+    /// A board and its broker have one name, and so have a program or a bridge and its cable.
+    parts: Arc<BTreeMap<Arc<str>, Arc<Lane>>>,
+    /// The number of the open connection of each program and bridge.
+    connections: Arc<BTreeMap<Arc<str>, u64>>,
+}
+
+impl History {
+    /// What a program has shown of a sensor.
+    pub(crate) fn sensor(&self, program: &NodeName, sensor: &SensorName) -> &Lane {
+        self.sensors.get(&(program.clone(), sensor.clone())).map_or(&EMPTY, Arc::as_ref)
+    }
+
+    pub(crate) fn part(&self, name: &str) -> &Lane {
+        self.parts.get(name).map_or(&EMPTY, Arc::as_ref)
+    }
+
+    /// The commands to all parts, oldest first.
+    pub(crate) fn commands(&self) -> Vec<&Arc<Entry>> {
+        let changes = self.parts.values().flat_map(|lane| lane.iter());
+        let commands = changes.filter_map(|change| match &change.what {
+            What::Command(entry) => Some(entry),
+            _ => None,
+        });
+        let mut commands: Vec<_> = commands.collect();
+        commands.sort_by_key(|entry| entry.number);
+        commands
+    }
+
+    pub(super) fn record(&mut self, entry: &Arc<Entry>) {
+        if matches!(entry.event, Event::Fresh) {
+            *self = Self::default();
+        }
+        self.start.get_or_insert((entry.number, entry.at));
+        match &entry.event {
+            Event::Packet(packet) => self.record_packet(entry, packet),
+            Event::Program { program, event: ProgramEvent::Sensor { sensor, state, value } } => {
+                let text = value.as_deref().map(|text| shortened(text, MAX_CHARS).into());
+                let lane =
+                    Arc::make_mut(&mut self.sensors).entry((program.clone(), sensor.clone()));
+                push(lane.or_default(), entry, What::Value(*state, text));
+            }
+            Event::ConnectionEnded { connection, .. } => {
+                let cable = connection.cable.as_str();
+                if self.connections.get(cable) == Some(&connection.number) {
+                    Arc::make_mut(&mut self.connections).remove(cable);
+                    self.add(cable, entry, What::Disconnected);
+                }
+            }
+            // In slow motion, each packet is released by a command.
+            Event::Cable { command: CableCommand::Release { .. }, .. } => {}
+            event if event.is_command() => {
+                self.last_command = Some(Arc::clone(entry));
+                if let Some(action) = event.action_text() {
+                    self.add(action.subject, entry, What::Command(Arc::clone(entry)));
+                }
+            }
+            Event::Program {
+                program,
+                event: event @ (ProgramEvent::Ignored { .. } | ProgramEvent::Odd { .. }),
+            } => {
+                self.add_problem(program.as_str(), entry, || event.to_string());
+            }
+            Event::Broker { board, event } if is_problem(event) => {
+                self.add_problem(board.as_str(), entry, || event.to_string());
+            }
+            Event::EngineDrops { board, client } => self.add_problem(board.as_str(), entry, || {
+                format!("drops messages for {client}: its queue is full")
+            }),
+            _ => {}
+        }
+    }
+
+    fn record_packet(&mut self, entry: &Entry, packet: &PacketEvent) {
+        let Connection { cable, number, dialer, .. } = &*packet.connection;
+        match packet.packet() {
+            Some(own) if !packet.outcome.arrived() && !own.kind().is_ping() => {
+                self.add_problem(cable.as_str(), entry, || format!("lost a {}", own.name()));
+            }
+            Some(Packet::Publish(publish)) => {
+                let is_own = !publish.dup
+                    && packet.sender().as_board().is_none()
+                    && packet.topic().is_some_and(is_internal);
+                self.internal_messages += u64::from(is_own);
+                self.has_messages |= packet.message().is_some();
+            }
+            Some(Packet::ConnAck(answer))
+                if packet.outcome.arrived()
+                    && !answer.reason.is_error()
+                    && matches!(dialer, Endpoint::Board(_) | Endpoint::Program(_)) =>
+            {
+                Arc::make_mut(&mut self.connections).insert(cable.as_str().into(), *number);
+                self.add(cable.as_str(), entry, What::Connected);
+            }
+            _ => {}
+        }
+    }
+
+    fn add_problem(&mut self, part: &str, entry: &Entry, words: impl FnOnce() -> String) {
+        let is_burst = self.part(part).back().is_some_and(|last| {
+            matches!(last.what, What::Problem(_)) && entry.at < last.at + BURST
+        });
+        if !is_burst {
+            self.add(part, entry, What::Problem(shortened(&words(), MAX_CHARS).into()));
+        }
+    }
+
+    fn add(&mut self, part: &str, entry: &Entry, what: What) {
+        push(Arc::make_mut(&mut self.parts).entry(part.into()).or_default(), entry, what);
+    }
+}
+
+fn push(lane: &mut Arc<Lane>, entry: &Entry, what: What) {
+    let lane = Arc::make_mut(lane);
+    if lane.len() == MAX_CHANGES {
+        lane.pop_front();
+    }
+    lane.push_back(Change { at: entry.at, number: entry.number, what });
+}
+
+fn is_problem(event: &BrokerEvent) -> bool {
+    match event {
+        BrokerEvent::Dropped { topic, reason, .. } => {
+            !is_internal(topic) || *reason == DropReason::ReservedTopic
+        }
+        BrokerEvent::Refused { .. }
+        | BrokerEvent::SessionExpired { .. }
+        | BrokerEvent::TooSlow { .. }
+        | BrokerEvent::RemoteForgot { .. }
+        | BrokerEvent::SubscriptionRefused { .. }
+        | BrokerEvent::StoreFails { .. }
+        | BrokerEvent::Standby { .. } => true,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::system::{Action, CableName};
+
+    #[test]
+    fn days_of_changes_take_bounded_memory_and_a_copy_stays_as_it_was() {
+        let (mut history, mut copy) = (History::default(), History::default());
+        let (program, sensor) = (NodeName::new("board"), SensorName::from("air"));
+        for number in 0..3 * 86_400 / 10 {
+            let value = Some(number.to_string().repeat(100));
+            let measured = ProgramEvent::Sensor { sensor: sensor.clone(), state: None, value };
+            for event in [
+                Event::Program { program: program.clone(), event: measured },
+                Event::Node { node: program.clone(), action: Action::Restart },
+                Event::Cable { cable: CableName::new("bridge"), command: CableCommand::Mend },
+            ] {
+                history.record(&Arc::new(Entry {
+                    number,
+                    at: Duration::from_secs(10 * number),
+                    event,
+                }));
+            }
+            if number == 9 {
+                copy = history.clone();
+            }
+        }
+        let lane = history.sensor(&program, &sensor);
+        assert_eq!((lane.len(), history.commands().len()), (MAX_CHANGES, 2 * MAX_CHANGES));
+        let last = lane.back().expect("a change");
+        assert_eq!(last.at, Duration::from_secs(3 * 86_400 - 10));
+        assert!(
+            matches!(&last.what, What::Value(_, Some(text)) if text.chars().count() <= MAX_CHARS + 1)
+        );
+        assert_eq!(copy.sensor(&program, &sensor).len(), 10);
+    }
+}
