@@ -317,16 +317,16 @@ fn a_reload_keeps_the_edits_and_the_size() {
     let chromium = Chromium::start([1340, 1060]);
     let reload = || {
         chromium.ask("POST", "/refresh", &json!({}));
-        chromium.wait_for("/title", |title| delivered(title).is_some())
+        chromium.wait_for("/title", |title| title == RIGHT)
     };
     chromium.open(&address);
-    let first = chromium.wait_for("/title", |title| delivered(title).is_some());
+    chromium.wait_for("/title", |title| title == RIGHT);
     chromium.touch("Add board");
     let keys = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": "\u{e007}" }));
     let enter = json!({ "actions": [{ "type": "key", "id": "keys", "actions": keys }] });
     chromium.wait_until("return document.activeElement.tagName === 'INPUT'");
     chromium.ask("POST", "/actions", &enter);
-    chromium.wait_for("/title", |title| delivered(title) > delivered(&first));
+    chromium.wait_until("return localStorage.drafts?.includes('Unsaved')");
     reload();
     chromium.touch("Save run");
     let link = chromium.wait_for("/url", |url| url.contains("#tb1:"));

@@ -93,7 +93,8 @@ pub(crate) fn report(snapshot: &Snapshot) -> String {
 
 /// One row for each PUBLISH on a cable, as CSV. [RFC 4180] The note of the first row says what the file covers.
 pub(crate) fn messages(snapshot: &Snapshot) -> String {
-    let (wills, offset) = (Wills::of(snapshot), snapshot.epoch.offset());
+    let (wills, offset) =
+        (Wills::among(&snapshot.system, snapshot.entries.iter()), snapshot.epoch.offset());
     let time = |at: Duration| match snapshot.run_status {
         Some(_) => format!("{:.6}", at.as_secs_f64()),
         None => format!(

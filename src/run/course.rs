@@ -243,6 +243,7 @@ mod tests {
         };
         assert_eq!(result("whose-in", 2).last(), Some(&("bridge".to_owned(), Tone::Ends)));
         assert_eq!(result("qos", 1).last(), Some(&("board1".to_owned(), Tone::Ends)));
+        assert_eq!(result("false-defaults", 1), [("display".to_owned(), Tone::Ends)]);
         assert_eq!(result("first-message", 1), [("ben".to_owned(), Tone::Delivered)]);
         assert_eq!(
             result("who-remembers", 2),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::story::{Focus, Story};
 use crate::broker;
 use crate::broker::event::WaitReason;
+use crate::cable::{CableCommand, Fault, FaultKind};
 use crate::conf::scenario::{Condition, Step, StepAction};
 use crate::mqtt::{BridgeRule, BridgeRules, ClientId, QoS, Topic};
 use crate::program::sensor::{Kept, list};
@@ -113,7 +114,17 @@ impl Restart {
             (snapshot.system.without_spares(), snapshot.lab.history.commands());
         let end = commands.iter().position(|entry| entry.number == number);
         commands.truncate(end.map_or(0, |end| end + 1));
-        let commands = &commands[last_whole(&commands)..];
+        // The history does not have the releases of held packets.
+        commands.retain(|entry| {
+            !matches!(
+                &entry.event,
+                Event::Cable {
+                    command: CableCommand::Set(Fault { kind: FaultKind::Hold(_), .. }),
+                    ..
+                }
+            )
+        });
+        let commands = &commands[last_whole(&system, &commands)..];
         let between = commands
             .first()
             .zip(commands.last())
@@ -253,19 +264,25 @@ pub(crate) fn is_start(event: &Event) -> bool {
 }
 
 /// The index of the last command before which no part was broken.
-fn last_whole(commands: &[&Arc<Entry>]) -> usize {
+fn last_whole(system: &System, commands: &[&Arc<Entry>]) -> usize {
     let (mut broken, mut last) = (BTreeSet::new(), 0);
-    for (index, action) in commands
-        .iter()
-        .enumerate()
-        .filter_map(|(index, entry)| Some((index, entry.event.action_text()?)))
-    {
+    for (index, entry) in commands.iter().enumerate() {
+        let Some(action) = entry.event.action_text() else { continue };
         last = if broken.is_empty() { index } else { last };
-        match action.effect {
-            MarkEffect::Breaks => broken.insert(action.mark.0),
-            MarkEffect::Heals => broken.remove(&action.mark.0),
-            MarkEffect::Moment => false,
-        };
+        // A program and its cable have one name.
+        let part = (action.mark.0, matches!(entry.event, Event::Cable { .. }));
+        if action.effect == MarkEffect::Breaks {
+            broken.insert(part);
+        } else if action.effect == MarkEffect::Heals || is_start(&entry.event) {
+            broken.remove(&part);
+        }
+        if let Event::Power { board, on: true } = &entry.event {
+            for node in
+                system.hosts.iter().filter(|host| host.name == *board).flat_map(|host| &host.nodes)
+            {
+                broken.remove(&(node.name.to_string(), false));
+            }
+        }
     }
     last
 }

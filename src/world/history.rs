@@ -9,7 +9,7 @@ use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
 use crate::cable::CableCommand;
 use crate::mqtt::Packet;
-use crate::program::fence::is_internal;
+use crate::program::fence::{is_fence, is_internal};
 use crate::program::{Event as ProgramEvent, SensorName, SensorState};
 use crate::system::name::NodeName;
 use crate::text::shortened;
@@ -65,8 +65,8 @@ impl Change {
 pub(crate) struct History {
     /// The number and the time of the first entry.
     pub start: Option<(u64, Duration)>,
-    /// How many messages clients have published for their own purposes, such as fences.
-    pub internal_messages: u64,
+    /// How many fences programs have published: messages that they send only to themselves.
+    pub fences: u64,
     /// Whether any other message has passed a cable.
     pub has_messages: bool,
     /// The last command that broke or repaired a part.
@@ -153,8 +153,8 @@ impl History {
             Some(Packet::Publish(publish)) => {
                 let is_own = !publish.dup
                     && packet.sender().as_board().is_none()
-                    && packet.topic().is_some_and(is_internal);
-                self.internal_messages += u64::from(is_own);
+                    && packet.topic().is_some_and(|topic| is_fence(topic.as_str()));
+                self.fences += u64::from(is_own);
                 self.has_messages |= packet.message().is_some();
             }
             Some(Packet::ConnAck(answer))
@@ -186,7 +186,11 @@ impl History {
 fn push(lane: &mut Arc<Lane>, entry: &Entry, what: What) {
     let lane = Arc::make_mut(lane);
     if lane.len() == MAX_CHANGES {
-        lane.pop_front();
+        // Many problems must not take the place of the changes that say what state the part is in.
+        let is_problem = |change: &Change| matches!(change.what, What::Problem(_));
+        let has_many = matches!(what, What::Problem(_))
+            && lane.iter().filter(|own| is_problem(own)).count() > MAX_CHANGES / 10;
+        lane.remove(if has_many { lane.iter().position(is_problem).unwrap_or(0) } else { 0 });
     }
     lane.push_back(Change { at: entry.at, number: entry.number, what });
 }

@@ -9,6 +9,7 @@ use time::OffsetDateTime;
 
 use super::snapshot::{LabView, Snapshot};
 use super::view::{self, HostInfo};
+use crate::cable::CableCommand;
 use crate::system::System;
 use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
@@ -37,6 +38,8 @@ pub(super) struct WorldRecord {
     is_final: bool,
     /// The last loop for which a bridge was cut, in words.
     pub(super) found_loop: Option<Arc<str>>,
+    /// That bridge, until it is mended.
+    pub(super) loop_cable: Option<CableName>,
     /// Why the last command failed.
     pub(super) last_error: Option<String>,
     /// How many commands were carried out or failed.
@@ -50,6 +53,10 @@ impl WorldRecord {
     pub(super) fn add(&mut self, at: Duration, event: Event) -> Arc<Entry> {
         match &event {
             Event::Packet(packet) => self.observed.packet(at, packet),
+            Event::Fresh => self.loop_cable = None,
+            Event::Cable { cable, command: CableCommand::Mend } => {
+                drop(self.loop_cable.take_if(|own| own == cable));
+            }
             Event::ConnectionEnded { connection, .. } => {
                 self.observed.connection_closed(connection.number);
             }
@@ -169,6 +176,7 @@ impl WorldRecord {
                 notes: self.port_notes.clone(),
                 topics: view::topics(system, hosts),
                 history: self.history.clone(),
+                loop_cable: self.loop_cable.clone(),
                 held,
                 breaches: Vec::new(),
             },

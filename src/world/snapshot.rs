@@ -66,6 +66,8 @@ pub struct LabView {
     /// The topics of the brokers that run.
     pub(crate) topics: BTreeMap<HostName, TopicTable>,
     pub(crate) history: History,
+    /// The last bridge that was cut because of a loop, until it is mended.
+    pub(crate) loop_cable: Option<CableName>,
     /// The first packet that a cable holds, for each connection and direction.
     pub(crate) held: Vec<PacketEvent>,
     /// What a final verdict would find besides the packets: wrong states of programs, and wrong retained messages.

@@ -1,33 +1,50 @@
 //! Finds out which messages are will messages. A PUBLISH does not say that, but the events of a native broker do.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::Snapshot;
 use crate::broker::Event as BrokerEvent;
-use crate::mqtt::{ClientId, Topic};
+use crate::mqtt::Topic;
+use crate::system::System;
 use crate::trace::{Entry, Event};
 
 /// A broker may report a will message this much later than a cable reports its packet.
 const REPORT_DELAY: Duration = Duration::from_millis(5);
 
-/// The will messages among the last events of a snapshot.
-pub(crate) struct Wills<'a> {
-    snapshot: &'a Snapshot,
-    /// Their times, topics and sizes, oldest first.
-    all: Vec<(Duration, &'a Topic, usize)>,
-}
+/// For the topic and the size of each will message: when it was published from then on, and whether as a will message.
+pub(crate) struct Wills<'a>(BTreeMap<(&'a Topic, usize), Vec<(Duration, bool)>>);
 
 impl<'a> Wills<'a> {
+    /// Those among the last events. This is fast enough for each frame.
     pub(crate) fn of(snapshot: &'a Snapshot) -> Self {
-        let all = snapshot.trace.iter().filter_map(|entry| match &entry.event {
-            Event::Broker {
+        Self::among(&snapshot.system, snapshot.trace.iter())
+    }
+
+    pub(crate) fn among(system: &System, entries: impl Iterator<Item = &'a Arc<Entry>>) -> Self {
+        let bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        let bridges: BTreeSet<_> =
+            bridges.flat_map(|own| [&own.local_clientid, &own.remote_clientid]).collect();
+        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for entry in entries {
+            let Event::Broker {
                 event:
-                    BrokerEvent::Published { packet: None, client: Some(_), topic, size_bytes, .. },
+                    BrokerEvent::Published { packet, client: Some(client), topic, size_bytes, .. },
                 ..
-            } => Some((entry.at, topic, *size_bytes)),
-            _ => None,
-        });
-        Self { snapshot, all: all.collect() }
+            } = &entry.event
+            else {
+                continue;
+            };
+            if packet.is_none() {
+                all.entry((topic, *size_bytes)).or_default().push((entry.at, true));
+            } else if let Some(times) =
+                all.get_mut(&(topic, *size_bytes)).filter(|_| !bridges.contains(client))
+            {
+                times.push((entry.at, false));
+            }
+        }
+        Self(all)
     }
 
     /// Whether an entry is a PUBLISH with a will message.
@@ -42,20 +59,8 @@ impl<'a> Wills<'a> {
 
     /// Whether the last message with this topic and size at the time `at` was a will message.
     pub(crate) fn has(&self, at: Duration, topic: &Topic, size: usize) -> bool {
-        let until = at + REPORT_DELAY;
-        let mut same =
-            self.all.iter().filter(|own| own.0 <= until && (own.1, own.2) == (topic, size));
-        let Some((published, ..)) = same.next_back() else { return false };
-        // A client may have published the same since then.
-        !self.snapshot.trace.iter().filter(|entry| entry.at > *published && entry.at <= until).any(|entry| {
-            matches!(&entry.event, Event::Broker { event: BrokerEvent::Published { packet: Some(_), client: Some(client), topic: own, size_bytes, .. }, .. }
-                if (own, *size_bytes) == (topic, size) && !self.is_bridge(client))
-        })
-    }
-
-    fn is_bridge(&self, client: &ClientId) -> bool {
-        let mut bridges =
-            self.snapshot.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
-        bridges.any(|own| own.local_clientid == *client || own.remote_clientid == *client)
+        let Some(times) = self.0.get(&(topic, size)) else { return false };
+        let earlier = &times[..times.partition_point(|(own, _)| *own <= at + REPORT_DELAY)];
+        earlier.last().is_some_and(|(_, is_will)| *is_will)
     }
 }

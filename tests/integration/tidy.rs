@@ -42,6 +42,7 @@ const MAP: &[(&str, &[&str])] = &[
     (
         "gui",
         &[
+            "report",
             "experiment",
             "saving",
             "edit",

@@ -159,6 +159,9 @@ impl SensorFace<'_> {
 
     /// "Sensor 2" if that fits into `width` with any digit, so that a row has one kind of names; otherwise "2".
     fn name(&self, painter: &Painter, font: &FontId, width: f32) -> String {
+        // The mark of a wrong tile needs the corner.
+        let width =
+            width - if matches!(self.accuracy, Accuracy::Wrong(_)) { space::S } else { 0.0 };
         let title = names::in_words(&self.sensor.name.title());
         let widest = title.replace(|letter: char| letter.is_ascii_digit(), "4");
         match text::fitting(painter, &[widest], font, width) {

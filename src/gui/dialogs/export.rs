@@ -8,7 +8,8 @@ use egui::{Align2, ColorImage, Rect, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::download;
-use crate::gui::widgets::button::Button;
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::{radius, space};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
 use crate::report::export;
@@ -41,6 +42,9 @@ pub(crate) struct Export {
     /// The names of the files that the last click has written.
     saved: Vec<String>,
     picture: Option<Picture>,
+    /// The run before the last reset, and how many commands were sent when it ended.
+    earlier: Option<(Arc<Snapshot>, u64)>,
+    exports_earlier: bool,
 }
 
 /// A picture that was asked for.
@@ -53,7 +57,15 @@ struct Picture {
 }
 
 impl Export {
-    pub(crate) fn open(&mut self) {
+    /// Keeps a run that is about to end, so that it can still be exported. Call this after the commands that end it.
+    pub(crate) fn keep(&mut self, snapshot: &Snapshot, outbox: &Outbox) {
+        self.earlier = Some((Arc::new(snapshot.clone()), outbox.sent()));
+    }
+
+    pub(crate) fn open(&mut self, outbox: &Outbox) {
+        // If nothing was done since a reset, the user means the run before it.
+        self.exports_earlier =
+            self.earlier.as_ref().is_some_and(|(_, sent)| *sent == outbox.sent());
         if self.folder.is_empty() && !IN_BROWSER {
             self.folder = download::usual_folder().display().to_string();
         }
@@ -68,6 +80,12 @@ impl Export {
     /// Shows the dialog while it is open. Returns what was saved, or why a picture was not.
     pub(crate) fn show(&mut self, ui: &Ui, snapshot: &Snapshot) -> Option<Result<String, String>> {
         if self.is_open {
+            let earlier = self
+                .earlier
+                .as_ref()
+                .filter(|_| self.exports_earlier)
+                .map(|(earlier, _)| Arc::clone(earlier));
+            let snapshot = earlier.as_deref().unwrap_or(snapshot);
             let shown = dialog::show(ui, "Export", dialog::SMALL, |ui| {
                 dialog::scrolled(ui, 0.0, |ui| self.content(ui, snapshot))
             });
@@ -100,6 +118,15 @@ impl Export {
     /// Returns what the user wants to save.
     fn content(&mut self, ui: &mut Ui, snapshot: &Snapshot) -> Vec<Kind> {
         let mut chosen = Vec::new();
+        if self.earlier.is_some() {
+            ui.horizontal_wrapped(|ui| {
+                button::choices(
+                    ui,
+                    &mut self.exports_earlier,
+                    [(true, "The run before the reset"), (false, "This run")],
+                )
+            });
+        }
         controls::remark(
             ui,
             format!(

@@ -13,7 +13,7 @@ use lucide_icons::Icon;
 use super::Now;
 use super::notice::Notice;
 use super::notice_line::Action;
-use crate::conf::scenario::Step;
+use crate::conf::scenario::{Step, StepAction};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::Level;
@@ -21,6 +21,7 @@ use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::run::script::{Script, ScriptAction};
 use crate::system::Command;
+use crate::system::command::to_command;
 use crate::system::run_control::{RunControl, Speed};
 use crate::text::counted;
 use crate::world::Snapshot;
@@ -57,7 +58,15 @@ impl Demos {
             // At a higher speed, a step would miss what lasts only for a moment.
             now.outbox.send(Command::RunControl(RunControl::Speed(Speed::Real)));
         }
-        self.demo = Some(Demo::new(now.snapshot));
+        let mut demo = Demo::new(now.snapshot);
+        // A program that the script stops first must not publish while the window waits for the fresh start.
+        if let Some(Step { action: action @ StepAction::Stop(_), at: None, .. }) =
+            now.snapshot.system.steps.first()
+        {
+            now.outbox.send(to_command(action));
+            demo.is_first_sent = true;
+        }
+        self.demo = Some(demo);
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -190,6 +199,7 @@ pub(super) fn can_play(snapshot: &Snapshot) -> bool {
 #[derive(Debug)]
 struct Demo {
     script: Script,
+    is_first_sent: bool,
     /// The number of commands and the newest archived state before the fresh start, until that is done.
     starting: Option<(u64, Option<PathBuf>)>,
     is_playing: bool,
@@ -214,7 +224,10 @@ struct Demo {
 impl Demo {
     fn new(snapshot: &Snapshot) -> Self {
         Self {
-            script: Script::new(snapshot.system.steps.clone(), snapshot.commands_done),
+            script: Script::new(
+                snapshot.system.steps.clone(),
+                if snapshot.run_status.is_some() { 0 } else { snapshot.commands_done + 1 },
+            ),
             is_playing: true,
             does_one_step: false,
             paused: Duration::ZERO,
@@ -222,6 +235,7 @@ impl Demo {
             starting: Some((snapshot.commands_done, snapshot.archived_states.first().cloned())),
             sentence: "The script is playing.".to_owned(),
             told: 0,
+            is_first_sent: false,
             ended: None,
             has_settled: false,
             next_at: Duration::ZERO,
@@ -237,8 +251,7 @@ impl Demo {
             {
                 return;
             }
-            (self.script, self.starting) =
-                (Script::new(snapshot.system.steps.clone(), snapshot.commands_done), None);
+            self.starting = None;
         }
         while self.problem.is_none() && (self.is_playing || self.does_one_step) {
             let now = clock.now().saturating_sub(self.paused);
@@ -252,6 +265,7 @@ impl Demo {
                 (self.sentence, self.told, self.next_at) = (say, next, now + READING_TIME);
             }
             match self.script.next_action(snapshot, now) {
+                ScriptAction::Send(0, _) if self.is_first_sent => {}
                 ScriptAction::Send(_, command) => outbox.send(command),
                 ScriptAction::StepDone(_) => {}
                 ScriptAction::Wait { until: Some(until) } | ScriptAction::Sleep { until } => {
@@ -343,6 +357,12 @@ mod tests {
                 .filter(|own| !holds(&own.condition, &snapshot))
                 .collect();
             assert!(unmet.is_empty(), "{name}: {unmet:?}");
+            if *name == "primary-backup" {
+                assert_eq!(
+                    counts(&snapshot),
+                    "The publishers sent 250 numbers, and the subscribers received 250."
+                );
+            }
         }
     }
 

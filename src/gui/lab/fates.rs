@@ -13,7 +13,8 @@ use crate::gui::widgets::{scene_text, text};
 use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::{CableName, NodeName};
-use crate::world::{Snapshot, truth};
+use crate::world::Snapshot;
+use crate::world::truth::Tile;
 
 /// The trace is read again at most this often, in seconds.
 const READ_EVERY: f64 = 0.2;
@@ -35,7 +36,7 @@ impl Fates {
         self.subjects.iter().flatten().find(|own| matches!(own, Subject::Sensor(..)))
     }
 
-    fn update(&mut self, ui: &Ui, Now { snapshot, outbox, .. }: Now<'_>) {
+    fn update(&mut self, ui: &Ui, Now { snapshot, outbox, .. }: Now<'_>, wrong: &[Tile<'_>]) {
         let sensors = snapshot
             .programs()
             .flat_map(|(_, own)| own.state.own_sensors.iter().map(move |sensor| (own, sensor)));
@@ -47,20 +48,17 @@ impl Fates {
         });
         let click = clicks.max_by_key(|(at, _)| *at).map(|(_, subject)| subject);
         let click = outbox.publisher().clone().map(Subject::Message).or(click);
-        let tiles = truth::tiles(snapshot);
-        let wrong = tiles.iter().filter(|tile| tile.is_wrong());
-        let wrong = wrong
-            .map(|tile| Subject::Sensor(tile.owner.name.clone(), tile.truth.name.clone()))
-            .find(|own| Some(own) != click.as_ref());
-        let is_lasting = lasts(ui, ui.scope_id().with("wrong tile"), wrong.is_some(), USUAL_DELAY);
-        let subjects = [click, wrong.filter(|_| is_lasting)];
+        let mut wrong = wrong
+            .iter()
+            .map(|tile| Subject::Sensor(tile.owner.name.clone(), tile.truth.name.clone()));
+        let subjects = [click.clone(), wrong.find(|own| Some(own) != click.as_ref())];
         let (state, now) = (
             (snapshot.entries.last_number(), snapshot.lab.held.len()),
             ui.input(|input| input.time),
         );
         if subjects == self.subjects && state == self.read.0 {
             return;
-        } else if subjects == self.subjects && now < self.read.1 + READ_EVERY {
+        } else if subjects[0] == self.subjects[0] && now < self.read.1 + READ_EVERY {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(READ_EVERY));
         }
         self.known =
@@ -74,11 +72,15 @@ impl Fates {
 
 impl Lab {
     /// Gives the map its callouts.
-    pub(super) fn follow_fates(&mut self, ui: &Ui, now: Now<'_>) {
+    pub(super) fn follow_fates(&mut self, ui: &Ui, now: Now<'_>, wrong: &[Tile<'_>]) {
         let Now { snapshot, clock, .. } = now;
-        self.fates.update(ui, now);
+        if self.demos.is_open() {
+            // Its messages are no clicks.
+            *now.outbox.publisher() = None;
+        }
+        self.fates.update(ui, now, wrong);
         let last_command = snapshot.lab.history.last_command.as_ref().map(|entry| entry.at);
-        let mut callouts = Vec::new();
+        let mut callouts = loop_callout(snapshot).into_iter().collect::<Vec<_>>();
         for index in 0..self.fates.subjects.len() {
             let fate =
                 self.fates.known.get(index).filter(|fate| !self.fates.closed.contains(&fate.began));
@@ -92,19 +94,16 @@ impl Lab {
             };
             let mut callout = callout(snapshot, fate);
             let waited = clock.now().saturating_sub(fate.since).as_secs();
-            if fate.caption.tone == Tone::Waits {
-                callout.title += &if waited > 0 {
-                    format!(", for {}", text::duration(waited))
+            if fate.caption.tone == Tone::Waits && waited > 0 {
+                callout.title += &format!(", for {}", text::duration(waited));
+            }
+            if is_open && clock.is_real_time() {
+                // The timeline counts the seconds, too.
+                ui.ctx().request_repaint_after(Duration::from_secs(if waited < 120 {
+                    1
                 } else {
-                    String::new()
-                };
-                if clock.is_real_time() {
-                    ui.ctx().request_repaint_after(Duration::from_secs(if waited < 120 {
-                        1
-                    } else {
-                        60
-                    }));
-                }
+                    60
+                }));
             }
             callouts.push(callout);
         }
@@ -141,6 +140,15 @@ impl Lab {
         }
         ui.ctx().request_repaint();
     }
+}
+
+/// Why a bridge was cut, although the user did not do that.
+fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
+    let (cable, found) = snapshot.lab.loop_cable.as_ref().zip(snapshot.found_loop.as_ref())?;
+    snapshot.bridge_of(cable)?;
+    let text = "The rules lead the message back to a broker that has had it, and a broker takes it for a new one. \
+                Change a rule, and then mend the bridge.";
+    Some(Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text.to_owned()))
 }
 
 fn callout(snapshot: &Snapshot, fate: &Fate) -> Callout {

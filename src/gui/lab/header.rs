@@ -249,7 +249,7 @@ impl Lab {
             Entry::Reset => self.reset(ui, now),
             Entry::AddBoard => self.rules.open_new_board(),
             Entry::Open => self.chooser.open(),
-            Entry::Export => self.export.open(),
+            Entry::Export => self.export.open(outbox),
             Entry::Lessons => self.chooser.open_lessons(),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
             Entry::Undo(is_undo) => self.step(ui, is_undo, now),

@@ -49,7 +49,7 @@ use super::panels::timeline::Timeline;
 use super::panels::topics::Topics;
 use super::widgets::clock::Clock;
 use super::widgets::outbox::Outbox;
-use super::widgets::{controls, theme};
+use super::widgets::{controls, theme, truth};
 use crate::system::{CableName, HostName, NodeName};
 use crate::world::Snapshot;
 
@@ -183,9 +183,10 @@ impl Lab {
         theme::adapt_to_screen(ui);
         let Now { snapshot, outbox, .. } = now;
         self.demos.advance(ui, now);
-        self.judge(ui, snapshot);
+        let wrong = truth::wrong_tiles(ui, snapshot);
+        self.judge(ui, snapshot, &wrong);
         if !self.is_teaching() {
-            self.follow_fates(ui, now);
+            self.follow_fates(ui, now, &wrong);
         }
         let notice = self.notice(ui, now);
         let has_time =

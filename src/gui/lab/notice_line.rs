@@ -108,7 +108,7 @@ impl Line {
         let mut left = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
         let ((kind, text), more) = (left.next()?, left.count());
         let level = match kind {
-            Kind::Note | Kind::Loop | Kind::Port => Level::Warn,
+            Kind::Note | Kind::Port => Level::Warn,
             Kind::Error | Kind::NotPossible | Kind::Failed(_) => Level::Bad,
         };
         let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };
@@ -175,12 +175,10 @@ impl Lab {
     pub(super) fn notice(&mut self, ui: &Ui, now: Now<'_>) -> Option<Notice> {
         let snapshot = now.snapshot;
         let failure = self.line.failure.iter().map(|text| (Kind::NotPossible, text.clone()));
-        let mut all: Vec<_> = failure.chain(errors(snapshot)).collect();
+        let all: Vec<_> = failure.chain(errors(snapshot)).collect();
         // If an error goes away and comes again, it is shown again.
         self.line.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
         if self.is_teaching() {
-            // It tells of a loop itself.
-            all.retain(|(kind, _)| *kind != Kind::Loop);
             return self.line.error(snapshot, &all);
         }
         let (ports, errors): (Vec<_>, Vec<_>) =
@@ -214,13 +212,21 @@ impl Lab {
         let mut notice =
             restored.or_else(|| self.line.error(snapshot, &ports)).unwrap_or_else(|| {
                 self.demos.script_notice(snapshot).unwrap_or_else(|| {
-                    let command = command.unwrap_or_default();
+                    // In slow motion, the commands are those of the map.
+                    let command =
+                        command.filter(|_| !self.map.has_slow_motion()).unwrap_or_default();
                     let hint = self.hints.notice(snapshot).map(|hint| hint.titled(&command));
                     let last_hop =
                         Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
                     hint.or(self.unplaced(true)).unwrap_or(last_hop.titled(command))
                 })
             });
+        if self.next_step(true).is_some() {
+            notice.buttons.insert(
+                0,
+                (Button::quiet("Undo").icon(Icon::Undo2).of("the last change"), Action::Undo),
+            );
+        }
         if Map::can_replay(snapshot, self.line.start.as_deref()) {
             let hint = "Show the packets of the last start, click or message again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
@@ -308,6 +314,7 @@ impl Lab {
     }
 
     pub(super) fn play_demo(&mut self, now: Now<'_>) {
+        self.forget_old_reset(now.snapshot);
         self.demos.play(now);
         (self.hints.are_done, self.line.confirmation, self.covers_map) = (true, None, false);
     }
@@ -322,7 +329,6 @@ enum Kind {
     /// The part with this title does not run.
     Failed(String),
     Note,
-    Loop,
     /// A broker has another port than its config file says.
     Port,
 }
@@ -334,7 +340,7 @@ impl Kind {
             Self::Error => "Error",
             Self::NotPossible => "Not possible",
             Self::Note => "Note",
-            Self::Loop => "Loop",
+
             Self::Port => "Port",
         }
         .to_owned()
@@ -362,7 +368,6 @@ fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
     if !crate::IS_OPTIMIZED && snapshot.verdict.counts.missed > 0 {
         all.push((Kind::Note, crate::SLOW_BUILD.to_owned()));
     }
-    all.extend(snapshot.found_loop.iter().map(|text| (Kind::Loop, text.to_string())));
     all
 }
 
@@ -391,8 +396,5 @@ mod tests {
         check(Some("taken"), Some("taken"), &[("Board 1's broker failed", "taken")]);
         let both = [("Error", "no"), ("Board 1's broker failed", "taken")];
         check(Some("no"), Some("taken"), &both);
-        let found_loop = Some("loop protection cuts a bridge".into());
-        let looped = Snapshot { found_loop, ..fixtures::dual_board() };
-        assert_eq!(errors(&looped), [(Kind::Loop, "loop protection cuts a bridge".to_owned())]);
     }
 }

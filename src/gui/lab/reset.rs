@@ -7,7 +7,9 @@ use egui::Ui;
 use super::demo::DemoAction;
 use super::{Lab, Now};
 use crate::gui::map::Grid;
+use crate::run::timeline::MAX_ARCHIVED;
 use crate::system::Command;
+use crate::world::Snapshot;
 
 /// What the undo of a reset needs.
 #[derive(Debug)]
@@ -57,6 +59,7 @@ impl Lab {
         if !is_simulated {
             outbox.send(Command::FreshStart);
         }
+        self.export.keep(snapshot, outbox);
         self.before_reset = Some(BeforeReset {
             grid: self.map.custom_grid().cloned(),
             archived: snapshot.archived_states.first().cloned(),
@@ -65,6 +68,17 @@ impl Lab {
             sent: outbox.sent(),
         });
         Ok(())
+    }
+
+    /// Call this before another fresh start. A simulated run keeps only a few archives, and the undo needs its own.
+    pub(super) fn forget_old_reset(&mut self, snapshot: &Snapshot) {
+        self.before_reset.take_if(|before| {
+            let newer = snapshot
+                .archived_states
+                .iter()
+                .take_while(|own| Some(*own) != before.archived.as_ref());
+            snapshot.run_status.is_some() && newer.count() >= MAX_ARCHIVED
+        });
     }
 
     fn is_reset_last(&self) -> bool {

@@ -11,7 +11,7 @@ use crate::conf::scenario::BreachKind;
 use crate::gui::map::Selection;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::truth::{USUAL_DELAY, lasts};
+use crate::gui::widgets::truth::lasts;
 use crate::gui::widgets::{names, text};
 use crate::system::NodeName;
 use crate::text::counted;
@@ -61,20 +61,22 @@ impl Verdict {
         Self { cause, ..self }
     }
 
-    /// `lasts` says whether a condition with this name has been true for so many seconds.
-    pub(super) fn of(snapshot: &Snapshot, lasts: impl Fn(&str, bool, f64) -> bool) -> Self {
+    /// `wrong` are the tiles that are marked. `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
+    pub(super) fn of(
+        snapshot: &Snapshot,
+        wrong: &[Tile<'_>],
+        lasts: impl Fn(&str, bool) -> bool,
+    ) -> Self {
         let tiles = truth::tiles(snapshot);
-        let wrong: Vec<_> = tiles.iter().filter(|tile| tile.is_wrong()).collect();
-        let is_behind = lasts("behind", !wrong.is_empty(), USUAL_DELAY);
-        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(snapshot), SETTLE_TIME);
-        let has_found = lasts("found", !snapshot.lab.breaches.is_empty(), SETTLE_TIME);
+        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(snapshot));
+        let has_found = lasts("found", !snapshot.lab.breaches.is_empty());
         let breach = snapshot.verdict.breaches.first().or(snapshot
             .lab
             .breaches
             .first()
             .filter(|_| has_found));
-        if is_behind {
-            return Self::of_wrong(snapshot, &wrong, stays_wrong || breach.is_some());
+        if !wrong.is_empty() {
+            return Self::of_wrong(snapshot, wrong, stays_wrong || breach.is_some());
         }
         let counts = &snapshot.verdict.counts;
         let incomplete = (counts.missed > 0).then(|| {
@@ -90,7 +92,7 @@ impl Verdict {
     }
 
     /// `is_final` says that no message is going to correct the tiles, or that a promise is broken anyway.
-    fn of_wrong(snapshot: &Snapshot, wrong: &[&Tile<'_>], is_final: bool) -> Self {
+    fn of_wrong(snapshot: &Snapshot, wrong: &[Tile<'_>], is_final: bool) -> Self {
         let viewers: BTreeSet<_> = wrong.iter().map(|tile| &tile.viewer.name).collect();
         let (who, is, shows) = match viewers.len() {
             1 => (names::part(&snapshot.system, wrong[0].viewer.name.as_str()), "is", "shows"),
@@ -190,7 +192,7 @@ impl Verdict {
         ];
         let faults = faults.iter().filter(|(count, _)| *count > 0);
         let faults: Vec<_> = faults.map(|(count, what)| format!("{count} {what}")).collect();
-        let published = counts.published.saturating_sub(snapshot.lab.history.internal_messages);
+        let published = counts.published.saturating_sub(snapshot.lab.history.fences);
         if let Some(first) = faults.first() {
             let text = format!("{published} published; {}, as MQTT allows", faults.join(", "));
             Self::new(Level::Warn, text, first).leading_to(Cause::Missing)
@@ -218,12 +220,12 @@ fn unfinished(snapshot: &Snapshot) -> Option<String> {
 }
 
 impl Lab {
-    pub(super) fn judge(&mut self, ui: &Ui, snapshot: &Snapshot) {
+    pub(super) fn judge(&mut self, ui: &Ui, snapshot: &Snapshot, wrong: &[Tile<'_>]) {
         let id = ui.scope_id().with("verdict");
         let verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
-            Verdict::of(snapshot, |name, holds, seconds| lasts(ui, id.with(name), holds, seconds))
+            Verdict::of(snapshot, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
         };
         if std::mem::replace(&mut self.verdict, verdict).level != self.verdict.level {
             // The title of the web version follows in the next frame.
@@ -234,7 +236,11 @@ impl Lab {
     /// Shows the verdict at the left edge of `room`, and returns its place.
     pub(super) fn show_verdict(&mut self, ui: &Ui, room: Rect, snapshot: &Snapshot) -> Rect {
         let Verdict { text, short, level, cause } = &self.verdict;
-        let hint = if *level == Level::Good { "Show the timeline" } else { "Show the cause" };
+        let hint = if *level == Level::Good {
+            "Show the counts and the timeline"
+        } else {
+            "Show the cause"
+        };
         let badge = |shown: &str| Button::badge(shown.to_owned(), *level).named(text).hint(hint);
         let first = text.split_once(':').map_or(&**text, |(first, _)| first);
         let badge = [text, first]
@@ -267,7 +273,20 @@ impl Lab {
             Cause::Missing => {
                 missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0)
             }
-            Cause::Timeline => None,
+            Cause::Timeline => {
+                let counts = &snapshot.verdict.counts;
+                let published = counts.published.saturating_sub(snapshot.lab.history.fences);
+                let (lost, twice) = (
+                    counts.lost + counts.lost_on_the_way + counts.dropped,
+                    counts.doubled + counts.repeats,
+                );
+                self.line.explain(
+                    ui,
+                    "Messages so far:",
+                    format!("{published} published, {lost} lost or dropped, {twice} duplicated."),
+                );
+                None
+            }
         };
         (self.tab, self.covers_map) =
             (if entry.is_some() { Tab::Packets } else { Tab::Timeline }, true);
@@ -293,7 +312,7 @@ mod tests {
         let mut check = |counts: Counts, missing, expected: &str| {
             set_count(&mut snapshot, "tally", "missing", missing);
             snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
-            assert_eq!(Verdict::of(&snapshot, |_, holds, _| holds).text, expected);
+            assert_eq!(Verdict::of(&snapshot, &[], |_, holds| holds).text, expected);
         };
         let counts = Counts { published: 12, delivered: 30, ..Counts::default() };
         check(Counts::default(), 0, "No messages yet");

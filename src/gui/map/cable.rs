@@ -382,7 +382,8 @@ impl CableCard {
     /// Its name, and beside it the packets that it holds or has lost, or else the file of its bridge.
     fn show_name(&self, canvas: &Canvas<'_>, room: Rect) {
         let (palette, font) = (canvas.palette, canvas.look.sizes.small_font());
-        let (held, lost) = self.packets;
+        let (held, lost) =
+            (if canvas.slow.contains(&self.id) { 0 } else { self.packets.0 }, self.packets.1);
         let counts = [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (lost, "lost")];
         let counts = counts.iter().filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
@@ -398,7 +399,11 @@ impl CableCard {
             canvas.text(room, &texts, font, palette.weak);
         } else {
             let counts = counts.join(", ");
-            canvas.text(room, &[format!("{}: {counts}", self.name), counts], font, palette.warn);
+            let file =
+                self.file.iter().map(|file| format!("In {}'s {file}: {counts}", self.ends[0]));
+            let texts: Vec<_> =
+                file.chain([format!("{}: {counts}", self.name), counts.clone()]).collect();
+            canvas.text(room, &texts, font, palette.warn);
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::theme::packet_colour;
 use crate::mqtt::{Packet, PacketKind, QoS};
-use crate::run::story::{Tone, payload_text};
+use crate::run::story::{Tone, has_persistent_session, payload_text};
 use crate::system::{CableName, Command};
 use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
@@ -129,7 +129,8 @@ impl Held {
         let (is_moving, boxed) = (is_slow && self.chosen.is_none(), || Box::new(packet.clone()));
         let state =
             if is_moving { "It is on its way." } else { "It is held until you release it." };
-        let mut callout = describe(snapshot, packet, &format!("{state} {}", if_dropped(packet)));
+        let mut callout =
+            describe(snapshot, packet, &format!("{state} {}", if_dropped(snapshot, packet)));
         callout.tone = if is_moving { Tone::Normal } else { Tone::Waits };
         let go = match (is_slow, is_moving) {
             (true, true) => (Button::new("Hold").icon(Icon::Pause), Request::Choose(boxed())),
@@ -167,10 +168,13 @@ pub(super) fn describe(snapshot: &Snapshot, packet: &PacketEvent, more: &str) ->
     )
 }
 
-fn if_dropped(packet: &PacketEvent) -> &'static str {
+fn if_dropped(snapshot: &Snapshot, packet: &PacketEvent) -> &'static str {
     match packet.packet() {
         Some(Packet::Publish(publish)) if publish.qos == QoS::AtMostOnce => {
             "If you drop it, it is lost."
+        }
+        _ if !has_persistent_session(snapshot, packet.connection.cable.as_str()) => {
+            "If you drop it, it is not sent again: the session is clean."
         }
         Some(Packet::Publish(_)) => "If you drop it, it is sent again only on a new connection.",
         _ => "If you drop it, the exchange waits for a new connection.",

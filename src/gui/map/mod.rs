@@ -145,7 +145,7 @@ impl Cards {
     fn new(
         snapshot: &Snapshot,
         traffic: &Traffic,
-        can_edit: bool,
+        (accuracies, can_edit): (Accuracies, bool),
         has_clients: impl Fn(&HostName) -> bool,
     ) -> Self {
         let hosts = shown_hosts(snapshot);
@@ -154,7 +154,7 @@ impl Cards {
         let sources = Sources {
             snapshot,
             traffic,
-            accuracies: Accuracies::of(snapshot),
+            accuracies,
             can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
@@ -187,7 +187,10 @@ impl Map {
         }
         self.layout.custom.take_if(|grid| grid.system != snapshot.system.name);
         self.traffic.update(ui, snapshot, &self.held.slow_cables());
-        let cards = Cards::new(snapshot, &self.traffic, self.can_build, |host| {
+        // A story stops the time while its messages are on their way.
+        let is_playing = self.scenes.iter().any(|(_, done)| done.is_some());
+        let accuracies = if is_playing { Accuracies::default() } else { Accuracies::of(snapshot) };
+        let cards = Cards::new(snapshot, &self.traffic, (accuracies, self.can_build), |host| {
             self.with_clients.contains(host)
         });
         let beside =
@@ -297,6 +300,10 @@ impl Map {
             Request::Switch(..) | Request::Close(_) => return Some(request),
         }
         None
+    }
+
+    pub(crate) fn has_slow_motion(&self) -> bool {
+        !self.held.slow_cables().is_empty()
     }
 
     /// Whether sensors show earlier states, because their messages are shown again.

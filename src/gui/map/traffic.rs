@@ -86,6 +86,8 @@ pub(crate) struct Traffic {
     /// The time of this frame, without that.
     now: f64,
     system: Arc<System>,
+    /// The first entry of the run. A fresh start has another one.
+    start: Option<(u64, Duration)>,
 }
 
 /// A message that a program received.
@@ -143,11 +145,13 @@ impl Traffic {
         }
         let last = snapshot.entries.last_number();
         // In simulated time, a changed system begins again.
-        let is_same = snapshot.run_status.is_none() || Arc::ptr_eq(&self.system, &snapshot.system);
+        let start = snapshot.lab.history.start;
+        let is_same = self.start == start
+            && (snapshot.run_status.is_none() || Arc::ptr_eq(&self.system, &snapshot.system));
         let before = self.seen.filter(|before| is_same && *before <= last);
         if before.is_none() {
-            // The first look, or a step back in simulated time.
-            *self = Self { system: Arc::clone(&snapshot.system), ..Self::default() };
+            // The first look, a fresh start, or a step back in simulated time.
+            *self = Self { system: Arc::clone(&snapshot.system), start, ..Self::default() };
         }
         let now = time - self.paused;
         (self.seen, self.now) = (Some(last), now);

@@ -101,6 +101,10 @@ fn reset_returns_to_the_original_system_and_can_be_undone() {
     assert_eq!(state(&mut app), original);
     app.click("Undo the last change");
     assert_eq!(state(&mut app), changed);
+    // A demo begins with a fresh start, too.
+    app.click_all(&["Reset", "Play demo", "End the demo"]);
+    app.choose("Undo");
+    assert_eq!(state(&mut app), changed);
 }
 
 #[test]

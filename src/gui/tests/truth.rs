@@ -125,6 +125,9 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
         app.click_all(&["Settings of bridge_to_broker1", change, "Cut cable bridge_to_broker1"]);
         click_sensor(&mut app, 2);
         app.expect(&["The displays are behind", expected]);
+        app.click("Mend cable bridge_to_broker1");
+        wait(&mut app, 10);
+        app.expect(&[RIGHT, "It was not queued. The retained message has brought the state"]);
     }
 }
 
@@ -217,6 +220,19 @@ fn a_replayed_packet_is_dropped_by_going_back() {
 }
 
 #[test]
+fn a_loop_is_explained_at_its_bridge_until_the_reset() {
+    let mut app = lab();
+    app.click_all(&["Bridge from Board 1", "Bridge to Board 2"]);
+    app.click("Direction both for sensors/card1 on the map");
+    click_sensor(&mut app, 2);
+    app.expect(&["Loop protection cuts", "Change a rule, and then mend the bridge."]);
+    assert!(!app.shows(RIGHT));
+    app.click("Reset");
+    wait(&mut app, 3);
+    assert!(app.shows(RIGHT) && !app.shows_part("Loop protection"));
+}
+
+#[test]
 fn stopped_parts_are_named() {
     for (part, expected) in [
         ("Card 2 monitor", "Sensor 2 = KO: queued at Board 2's broker"),
@@ -301,10 +317,11 @@ fn why_says_that_retained_messages_and_the_session_each_suffice() {
 }
 
 #[test]
-fn the_export_has_the_run_and_overwrites_nothing() {
+fn the_export_has_the_run_before_a_reset_and_overwrites_nothing() {
     let (mut app, folder) = (lab(), tempfile::tempdir().expect("a folder"));
     app.click("Cut cable bridge_to_broker1");
     click_sensor(&mut app, 2);
+    app.click("Reset");
     for kind in ["Wireshark capture", "Report", "Messages as a table", "Report"] {
         app.choose("Export");
         app.write("Folder for the export", &folder.path().display().to_string());

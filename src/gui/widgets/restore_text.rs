@@ -86,11 +86,16 @@ impl Restore {
     pub(crate) fn explanation(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
         let (start, first) = self.update(snapshot)?;
         let has = |fits: fn(&Source) -> bool| self.sources.values().any(fits);
-        let is_program =
-            matches!(&start.event, Event::Node { node, .. } if snapshot.program(node).is_some());
+        let started = snapshot.brokers().filter(|(host, broker)| match &start.event {
+            Event::Node { node, .. } => broker.name == *node,
+            Event::Power { board, .. } => host.name == *board,
+            _ => true,
+        });
+        let disks: BTreeSet<_> = started.map(|(_, broker)| broker.persistent).collect();
         let reasons = [
+            (disks.contains(&false), "a broker without persistence keeps nothing when it ends"),
             (
-                !is_program,
+                disks.contains(&true),
                 "a broker with persistence keeps its retained messages and sessions on its disk",
             ),
             (

@@ -7,7 +7,8 @@ use egui::{Id, Ui};
 
 use crate::program::SensorName;
 use crate::system::NodeName;
-use crate::world::{Snapshot, truth};
+use crate::world::Snapshot;
+use crate::world::truth::{self, Tile};
 
 /// A tile is behind for a moment after each change of its sensor. It is marked after this time, in seconds.
 pub(crate) const USUAL_DELAY: f64 = 0.2;
@@ -53,6 +54,15 @@ impl Accuracies {
     pub(crate) fn get(&self, program: &NodeName, sensor: &SensorName) -> Accuracy {
         self.0.get(&(program.clone(), sensor.clone())).cloned().unwrap_or_default()
     }
+}
+
+/// The tiles that have been wrong for longer than usual.
+pub(crate) fn wrong_tiles<'a>(ui: &Ui, snapshot: &'a Snapshot) -> Vec<Tile<'a>> {
+    let mut tiles = truth::tiles(snapshot);
+    tiles.retain(|tile| {
+        lasts(ui, Id::unique((&tile.viewer.name, &tile.shown.name)), tile.is_wrong(), USUAL_DELAY)
+    });
+    tiles
 }
 
 /// Whether a condition has been true in all frames of the last `seconds`. There will be a frame when that time is over.

@@ -71,6 +71,15 @@ pub(super) struct Forwarder<'a> {
     observer: &'a Observer,
 }
 
+/// Its task may be dropped at any time, for example with the broker of a bridge.
+impl Drop for Forwarder<'_> {
+    fn drop(&mut self) {
+        if self.holding {
+            self.cable.set_held(self.number, self.direction, &[]);
+        }
+    }
+}
+
 impl<'a> Forwarder<'a> {
     pub(in crate::net) fn new(
         (source, sink): (&'a Stream, &'a Stream),
@@ -299,8 +308,8 @@ impl<'a> Forwarder<'a> {
         if delayed { std::future::pending().await } else { Err(error.into()) }
     }
 
-    fn finish(self) -> Result<(), ConnectionError> {
-        match self.read_error {
+    fn finish(mut self) -> Result<(), ConnectionError> {
+        match self.read_error.take() {
             Some(error) => Err(error.into()),
             None => Ok(self.sink.shutdown()?),
         }

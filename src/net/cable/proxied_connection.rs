@@ -68,9 +68,7 @@ impl ProxiedConnection {
             _ = status.wait_for(|status| status.cuts != cuts) => Err(ConnectionError::Cut),
             result = self.connect_and_forward(&near, &mut far) => result,
         };
-        for direction in Direction::BOTH {
-            self.connector.cable.set_held(number, direction, &[]);
-        }
+
         let reason = match &result {
             Ok(()) => CLOSED_BY_BOTH.to_owned(),
             Err(error) => error.to_string(),

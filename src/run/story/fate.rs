@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::readers::{broker_title, title};
-use super::scene::{Caption, Place, Scene, Stop, Tone};
+use super::scene::{Caption, Place, Scene, Stop, Tone, payload_text};
 use super::teller::{Focus, tell_part};
 use crate::cable::Direction;
 use crate::mqtt::Topic;
-use crate::program::{SensorName, SensorState};
+use crate::program::{Origin, SensorName, SensorState};
 use crate::system::{BridgeName, CableName, HostName, NodeName};
 use crate::text::{capitalized, joined, listed};
-use crate::trace::{Endpoint, Event};
-use crate::world::Snapshot;
+use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::world::history::Change;
-use crate::world::snapshot::{CableState, ProgramView, RunState};
+use crate::world::snapshot::{ProgramView, RunState};
 use crate::world::truth::{self, Tile};
+use crate::world::{Snapshot, is_at_rest};
 
 /// A message is followed through at most so many entries of the trace.
 const MAX_ENTRIES: u64 = 5_000;
@@ -65,7 +65,8 @@ fn of_sensor(snapshot: &Snapshot, program: &NodeName, sensor: &SensorName) -> Op
     let is_missing = |tile: &&Tile<'_>| {
         tile.is_wrong() || !tile.viewer.run.is_alive() && way.arrival(tile.viewer).is_none()
     };
-    let (caption, since) = match tiles.iter().find(is_missing) {
+    let missing = tiles.iter().find(is_missing);
+    let (caption, since) = match missing {
         Some(tile) => {
             overwritten(&way, tile, change).unwrap_or_else(|| way.stop(Some(tile.viewer)))
         }
@@ -79,7 +80,21 @@ fn of_sensor(snapshot: &Snapshot, program: &NodeName, sensor: &SensorName) -> Op
             )
         }
     };
-    Some(way.fate(format!("{} = {}", capitalized(&sensor.title()), state.words()), caption, since))
+    let mut fate =
+        way.fate(format!("{} = {}", capitalized(&sensor.title()), state.words()), caption, since);
+    if let Some((tile, (Origin::Measured, _))) = missing.zip(state.origin) {
+        // Each new value continues what began with the first one that the tile has missed.
+        let shown_at = tile.shown.origin.map_or(Duration::ZERO, |(_, at)| at);
+        let first = snapshot
+            .lab
+            .history
+            .sensor(program, sensor)
+            .iter()
+            .find(|own| own.at > shown_at)
+            .unwrap_or(change);
+        (fate.began, fate.since) = (first.at, first.at);
+    }
+    Some(fate)
 }
 
 /// When a program first showed a state after a change.
@@ -94,11 +109,22 @@ fn arrival(
     later.find(|own| own.has_value_of(state)).map(|own| own.at)
 }
 
-/// The program has shown the new state, and then a message has replaced it.
+/// The program has shown the new state, and then a message has replaced it, or a restart.
 fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<(Caption, Duration)> {
     let name = &tile.viewer.name;
     let shown_at = arrival(way.snapshot, tile.viewer, tile.truth, change)?;
-    let (_, at) = tile.shown.origin.filter(|(_, at)| *at >= shown_at)?;
+    let Some((_, at)) = tile.shown.origin else {
+        let why = format!(
+            "`{name}` has restarted since, and no retained or queued message has brought the state back."
+        );
+        return Some((
+            Caption::at(name, Tone::Lost, ": delivered, and lost again").because(why),
+            shown_at,
+        ));
+    };
+    if at < shown_at {
+        return None;
+    }
     let is_delivery = |scene: &&Scene| {
         scene.caption.tone == Tone::Delivered
             && scene.caption.place.id() == name.as_str()
@@ -216,6 +242,18 @@ impl<'a> Way<'a> {
 
     /// Its fate if no tile shows it: where it waits or was lost, or else who has received it.
     fn end(&self) -> (Caption, Duration) {
+        let topic = self.messages.first().and_then(|first| self.scenes[*first].topic());
+        let wants = |own: &ProgramView| {
+            own.setup.facts.subscribes.iter().any(|(filter, _)| {
+                filter.group().is_none() && topic.is_some_and(|topic| filter.matches(topic))
+            })
+        };
+        let missing = self.viewers.iter().find(|own| wants(own) && self.arrival(own).is_none());
+        if let Some(stop) =
+            missing.map(|own| self.stop(Some(own))).filter(|(caption, _)| caption.stop.is_some())
+        {
+            return stop;
+        }
         let reached =
             self.viewers.iter().filter_map(|own| Some((own.name.as_str(), self.arrival(own)?)));
         let (names, indexes): (Vec<_>, Vec<_>) = reached.unzip();
@@ -237,22 +275,28 @@ impl<'a> Way<'a> {
         let caption =
             Caption::at(names.last().copied().unwrap_or_default(), Tone::Delivered, words);
         let seconds = at.saturating_sub(self.began).as_secs_f64();
-        let waited =
-            self.own().find_map(|(_, scene)| match (&scene.caption.stop, scene.caption.tone) {
-                (Some(Stop::Queued(_)), _) => Some(("It was queued", scene)),
-                (Some(Stop::Stalled(_) | Stop::Missed(_)), Tone::Lost | Tone::Waits) => {
-                    Some(("It was sent again", scene))
-                }
-                _ => None,
-            });
-        let why = match waited.filter(|_| seconds >= 1.0) {
-            Some((how, scene)) if matches!(scene.caption.stop, Some(Stop::Queued(_))) => {
-                let broker = broker_title(self.snapshot, &HostName::new(scene.caption.place.id()));
-                format!("{how} at {broker} for {seconds:.0} s.")
+        let mut stops =
+            self.own().map(|(_, scene)| scene).filter(|scene| scene.caption.tone != Tone::Ends);
+        let first =
+            stops.find_map(|scene| Some((scene.caption.stop.as_ref()?, scene.caption.place.id())));
+        let why = match first {
+            _ if seconds < 1.0 => format!("It took {:.0} ms.", (seconds * 1_000.0).ceil()),
+            Some((Stop::Queued(_), board)) => {
+                format!(
+                    "It was queued at {} for {seconds:.0} s.",
+                    broker_title(self.snapshot, &HostName::new(board))
+                )
             }
-            Some((how, _)) => format!("{how}, and arrived after {seconds:.0} s."),
-            None if seconds >= 1.0 => format!("It arrived after {seconds:.0} s."),
-            None => format!("It took {:.0} ms.", (seconds * 1_000.0).ceil()),
+            Some((Stop::Stalled(_), _)) => {
+                format!("It was sent again, and arrived after {seconds:.0} s.")
+            }
+            // The broker has not queued it, so only its retained copy was left.
+            Some((Stop::Missed(name), place)) if name != place => {
+                format!(
+                    "It was not queued. The retained message has brought the state after {seconds:.0} s, on the next connection."
+                )
+            }
+            _ => format!("It arrived after {seconds:.0} s."),
         };
         (caption.because(why), at)
     }
@@ -282,7 +326,14 @@ impl<'a> Way<'a> {
             let why = format!("{}. {}", scene.predicate(), scene.caption.why);
             Caption { words: ": not delivered".to_owned(), why, ..scene.caption.clone() }
         });
-        let caption = self.held().or(other).or(best.map(|scene| scene.caption.clone()));
+        let is_own = |packet: &PacketEvent| {
+            let text = packet.message().map(|own| payload_text(&own.payload));
+            self.messages.iter().any(|first| text.as_ref() == self.scenes[*first].payloads.first())
+        };
+        let caption = self
+            .held(|packet| best.is_none() || is_own(packet))
+            .or(other)
+            .or(best.map(|scene| scene.caption.clone()));
         (caption.unwrap_or_else(|| self.under_way(viewer)), since)
     }
 
@@ -362,15 +413,17 @@ impl<'a> Way<'a> {
                 );
                 Caption { words, why, tone: Tone::Lost, ..caption }
             }
-            _ => self.held().unwrap_or(caption),
+            _ => self
+                .held(|packet| packet.connection.cable.as_str() == name)
+                .unwrap_or(caption.clone()),
         }
     }
 
     /// A cable holds packets, so the message or its handshake waits there.
-    fn held(&self) -> Option<Caption> {
-        let cable = &self.snapshot.lab.held.first()?.connection.cable;
+    fn held(&self, is_relevant: impl Fn(&PacketEvent) -> bool) -> Option<Caption> {
+        let cable = &self.snapshot.lab.held.iter().find(|own| is_relevant(own))?.connection.cable;
         let mut cables = self.snapshot.cables.iter();
-        cables.find(|own| own.name == *cable && own.state == CableState::Whole)?;
+        cables.find(|own| own.name == *cable && own.is_holding())?;
         let words = format!(": held on the cable of {}", title(self.snapshot, cable.as_str()));
         Some(
             Caption::at(cable, Tone::Waits, words)
@@ -381,7 +434,14 @@ impl<'a> Way<'a> {
     /// No scene says why it goes no further, so the last place that it has reached has to do.
     fn under_way(&self, viewer: Option<&ProgramView>) -> Caption {
         let (snapshot, owner) = (self.snapshot, &self.owner.name);
-        if self.messages.is_empty() {
+        let place = viewer.map_or(owner, |own| &own.name);
+        if is_at_rest(snapshot) {
+            let why = "No broker has queued it, so only a new message can bring it there.";
+            return Caption::at(place, Tone::Lost, ": not delivered").because(why);
+        } else if snapshot.entries.iter().next().is_some_and(|first| first.at > self.began) {
+            return Caption::at(place, Tone::Waits, ": not delivered yet")
+                .because("Its packets are no longer kept.");
+        } else if self.messages.is_empty() {
             let why = match (self.owner.run.is_alive(), self.owner.is_online()) {
                 (false, _) => format!("`{owner}` has ended before it could publish the state."),
                 (true, false) => format!(
@@ -406,7 +466,6 @@ impl<'a> Way<'a> {
                 .find(|own| !own.faults.is_empty())
                 .map(|own| (own.name.as_str(), "has a fault on its cable"))
         };
-        let place = viewer.map_or(owner, |own| &own.name);
         match down.or_else(faulty) {
             Some((name, what)) => {
                 let board = HostName::new(name);
@@ -444,6 +503,8 @@ fn distances<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cable::fault::Hold;
+    use crate::cable::{CableCommand, Fault};
     use crate::folder::Folder;
     use crate::mqtt::{Message, QoS};
     use crate::system::Command;
@@ -528,5 +589,29 @@ mod tests {
         assert!(told.contains(": delivered to `tally1` and `tally2`."), "{told}");
         let told = publish(lab.cut("bridge_to_broker2"));
         assert!(told.contains(": queued at Board 1's broker."), "{told}");
+        let mut folder = Folder::builtin("counting").expect("built in");
+        folder
+            .files
+            .values_mut()
+            .for_each(|text| *text = text.replace("count out 2", "count in 2"));
+        let told = publish(&mut SimLab::of(&folder));
+        assert!(told.contains(": not forwarded by the bridge."), "{told}");
+    }
+
+    #[test]
+    fn a_packet_on_another_cable_is_no_cause() {
+        let mut lab = dual_board("sensors/card1 out 2");
+        let hold = CableCommand::Set(Fault::both(Hold::default()));
+        lab.execute(Command::Cable { cable: CableName::new("global_display"), command: hold });
+        let snapshot = lab.click("card2_monitor", 4).click("card1_monitor", 2).snapshot();
+        let told = |program, sensor: u8| {
+            text(&snapshot, &Subject::Sensor(NodeName::new(program), sensor.into()))
+        };
+        assert!(told("card1_monitor", 2).contains("not forwarded"), "{}", told("card1_monitor", 2));
+        assert!(
+            told("card2_monitor", 4).contains("held on the cable of `global_display`"),
+            "{}",
+            told("card2_monitor", 4)
+        );
     }
 }

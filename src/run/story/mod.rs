@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use fate::{Fate, Subject};
+pub(crate) use readers::has_persistent_session;
 pub(crate) use scene::{Caption, Place, Scene, Tone, payload_text};
 pub(crate) use teller::{Focus, HANDSHAKE, tell_part};
 
@@ -69,15 +70,16 @@ impl Story {
             unmet = left.into_iter().next().map(|(_, why)| why).or(unmet);
         }
         world.run_until(world.now() + LAST_PACKETS);
-        let end = world.snapshot();
+        let mut end = world.snapshot();
+        world.inspect(&mut end);
         let scenes = teller::tell(&end, since, &done[first..], focus);
-        let played = selection::deciding(&scenes, focus, &end);
-        let result = selection::result(&played, focus);
+        let deciding = selection::deciding(&scenes, focus, &end);
+        let result = selection::result(&deciding, focus, &end);
         done.retain(|step| !step.action.is_wait());
         Ok(Self {
             system: Arc::new(System { steps: done, ..system }),
             scenes,
-            played,
+            played: deciding,
             result,
             since,
             end,

@@ -53,6 +53,11 @@ pub(super) fn readers(end: &Snapshot) -> Vec<Reader> {
     all
 }
 
+/// Whether the program or bridge with this cable sends a packet again on a new connection.
+pub(crate) fn has_persistent_session(snapshot: &Snapshot, cable: &str) -> bool {
+    readers(snapshot).iter().all(|own| own.name != cable || own.is_persistent)
+}
+
 /// "Board 1's broker", or "the broker" if there is only one.
 pub(super) fn broker_title(end: &Snapshot, board: &HostName) -> String {
     match end.hosts.iter().find(|host| host.name == *board) {

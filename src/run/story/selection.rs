@@ -2,6 +2,7 @@
 
 use super::scene::{Detail, Scene, Stop, Told, Tone};
 use super::teller::Focus;
+use crate::conf::scenario::BreachKind;
 use crate::system::CableName;
 use crate::world::Snapshot;
 
@@ -143,7 +144,13 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
             "The message is back. The broker cannot tell that, and forwards it as a new one."
                 .clone_into(&mut last.caption.why);
         }
-        played.extend(delivery.filter(|_| leads_to_reader(hop)).map(once));
+        if let Some(mut delivered) = delivery.filter(|_| leads_to_reader(hop)).map(once) {
+            if is_again {
+                "The same message is delivered again, as it is in every round."
+                    .clone_into(&mut delivered.caption.why);
+            }
+            played.push(delivered);
+        }
         way.push(hop);
         let follows = |own: &&Scene| {
             own.ends().zip(hop.ends()).is_some_and(|(own, last)| own[0] == last[1])
@@ -161,7 +168,7 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
 
 /// What stays on the map: the last delivery to each program of the question, and what was lost. Nothing of it is red,
 /// because a right answer may be that a message is lost.
-pub(super) fn result(played: &[Scene], focus: &Focus) -> Vec<Scene> {
+pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Vec<Scene> {
     let mut result: Vec<Scene> = Vec::new();
     for scene in played.iter().rev().filter(|scene| scene.caption.tone == Tone::Delivered) {
         let name = scene.caption.place.id();
@@ -172,6 +179,11 @@ pub(super) fn result(played: &[Scene], focus: &Focus) -> Vec<Scene> {
         }
     }
     result.truncate(MAX_RESULTS);
+    let wrong = snapshot.lab.breaches.iter().find(|breach| breach.kind == BreachKind::Shows);
+    if let Some((last, breach)) = result.last_mut().zip(wrong) {
+        (last.caption.tone, last.caption.why) =
+            (Tone::Ends, format!("This state is wrong: {}.", breach.description));
+    }
     let is_final = |at: usize| match &played[at].caption.stop {
         Some(Stop::Missed(name) | Stop::Stalled(name)) => !played[at..].iter().any(|later| {
             later.has_arrived() && later.caption.place.id() == name && later.is_about(&played[at])
@@ -187,8 +199,8 @@ pub(super) fn result(played: &[Scene], focus: &Focus) -> Vec<Scene> {
         Some(scene.at) > last_delivery
             || scene.caption.stop == Some(Stop::Missed(scene.caption.place.id().to_owned()))
     };
-    let last = played.iter().rfind(|scene| scene.caption.tone == Tone::Ends && is_result(scene));
-    if let Some(mut scene) = last.or(lost).cloned() {
+    let end = played.iter().rfind(|scene| scene.caption.tone == Tone::Ends && is_result(scene));
+    if let Some(mut scene) = end.or(lost).cloned() {
         scene.caption.tone = Tone::Ends;
         result.push(scene);
     }

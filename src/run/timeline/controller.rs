@@ -23,6 +23,8 @@ use crate::trace::Event;
 use crate::verdict::{Counts, Verdict};
 use crate::world::Snapshot;
 
+/// How many earlier runs are kept.
+pub(crate) const MAX_ARCHIVED: usize = 4;
 /// The most real time that one call makes up for. If the machine is too slow for the speed,
 /// simulated time falls behind.
 const MAX_CATCH_UP: Duration = Duration::from_millis(100);
@@ -38,8 +40,8 @@ pub struct Controller {
     note: Option<Arc<str>>,
     marks: Marks,
     what_if: Option<Arc<[FailureOutcome]>>,
-    /// The run before the last fresh start, and its name among the archived states.
-    archived: Option<(PathBuf, Timeline)>,
+    /// The runs before the last fresh starts, newest first, each with its name among the archived states.
+    archived: Vec<(PathBuf, Timeline)>,
     fresh_starts: u64,
     /// The address of the web page, for links.
     pub page: String,
@@ -106,7 +108,7 @@ impl Controller {
             note,
             marks: Marks::default(),
             what_if: None,
-            archived: None,
+            archived: Vec::new(),
             fresh_starts: 0,
             page: String::new(),
         }
@@ -213,15 +215,17 @@ impl Controller {
         let spec = RunSpec { manual_steps, moment, checksum: None, ..self.timeline.spec().clone() };
         let old = self.replace(Timeline::new(Arc::clone(self.timeline.system()), spec)?);
         self.fresh_starts += 1;
-        (self.archived, self.playing) =
-            (Some((format!("run {}", self.fresh_starts).into(), old)), true);
+        self.archived.insert(0, (format!("run {}", self.fresh_starts).into(), old));
+        self.archived.truncate(MAX_ARCHIVED);
+        self.playing = true;
         Ok(())
     }
 
     fn restore(&mut self, name: &Path) -> Result<(), String> {
-        let archived = self.archived.take_if(|(own, _)| own == name);
-        let (_, old) =
-            archived.ok_or("a simulated run keeps only the run before its last fresh start")?;
+        let index = self.archived.iter().position(|(own, _)| own == name);
+        let (_, old) = self.archived.remove(
+            index.ok_or("a simulated run keeps only the runs before its last few fresh starts")?,
+        );
         self.replace(old);
         Ok(())
     }

@@ -32,6 +32,7 @@ use crate::verdict::Verdict;
 use crate::world::Snapshot;
 
 pub use controller::Controller;
+pub(crate) use controller::MAX_ARCHIVED;
 pub use sim_run::SimRun;
 #[cfg(feature = "live")]
 pub use worker::play;

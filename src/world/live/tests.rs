@@ -3,8 +3,11 @@
 use std::net::{TcpListener, TcpStream};
 
 use super::*;
+use crate::cable::fault::Hold;
+use crate::cable::{CableCommand, Fault};
 use crate::folder::Folder;
 use crate::program::ConnectionState;
+use crate::system::{Action, CableName, NodeName};
 use crate::world::snapshot::{ProgramView, RunState};
 
 /// Starts the dual board with this port in the conf file of board 1, and another one that is in use for board 2.
@@ -81,5 +84,22 @@ fn a_port_that_the_user_chose_is_not_replaced() {
     let snapshot = wait_until(&world, |_| true);
     let run = &snapshot.hosts[0].broker().expect("a broker").run;
     assert!(matches!(run, RunState::Failed(why) if why.contains("--ports auto")), "{run:?}");
+    world.end();
+}
+
+#[test]
+fn a_bridge_that_ends_leaves_no_held_packet() {
+    let (data, (_taken, port)) = (tempfile::tempdir().expect("a folder"), occupy());
+    let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
+    let send = |command| world.commands.send(command).expect("the world runs");
+    wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
+    let hold = CableCommand::Set(Fault::both(Hold::default()));
+    send(Command::Cable { cable: CableName::new("bridge_to_broker1"), command: hold });
+    send(Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 2.into() });
+    wait_until(&world, |snapshot| !snapshot.lab.held.is_empty());
+    send(Command::Node { node: NodeName::new("board2"), action: Action::Kill });
+    wait_until(&world, |snapshot| {
+        snapshot.commands_done == 3 && snapshot.cables.iter().all(|own| own.held.is_empty())
+    });
     world.end();
 }

@@ -1,6 +1,5 @@
 //! Paints the time axis and the lanes. It knows nothing of clicks.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use egui::{Align2, Color32, Painter, Rangef, Rect, Shape, Stroke, StrokeKind, Ui, pos2, vec2};
@@ -8,6 +7,7 @@ use egui::{Align2, Color32, Painter, Rangef, Rect, Shape, Stroke, StrokeKind, Ui
 use super::lanes::{Span, SpanKind};
 use crate::gui::widgets::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
 use crate::gui::widgets::{event_text, text, theme};
+use crate::program::Shown;
 use crate::world::history::{Change, What};
 
 /// The distances between two times on the axis, in seconds.
@@ -163,9 +163,9 @@ impl<'a> Canvas<'a> {
         self.after(self.rect(last).right(), &last.text);
     }
 
-    /// The numbers that a program has received, each as a dot.
-    pub(super) fn numbers(&self, points: &VecDeque<(Duration, u64)>, now: Duration) {
-        let shown = || points.iter().filter(|(at, _)| self.axis.contains(*at));
+    /// The numbers that a program has received, each as a dot, and then their count.
+    pub(super) fn numbers(&self, program: &Shown, now: Duration) {
+        let shown = || program.points.iter().filter(|(at, _)| self.axis.contains(*at));
         let (Some(low), Some(high)) =
             (shown().map(|own| own.1).min(), shown().map(|own| own.1).max())
         else {
@@ -181,7 +181,7 @@ impl<'a> Canvas<'a> {
                 last = x;
             }
         }
-        self.after(self.axis.x(now), &high.to_string());
+        self.after(self.axis.x(now), &program.number("received").unwrap_or_default().to_string());
     }
 
     fn height(&self, part: f32) -> f32 {

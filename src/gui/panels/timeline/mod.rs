@@ -198,7 +198,7 @@ impl Timeline {
         let (canvas, spans) = (Canvas::new(ui, axis, lane), source.spans(snapshot, now));
         canvas.spans(&spans, matches!(source, Source::Truth(..)));
         if let Source::Numbers(program) = source {
-            canvas.numbers(&program.state.shown.points, now);
+            canvas.numbers(&program.state.shown, now);
         }
         let mut marks = source.marks(snapshot);
         marks.retain(|mark| axis.contains(mark.at));

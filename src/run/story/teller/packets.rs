@@ -6,6 +6,7 @@ use crate::conf::scenario::{Step, StepAction};
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{Packet, PacketKind, QoS};
 use crate::program::count::CountMessage;
+use crate::run::story::has_persistent_session;
 use crate::run::story::readers::broker_title;
 use crate::run::story::scene::Detail;
 use crate::run::story::scene::{Caption, Place, Stop, Tone};
@@ -115,7 +116,7 @@ impl<'a> Teller<'a> {
         let lost = |how| Caption::new(place.clone(), Tone::Lost, format!("{words}: {how}"));
         let (stalled, missed) = (Stop::Stalled(cable.to_string()), Stop::Missed(cable.to_string()));
         let is_persistent =
-            self.readers.iter().all(|own| own.name != cable.as_str() || own.is_persistent);
+            !event.outcome.arrived() && has_persistent_session(self.end, cable.as_str());
         let never = match (is_resent, event.message()) {
             (true, _) => "The session is clean, so it is not sent again.",
             (false, Some(_)) => "With QoS 0, a message is never sent again.",
