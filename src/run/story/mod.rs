@@ -10,6 +10,7 @@ mod readers;
 mod scene;
 mod selection;
 mod teller;
+mod way;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
