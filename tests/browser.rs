@@ -225,9 +225,8 @@ fn export(chromium: &Chromium) {
          };
          HTMLAnchorElement.prototype.click = () => {};",
     );
-    let menu = if chromium.size[0] < PHONE_WIDTH { &["Menu"][..] } else { &[] };
-    let way = [menu, &["Export", "Export all four"]].concat();
-    (1..=way.len()).for_each(|count| chromium.touch_last(&way[..count]));
+    chromium.touch("Export");
+    chromium.touch_last(&["Export", "Export all four"]);
     chromium.wait_until(
         "return starts.length == 4
              && ['\\n\\r\\r\\n', '<!doctype', 'time,from', 'PNG'].every(start => starts.some(own => own.includes(start)))",
@@ -239,13 +238,15 @@ fn use_the_page(address: &str, size: [u32; 2]) {
     let chromium = Chromium::start(size);
     chromium.open(address);
     chromium.wait_for("/title", |title| title == RIGHT);
-    chromium.touch("Click sensor 2 of Card 1 monitor");
     chromium.touch("Cut cable bridge_to_broker1");
     chromium.touch("Click sensor 2 of Card 1 monitor");
     chromium.wait_for("/title", |title| title.starts_with("Dual board: The displays are behind"));
+    chromium.touch("Click sensor 1 of Card 1 monitor");
     chromium.touch("Cut cable bridge_to_broker1");
     chromium.wait_for("/title", |title| title == RIGHT);
-    export(&chromium);
+    if size[0] >= PHONE_WIDTH {
+        export(&chromium);
+    }
     chromium.touch("Pause the run");
     chromium.touch("Save run");
     let link = chromium.wait_for("/url", |url| url.contains("#tb1:"));

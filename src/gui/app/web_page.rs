@@ -220,6 +220,7 @@ impl Page {
 
     fn show(&mut self, ui: &mut Ui) {
         self.app.show(ui);
+        self.show_title();
         self.question.take_if(|(_, question)| {
             dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui)).is_closed
         });
@@ -241,7 +242,7 @@ impl Page {
         let _ = self.controller.execute(commands.into_iter());
         if last.is_none() || last_command.is_some() || self.controller.is_playing() {
             let snapshot = self.controller.snapshot();
-            self.show_title(&snapshot);
+
             if let Some(command) = last_command {
                 self.show_link(&snapshot, &command);
             }
@@ -253,7 +254,8 @@ impl Page {
     }
 
     /// Shows the verdict in the title of the page.
-    fn show_title(&mut self, snapshot: &Snapshot) {
+    fn show_title(&mut self) {
+        let Some((snapshot, _)) = &self.app.latest else { return };
         let verdict = &self.app.lab.verdict;
         let title = format!("{}: {}", snapshot.system.title, verdict.text);
         if self.title != title {

@@ -17,7 +17,7 @@ use crate::text::joined;
 use crate::world::Snapshot;
 
 /// The dialog has faded after this time, and a picture that has not come after the second one will not come; in seconds.
-const TIMES: (f64, f64) = (0.3, 10.0);
+const TIMES: (f64, f64) = (0.3, 30.0);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -139,6 +139,9 @@ impl Export {
                 Button::item(text).icon(icon).remark(extension).clicked(ui).then_some(kind),
             );
         }
+        if Button::primary("Export all four").icon(Icon::Download).clicked(ui) {
+            chosen = KINDS.map(|(kind, ..)| kind).into();
+        }
         if !IN_BROWSER {
             ui.horizontal(|ui| {
                 ui.label("Folder");
@@ -150,9 +153,6 @@ impl Export {
                     "Folder for the export",
                 );
             });
-        }
-        if Button::primary("Export all four").icon(Icon::Download).clicked(ui) {
-            chosen = KINDS.map(|(kind, ..)| kind).into();
         }
         self.error.iter().for_each(|why| dialog::error(ui, why));
         chosen

@@ -222,15 +222,11 @@ fn unfinished(snapshot: &Snapshot) -> Option<String> {
 impl Lab {
     pub(super) fn judge(&mut self, ui: &Ui, snapshot: &Snapshot, wrong: &[Tile<'_>]) {
         let id = ui.scope_id().with("verdict");
-        let verdict = if self.map.shows_earlier_states() {
+        self.verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
             Verdict::of(snapshot, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
         };
-        if std::mem::replace(&mut self.verdict, verdict).level != self.verdict.level {
-            // The title of the web version follows in the next frame.
-            ui.ctx().request_repaint();
-        }
     }
 
     /// Shows the verdict at the left edge of `room`, and returns its place.

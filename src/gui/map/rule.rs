@@ -48,7 +48,9 @@ impl RuleRow {
         let fits =
             width >= rule_switch::width(look.sizes) + look.sizes.code_width(letters) + space::XS;
         let switches = if fits { Switches::Beside } else { Switches::Below };
-        let has_room = width >= rule_switch::width(look.sizes);
+        // A phone needs the room for the displays. Its switches are in the tab *Details*.
+        let is_crowded = look.sizes.is_touch() && look.detail < Detail::Brief;
+        let has_room = width >= rule_switch::width(look.sizes) && !is_crowded;
         Self { look, switches: (!rules.is_empty() && has_room).then_some(switches) }
     }
 

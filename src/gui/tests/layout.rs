@@ -216,14 +216,27 @@ fn callouts_and_marks_after_faults() {
         let steps: [&[&str]; 6] = [
             &["Click sensor 2*"],
             &["Cut cable*", "Click sensor 1*"],
-            &["Mend cable*", "Direction out for sensors/card1 on the map", "Click sensor 3*"],
-            &["Direction in for sensors/card1 on the map", "Slow motion on*", "Click sensor 2*"],
+            &[
+                "Mend cable*",
+                "Select bridge_to_broker1*",
+                "Direction out for sensors/card1",
+                "Click sensor 3*",
+            ],
+            &[
+                "Select bridge_to_broker1*",
+                "Direction in for sensors/card1",
+                "Slow motion on*",
+                "Click sensor 2*",
+            ],
             &["Drop this packet", "Slow motion on*"],
             &["Timeline", "Timeline of Sensor 2 at*"],
         ];
         app.frames(30);
         for clicks in steps {
             for name in clicks {
+                if app.find(name).is_none() {
+                    app.show_map();
+                }
                 app.target(name).click_accesskit();
                 app.frames(if name.starts_with("Click") { 4 } else { 40 });
             }
