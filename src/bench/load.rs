@@ -100,8 +100,8 @@ pub const LOADS: &[Load] = &[
     load("bridge-qos0", "bridge, QoS 0, 4 publishers", Kind::Bridge(shape(4, 1, 0))),
     load("bridge-qos2", "bridge, QoS 2, 4 publishers", Kind::Bridge(shape(4, 1, 2))),
     load("connect-storm", "clients that connect and leave", Kind::Storm),
-    load("retained-flood", "retained messages taken by one subscriber", Kind::Flood),
-    load("idle", "memory of a connection that idles", Kind::Idle),
+    load("retained-flood", "retained messages sent to one new subscriber", Kind::Flood),
+    load("idle", "memory of an idle connection", Kind::Idle),
 ];
 
 impl Load {

@@ -321,7 +321,7 @@ impl FromStr for Target {
         let found = with_name.into_iter().find(|target| target.to_string() == text);
         let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
         found.or(port.map(|_| Self::Address(text.to_owned()))).ok_or_else(|| {
-            "it is native, durable, standby, cluster, rumqttd, mosquitto, nats, cabled, cabled-seen, \
+            "the targets are native, durable, standby, cluster, rumqttd, mosquitto, nats, cabled, cabled-seen, \
              cabled-apart or HOST:PORT"
                 .to_owned()
         })

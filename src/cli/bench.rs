@@ -73,7 +73,7 @@ struct Output {
 enum BenchCommand {
     /// Measure brokers while the number of retained messages and subscriptions grows
     Growth(growth::GrowthArgs),
-    /// Measure simulated time: a long run, a million packets, random schedules, copies of a world
+    /// Measure how fast simulated runs are: a long run, a million packets, and random schedules
     Sim(sim::SimBenchArgs),
 }
 

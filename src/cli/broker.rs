@@ -164,7 +164,7 @@ async fn join_cluster(
     let (seeds, known) = (&discovery.seeds, KnownNodes::read(file));
     let joined = net::join_cluster(cluster, listen, seeds, known, handle, node_log).await;
     let joined = joined.with_context(|| format!("cannot listen on {listen} (UDP)"))?;
-    let text = format!("the node {} finds the others at {listen}, UDP", cluster.node);
+    let text = format!("the node {} listens for other nodes on {listen} (UDP)", cluster.node);
     log.lock().line(LogType::Notice, &text);
     Ok(Some(joined))
 }

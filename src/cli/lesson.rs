@@ -55,7 +55,9 @@ pub(crate) fn run(args: &LessonArgs, offset: UtcOffset) -> anyhow::Result<ExitCo
             mistakes.extend(check(&translation, offset)?);
             if parts(&translation) != parts(&original) {
                 let file = translation.shown_name(LESSON_FILE);
-                let what = format!("{LESSON_FILE} has more or fewer parts");
+                let what = format!(
+                    "this translation does not have the same number of parts as {LESSON_FILE}"
+                );
                 mistakes.push(Mistake { file, ..Mistake::new(what) });
             }
         }

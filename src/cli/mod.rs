@@ -30,17 +30,20 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::error::ErrorKind;
+use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use time::UtcOffset;
 use tracing_subscriber::EnvFilter;
 
 use self::process::output::{self, errln};
 use crate::conf::EngineOverride;
+use crate::conf::nearest::nearest;
 use crate::engine::{die_with_parent, rumqttd};
 use crate::folder::Folder;
 use crate::gui;
 use crate::net;
 use crate::system::System;
+use crate::text::visible;
 
 /// A desktop lab for systems with several MQTT brokers.
 ///
@@ -202,7 +205,9 @@ pub fn run() -> ExitCode {
     if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
         tracing::debug!(%error, "the limit of open files stays as it is");
     }
-    let cli = Cli::try_parse().unwrap_or_else(|error| output::exit_with(&error));
+    let cli = Cli::try_parse().unwrap_or_else(|error| {
+        output::exit_with(&mistyped_command().filter(|_| error.use_stderr()).unwrap_or(error))
+    });
     let is_plain = std::env::args_os().len() == 1;
     let result = match cli.command {
         None if is_plain => first_start(&cli.windows, offset),
@@ -239,6 +244,18 @@ pub fn run() -> ExitCode {
         }
         ExitCode::FAILURE
     })
+}
+
+/// The error for a first argument that is nearly a command. The parser takes it for a scenario, and blames the next one.
+fn mistyped_command() -> Option<clap::Error> {
+    let (first, mut cli) = (std::env::args_os().nth(1)?.into_string().ok()?, Cli::command());
+    let shown = cli.get_subcommands().filter(|command| !command.is_hide_set());
+    let near = nearest(&first, shown.map(clap::Command::get_name))?.to_owned();
+    let is_known = cli.find_subcommand(&first).is_some()
+        || Folder::builtin(&first).is_some()
+        || std::path::Path::new(&first).exists();
+    let message = format!("`{}` is not a command; did you mean `{near}`?", visible(&first));
+    (!is_known && !first.starts_with('-')).then(|| cli.error(ErrorKind::InvalidSubcommand, message))
 }
 
 /// `twinboard` without arguments: the windows of the dual board, or its demo if there is no display.

@@ -140,7 +140,9 @@ impl Scenario {
 /// Says that the built-in one is opened, if there is also a folder of that name.
 pub(crate) fn say_which(what: &str, name: &str) {
     if Path::new(name).is_dir() {
-        errln!("`{name}` is the built-in {what}; the folder of that name is `./{name}`");
+        errln!(
+            "`{name}` opens the built-in {what}; to open your folder of that name, write `./{name}`"
+        );
     }
 }
 
@@ -149,7 +151,7 @@ pub(crate) fn check_lesson(folder: &Path) -> anyhow::Result<()> {
     let (lesson, scenario) = (folder.join(LESSON_FILE), folder.join(SCENARIO_FILE));
     if lesson.is_file() && !scenario.is_file() {
         bail!(
-            "there is no file {}: a lesson needs it, for its boards",
+            "there is no file {}: a lesson needs it, because it defines the lesson's boards",
             visible(scenario.display())
         );
     }

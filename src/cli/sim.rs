@@ -17,7 +17,7 @@ use super::script::report_args::ReportArgs;
 use super::windows::SimWindows;
 use super::{open, replay};
 use crate::cli::open::Scenario;
-use crate::conf::EngineOverride;
+use crate::conf::{Engine, EngineOverride};
 use crate::report::VerdictReport;
 use crate::run::explore::exhaustive::Exhaustive;
 use crate::run::explore::search::{Options, Search, SearchReport};
@@ -101,6 +101,13 @@ fn seeds(text: &str) -> Result<Range<u64>, String> {
 
 /// Runs the scenario. The exit status is 1 when a promise was broken or an expectation failed.
 pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    let mut engines = sim.engine.iter().map(|own| &own.engine);
+    if let Some(engine) = engines.find(|own| !matches!(own, Engine::Native | Engine::Mosquitto)) {
+        bail!(
+            "{} cannot be simulated: choose native or mosquitto, or use `twinboard run`",
+            engine.name()
+        );
+    }
     let mut folder = sim.scenario.folder()?;
     if sim.windows.windows
         && let Some(status) = super::windows::ask(&folder, &sim.scenario)?
@@ -163,6 +170,9 @@ impl Sim {
         bar.finish_and_clear();
         let report = search.found;
         print_summary(&report, started.elapsed());
+        if (report.runs, report.failed) == (1, 0) {
+            outln!("One number means one seed. For a hundred runs, write `--seeds 0..100`.");
+        }
         for attempt in &report.first_failures {
             self.print_failure(system, spec, attempt, &long_run);
         }
@@ -190,7 +200,7 @@ impl Sim {
                 bar.tick();
             });
             bar.finish_and_clear();
-            outln!("{} of these steps are enough:", smallest.steps.len());
+            outln!("The same failure needs only {} of these steps:", smallest.steps.len());
             shown = &smallest;
         }
         for step in &shown.steps {
@@ -219,7 +229,7 @@ impl Sim {
         while long_run.end_reason().is_none() && search.advance() {
             let (states, judged) = (search.visited.states, search.visited.judged);
             bar.set_message(format!(
-                "{} states, {} runs judged",
+                "{} states, {} runs checked",
                 HumanCount(states),
                 HumanCount(judged)
             ));
@@ -228,7 +238,7 @@ impl Sim {
         bar.finish_and_clear();
         let visited = search.visited;
         outln!(
-            "{} states ({} revisited), {} runs judged, {:.1} s: {}",
+            "{} states of the system were reached ({} of them again), and {} runs checked to their end, in {:.1} s: {}",
             HumanCount(visited.states),
             HumanCount(visited.revisited),
             HumanCount(visited.judged),
@@ -268,7 +278,7 @@ fn print_summary(report: &SearchReport, elapsed: Duration) {
     #[expect(clippy::cast_precision_loss, reason = "only displayed")]
     let rate = report.runs as f64 / seconds;
     outln!(
-        "{} {}, {} packets in {seconds:.1} s, {rate:.0} runs a second: {}",
+        "{} {} with {} packets in {seconds:.1} s, {rate:.0} a second: {}",
         HumanCount(report.runs),
         if report.runs == 1 { "run" } else { "runs" },
         HumanCount(report.packets),

@@ -170,7 +170,7 @@ impl Watcher {
             }
             WatchCommand::Cable(index, command) => {
                 if index.is_some_and(|index| index >= self.watched.addresses().count()) {
-                    errln!("there is no address with this number");
+                    errln!("`watch` was not given that many addresses");
                     return Ok(());
                 }
                 self.apply(index, &command)?;
@@ -229,7 +229,9 @@ impl Watcher {
         let under_way = verdict.counts.under_way;
         let mut report = VerdictReport::from(&verdict);
         if under_way > 0 {
-            let note = format!("{under_way} deliveries are in flight and may still arrive");
+            let note = format!(
+                "{under_way} deliveries were still in flight when `watch` ended; they do not count as lost"
+            );
             report.notes.push(note);
         }
         report.notes.extend(self.watched.unreachable.values().map(|why| format!("{CAUSE}{why}")));

@@ -40,9 +40,9 @@ impl WatchCommand {
         let (index, text) = match line.split_once(':') {
             Some((number, rest)) if number.bytes().all(|byte| byte.is_ascii_digit()) => {
                 let number: usize =
-                    number.parse().map_err(|_| "the number of an address starts at 1")?;
+                    number.parse().map_err(|_| "the addresses are numbered from 1")?;
                 (
-                    Some(number.checked_sub(1).ok_or("the number of an address starts at 1")?),
+                    Some(number.checked_sub(1).ok_or("the addresses are numbered from 1")?),
                     rest.trim(),
                 )
             }
@@ -149,7 +149,7 @@ mod tests {
         check("fault", "no fault is named here");
         check("fault drop = {", "is not a valid fault");
         check("release all", "takes a number of packets");
-        check("0: mend", "the number of an address starts at 1");
+        check("0: mend", "the addresses are numbered from 1");
     }
 
     #[test]

@@ -44,7 +44,11 @@ pub(crate) struct Windows {
 
 /// Opens the windows, and waits until the Lab is closed.
 pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    gui::display_available()?;
+    if let Err(no_display) = gui::display_available() {
+        // A mistyped command arrives here as the name of a scenario, and that is the more useful error.
+        windows.scenario.folder()?;
+        return Err(no_display.into());
+    }
     #[cfg(target_os = "linux")]
     keep_freed_memory();
     let folder = windows.scenario.folder()?;

@@ -30,8 +30,10 @@ pub(super) fn describe(index: usize, letter: char) -> Option<Odd> {
             (format!("the typographic quote {letter}"), "write a straight \"")
         }
         '–' | '—' | '−' => (format!("the dash {letter}"), "write -"),
-        '\t' => ("a tab".to_owned(), "write a space between words, and nothing around them"),
-        '\r' => ("a line end that is only CR".to_owned(), "save the file with LF or CRLF"),
+        '\t' => ("a tab".to_owned(), "separate the words by a normal space"),
+        '\r' => {
+            ("a carriage return without a line feed".to_owned(), "save the file with LF or CRLF")
+        }
         '\u{a0}' | '\u{202f}' => ("a no-break space".to_owned(), "write a normal space"),
         MARK if index == 0 => {
             ("a byte order mark".to_owned(), "save the file as UTF-8 without BOM")

@@ -97,7 +97,7 @@ pub(crate) fn as_conf(
     let File { server, cluster } = toml_error::parse(file, text)?;
     if server.is_none() && cluster.is_empty() {
         let help = "a node's TOML file has `[server]` or `[[cluster]]`";
-        return Err(Mistake::of_file(file, "this is not the file of a cluster node", help));
+        return Err(Mistake::of_file(file, "this is not the config file of a cluster node", help));
     }
     for (section, option, name) in LOCKS {
         if variable(name).is_some_and(|value| value != "false") {

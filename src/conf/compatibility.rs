@@ -153,7 +153,7 @@ pub fn bridge_refusal(engine: &Engine, bridge: &BridgeSettings) -> Option<(Strin
         let help = format!("add `bridge_protocol_version mqttv311`; {ALTERNATIVES}");
         return Some((what, help));
     }
-    let what = "rumqttd closes connections that have the bridge bit, as this one has";
+    let what = "rumqttd closes the connection of this bridge, because `try_private` sets the bridge flag in its CONNECT";
     let help = format!(
         "add `try_private false`: then messages arrive without the retain flag; {ALTERNATIVES}"
     );

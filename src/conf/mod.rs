@@ -18,7 +18,7 @@ pub mod engine;
 pub mod environment;
 pub mod error;
 pub mod mosquitto;
-mod nearest;
+pub(crate) mod nearest;
 pub(crate) mod paths;
 pub(crate) mod reach;
 mod released;

@@ -4,7 +4,7 @@ use crate::text::SCREEN_LINE;
 
 /// The name with the smallest edit distance to `typed`; none if more than a third of the letters
 /// differ.
-pub(super) fn nearest<'a>(
+pub(crate) fn nearest<'a>(
     typed: &str,
     known: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {

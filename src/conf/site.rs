@@ -131,16 +131,16 @@ impl fmt::Display for StoreFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoLocation => f.write_str(
-                "without a `persistence_location`, the store is in `/`, where mosquitto may not write",
+                "without a `persistence_location`, mosquitto tries to save its data in `/`, where it may not write",
             ),
             Self::NoFolder(folder) => {
-                write!(f, "the container has no writable folder `{}` for the store", folder.display())
+                write!(f, "the container has no writable folder `{}` in which mosquitto could save its data", folder.display())
             }
             Self::ReadOnly(folder) => {
-                write!(f, "the store's folder `{}` is in a read-only volume", folder.display())
+                write!(f, "the data folder `{}` is in a read-only volume", folder.display())
             }
             Self::InMemory(folder) => {
-                write!(f, "the store's folder `{}` is in a tmpfs", folder.display())
+                write!(f, "the data folder `{}` is in a tmpfs", folder.display())
             }
         }
     }

@@ -17,8 +17,21 @@ pub(crate) fn parse<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> R
 /// What is wrong with `text`.
 pub(crate) fn cause(text: &str, error: &toml::de::Error) -> String {
     let is_toml = || text.parse::<toml::Table>().is_ok();
-    let character = error.span().and_then(|span| odd_character(text, span.start));
-    character.filter(|_| !is_toml()).unwrap_or_else(|| plain(error.message()))
+    let at = error.span().map(|span| span.start);
+    let typo = at.and_then(|at| odd_character(text, at).or_else(|| missing_quotes(text, at)));
+    typo.filter(|_| !is_toml()).unwrap_or_else(|| plain(error.message()))
+}
+
+/// What to write if the value at `at` is a word without quotes.
+fn missing_quotes(text: &str, at: usize) -> Option<String> {
+    let (before, rest) = text.split_at_checked(at)?;
+    let is_in_word = |letter: char| letter.is_alphanumeric() || "_-./".contains(letter);
+    let word = rest.split(|letter| !is_in_word(letter)).next()?;
+    let is_value = before.trim_end_matches([' ', '\t']).ends_with('=');
+    (is_value && word.starts_with(char::is_alphabetic)).then(|| match word.to_lowercase() {
+        lower if lower == "true" || lower == "false" => format!("write `{lower}` in lower case"),
+        _ => format!("a text needs quotes: write \"{word}\""),
+    })
 }
 
 /// The first character in the line around `at` that only looks right.
@@ -83,6 +96,11 @@ pub(crate) fn plain(message: &str) -> String {
         other if other == "a map" || other.starts_with("struct ") => "a table, such as { key = 1 }",
         other => other,
     };
+    let brackets = if (expected, found) == ("a list in [ ]", "map") {
+        "; a heading that can be repeated has double brackets, such as `[[step]]`"
+    } else {
+        ""
+    };
     let found = match found {
         "sequence" => "a list".to_owned(),
         "map" => "a table".to_owned(),
@@ -93,7 +111,7 @@ pub(crate) fn plain(message: &str) -> String {
         },
     };
     let subject = key.trim().strip_prefix("in ").unwrap_or("this");
-    format!("{before}{subject} must be {expected}, not {found}")
+    format!("{before}{subject} must be {expected}, not {found}{brackets}")
 }
 
 /// The key that was meant, from the error "unknown field `x`, expected one of `a`, `b`".
@@ -117,6 +135,12 @@ mod tests {
     }
 
     #[test]
+    fn a_heading_with_single_brackets_gets_the_double_ones() {
+        let said = super::plain("invalid type: map, expected a sequence");
+        assert!(said.ends_with("has double brackets, such as `[[step]]`"), "{said}");
+    }
+
+    #[test]
     fn errors_name_the_character_or_the_kind_of_value() {
         for (old, new, expected) in [
             ("\"Greenhouse\"", "“Greenhouse”", "column 9 has the typographic quote “"),
@@ -135,6 +159,15 @@ mod tests {
             ("[10, 40]", "[10]", "such as [10, 40], not a list of 1"),
             ("publish = true", "publish = \"yes\"", "must be true or false"),
             ("{ name = \"pump\" }", "\"pump\"", "must be a table"),
+            ("\"Greenhouse\"", "Greenhouse", "a text needs quotes: write \"Greenhouse\""),
+            ("kind = \"sensors\"", "kind = to_door", "a text needs quotes: write \"to_door\""),
+            ("publish = true", "publish = True", "write `true` in lower case"),
+            (
+                "[[step]]",
+                "[[step]]\nkill = \"panel\"\n[[step]]",
+                "such as { program = \"NAME\" }, not the text",
+            ),
+            ("[[step]]", "[[step]]\nkill = {}\n[[step]]", "exactly one of the keys `program`"),
         ] {
             let error = error(old, new);
             assert!(error.contains(expected), "{new}: {error}");

@@ -41,7 +41,8 @@ impl ConfCopy {
         copy.document.join_sections(&broker.joined.origins);
         let unread =
             broker.joined.mistakes.iter().filter(|mistake| mistake.kind == MistakeKind::Invalid);
-        copy.left_out.extend(unread.map(|mistake| format!("{} (it is not here)", mistake.text)));
+        copy.left_out
+            .extend(unread.map(|mistake| format!("{} (it is not on this computer)", mistake.text)));
         let mut tls =
             broker.conf.listeners.iter().filter_map(|listener| listener.transport.tls.as_ref());
         let by_certificates =
@@ -103,10 +104,11 @@ impl ConfCopy {
                     return Some(comment(entry));
                 }
                 ("persistence", _) if cannot_save && entry.is_on() => {
-                    Err("its container cannot keep the store".to_owned())
+                    Err("its container cannot keep the saved data".to_owned())
                 }
                 ("acl_file", _) if by_certificates => {
-                    Err("its users have certificates, and the lab's clients show none".to_owned())
+                    Err("its users log in with certificates, which the lab's clients do not have"
+                        .to_owned())
                 }
                 ("acl_file", _) => {
                     paths.text(path).map(|text| keep("acl", acl_text(&parse_acl(&text).0)))

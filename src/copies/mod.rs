@@ -261,13 +261,10 @@ fn differences(
             .then(|| "lazy bridges that connect at once".to_owned()),
         confs()
             .any(is_closed)
-            .then(|| "open ports that refuse clients in the real system".to_owned()),
+            .then(|| "ports that accept clients which the real ports refuse".to_owned()),
         (!probes.logins.is_empty()).then(|| "added logins".to_owned()),
     ];
-    ["all brokers on this machine".to_owned()]
-        .into_iter()
-        .chain(all.into_iter().flatten())
-        .collect()
+    ["all brokers on one machine".to_owned()].into_iter().chain(all.into_iter().flatten()).collect()
 }
 
 /// How the lab differs from the real system, a sentence in each line. The worst comes first.
@@ -299,7 +296,11 @@ fn description(
             ));
         }
         if has_note(MistakeKind::RefusesAll).next().is_some() {
-            lines.push(format!("Mosquitto refuses all clients with {}, which has no passwords and no `allow_anonymous true`: the copy accepts those of the lab.", broker.relative()));
+            lines.push(format!(
+                "Mosquitto refuses all clients with {}, which has no passwords and no \
+                 `allow_anonymous true`: the copy accepts the lab's clients.",
+                broker.relative()
+            ));
         } else if broker.conf.reach().iter().all(|port| !port.from_machine && !port.from_containers)
         {
             lines.push(format!("The real {} refuses all clients outside its container: it has no `listener` for them.", broker.name));
@@ -500,9 +501,9 @@ mod tests {
         let scenario = &copies[SCENARIO_FILE];
         for missing in [
             "Left out of mosquitto.conf: auth_opt_… (not supported), ",
-            "certfile /etc/a.crt (it is not here)",
-            "include_dir /etc/x (it is not here)",
-            "password_file /etc/pw (it is not here).",
+            "certfile /etc/a.crt (it is not on this computer)",
+            "include_dir /etc/x (it is not on this computer)",
+            "password_file /etc/pw (it is not on this computer).",
         ] {
             assert!(scenario.contains(missing), "{missing}: {scenario}");
         }

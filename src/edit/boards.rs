@@ -43,8 +43,8 @@ impl Folder {
         if template == Template::Sensors {
             let sensor = self.new_numbered("sensor");
             text.push_str(&format!(
-                "\n[[board.program]]\nname = \"{name}_sensors\"\nkind = \"sensors\"\nsensors = [\n    {{ name = \
-                 \"{sensor}\" }},\n]\ntopics = [{{ topic = \"{name}/{{sensor}}\", publish = true, payload = \"plain\" }}]\n"
+                "\n[[board.program]]\nname = \"{name}_sensors\"\nkind = \"sensors\"\n\
+                 heading = \"{{board}} sensors\"\nsensors = [\n    {{ name = \"{sensor}\" }},\n]\ntopics = [{{ topic = \"{name}/{{sensor}}\", publish = true, payload = \"plain\" }}]\n"
             ));
         }
         if matches!(template, Template::Sensors | Template::Display) {
@@ -70,7 +70,7 @@ impl Folder {
     pub(super) fn paste_board(&mut self, text: &str) -> Result<(), String> {
         let mut new: DocumentMut = text.parse().map_err(|error| format!("{error}"))?;
         let new = new.remove("board").and_then(|boards| boards.into_array_of_tables().ok());
-        let new = new.ok_or("the text has no [[board]]")?;
+        let new = new.ok_or("the text has no `[[board]]`")?;
         self.edit_scenario(|document| {
             let boards = boards(document)?;
             for mut board in new {
@@ -308,7 +308,12 @@ impl Folder {
     /// The kind with the first number that gives a new name: `sensor1`.
     fn new_numbered(&self, kind: &str) -> String {
         let taken = self.names();
-        let mut numbered = (1..).map(|number| format!("{kind}{number}"));
+        // The windows call the sensors `1` and `sensor1` by the same name.
+        let programs = self.boards().into_iter().flat_map(|board| board.programs);
+        let sensors = programs.flat_map(|own| own.setup.facts.sensors.clone());
+        let shown: Vec<_> = sensors.map(|(sensor, _)| sensor.title().replace(' ', "")).collect();
+        let mut numbered =
+            (1..).map(|number| format!("{kind}{number}")).filter(|name| !shown.contains(name));
         numbered
             .find(|name| !taken.contains(name) && !self.scenario().contains(&quoted(name)))
             .unwrap_or_default()

@@ -99,11 +99,11 @@ impl fmt::Display for Cause {
         f.write_str(match self {
             Self::NoPersistence => "the broker saves nothing to disk",
             Self::NotSavedYet => "mosquitto loses what it has received since its last save",
-            Self::EmptyStore => "no volume keeps the broker's store",
-            Self::Qos0 => "messages of QoS 0 are not queued",
+            Self::EmptyStore => "the broker's data is not in a volume",
+            Self::Qos0 => "QoS 0 messages are not queued",
             Self::CleanSession => "the bridge has no persistent session",
             Self::Dropped(DropReason::InFlight) => {
-                "after a cut, mosquitto's bridge sends more messages of QoS 2 than the remote broker accepts"
+                "after a cut, mosquitto's bridge sends more QoS 2 messages at once than the remote broker accepts"
             }
             Self::Dropped(reason) => return reason.fmt(f),
         })

@@ -254,8 +254,7 @@ mod tests {
         assert_eq!(step("kill = { bridge = 'link' }"), Ok("kill the bridge link".to_owned()));
         let expected = "this step: there is no cable `lnk`\n    help: did you mean `link`?";
         assert_eq!(step("cut = 'lnk'"), Err(expected.to_owned()));
-        let expected =
-            "this step: no config file has a `connection two`\n    help: there is `link`";
+        let expected = "this step: no config file has a `connection two`\n    help: the known names are `link`";
         assert_eq!(step("kill = { bridge = 'two' }"), Err(expected.to_owned()));
         check(TWO, &TWO.replace("1884", "1885"), SCENARIO, "`one` also has a `connection link`");
         check(ONE, &TWO.replace("1884", "1883"), SCENARIO, "`one` listens on port 1883 as well");
@@ -335,7 +334,9 @@ mod tests {
         let notes: Vec<_> = opened.confs[0].notes.iter().map(ToString::to_string).collect();
         assert_eq!(notes.len(), 2, "{notes:?}");
         assert!(notes[0].contains("`users` cannot be read"));
-        assert!(notes[1].contains("one.conf:4: `new_option` is not known here: mosquitto decides"));
+        assert!(notes[1].contains(
+            "one.conf:4: Twinboard does not know `new_option`, and leaves it to mosquitto"
+        ));
         assert_eq!(opened.texts[0].text, one);
         assert_eq!(opened.texts[0].folder.as_deref(), Some(temp_folder.path()));
     }

@@ -50,11 +50,17 @@ impl Folder {
         let leaving = bridges.filter(|(bridge, _)| {
             bridge.tls.is_none() && !bridge.addresses.iter().all(Address::is_loopback)
         });
-        let help = "write the port of a board; *Save as…* takes the real addresses";
+        let help =
+            "write the port of another board; you can enter the real addresses under *Save as…*";
         leaving
             .map(|(_, lines)| Mistake {
                 line: Some(lines.line_or_start("address")),
-                ..Mistake::of_file(&conf.file, "no bridge of a copy may leave this machine", help)
+                ..Mistake::of_file(
+                    &conf.file,
+                    "Twinboard runs copies of your config files, and their bridges may \
+                     not connect to another machine",
+                    help,
+                )
             })
             .collect()
     }

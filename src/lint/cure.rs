@@ -346,13 +346,18 @@ impl Fix {
         }
     }
 
+    /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
+    pub(super) fn lowers_qos(&self) -> bool {
+        self.cost == Some(Cost::Duplicates)
+    }
+
     /// Why a person must decide on this fix; none if `check --fix` can apply it.
     #[cfg(feature = "live")]
     pub(crate) fn obstacle(&self) -> Option<&'static str> {
         if self.cost >= Some(Cost::NoBridgeState) {
             Some("it stops the delivery of some messages")
         } else if self.rests_on_a_guess {
-            Some("it depends on a guessed address; confirm that with `--address`")
+            Some("`check` had to guess where a bridge leads; confirm the guess with `--address`")
         } else if self.needs_2_1 {
             Some("it needs mosquitto 2.1")
         } else {
@@ -374,14 +379,18 @@ impl Fix {
         let cost = match &self.cost {
             None => String::new(),
             Some(Cost::FrequentSaves) => {
-                "; then mosquitto writes its whole store after each change".to_owned()
+                "; then mosquitto rewrites its whole database file after each change".to_owned()
             }
-            Some(Cost::Duplicates) => "; then a message can be delivered twice".to_owned(),
+            Some(Cost::Duplicates) => {
+                "; with QoS 1 instead of 2, a message can be delivered twice".to_owned()
+            }
             Some(Cost::NoBridgeState) => {
                 "; then the remote broker no longer gets the state of the bridge".to_owned()
             }
             Some(Cost::Stops { topic, from, to }) => {
-                format!("; then messages on `{topic}` from `{from}` no longer reach `{to}`")
+                format!(
+                    "; then messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
+                )
             }
         };
         let version = if self.needs_2_1 { "; this needs mosquitto 2.1" } else { "" };

@@ -1,4 +1,4 @@
-//! What an answer about a system has assumed, and what it has not followed.
+//! What an answer about a system has assumed, and what it has not checked.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,7 @@ impl Facts {
     }
 }
 
-/// The lines that begin with `Assumed`, then those with `Not followed`.
+/// The lines that begin with `Assumed`, then those with `Not checked`.
 pub(crate) fn limits(system: &System) -> Vec<String> {
     let (mut assumed, mut unfollowed) = (Facts::default(), Facts::default());
     for node in &system.nodes {
@@ -49,7 +49,7 @@ pub(crate) fn limits(system: &System) -> Vec<String> {
         let place = mistake
             .line
             .map_or_else(|| mistake.file.clone(), |line| format!("{}:{line}", mistake.file));
-        unfollowed.add(place, "a file cannot be read, so the checks do not know what is in it");
+        unfollowed.add(place, "a file cannot be read");
     }
     for link in system.links() {
         assume_remote(&link, &mut assumed);
@@ -62,7 +62,7 @@ pub(crate) fn limits(system: &System) -> Vec<String> {
             unfollowed.add_at(link.at(link.lines.line_or_start("start_type")), fact);
         }
     }
-    assumed.lines("Assumed").chain(unfollowed.lines("Not followed")).collect()
+    assumed.lines("Assumed").chain(unfollowed.lines("Not checked")).collect()
 }
 
 fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
@@ -76,23 +76,27 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
             add(&format!("the image `{image}` has mosquitto 2.0.{patch}"));
         }
         Some((Some(Image::V2_1), image)) => add(&format!("the image `{image}` has mosquitto 2.1")),
-        Some((None, _)) | None => add("it is mosquitto 2.1, because no file names a version"),
+        Some((None, _)) | None => {
+            add("the version is mosquitto 2.1, because no file names another one");
+        }
     }
     if site.source == Source::Package {
-        add("its main file is that of Debian's package");
+        add("its main config file is that of Debian's package");
     } else if site.container.as_ref().is_none_or(|own| own.image.is_none() || own.is_custom)
         && conf.settings.persistence
         && conf.persistence_location.is_none()
     {
         add(
-            "it can write its store to its working folder, because there is no `persistence_location`",
+            "it may write to its working folder, where it saves its data because there is no `persistence_location`",
         );
     }
     let has_files = ["password_file", "acl_file", "keyfile"]
         .iter()
         .any(|option| conf.lines.options.contains_key(option));
     if has_files {
-        add("its user may read the files that it needs; their owners and modes are not checked");
+        add(
+            "its system user may read the files that it needs; their owners and permissions are not checked",
+        );
     }
 }
 

@@ -113,7 +113,11 @@ impl<'a> Losses<'a> {
             let verified = || {
                 let fix = self.verified_fix(row, cause)?;
                 let words = match self.restart_fix(row).and_then(|first| fix.without(&first)) {
-                    Some(more) => format!("fix: the same, and {}", more.words("")),
+                    Some(more) => format!("fix: apply the fix above, and {}", more.words("")),
+                    None if cause == Cause::CleanSession && fix.lowers_qos() => format!(
+                        "{cause}, and with one it would still lose some QoS 2 messages after a cut; fix: {}",
+                        fix.words("")
+                    ),
                     None => format!("{cause}; fix: {}", fix.words("")),
                 };
                 Some(Advice { words, fix: Some(fix) })

@@ -16,7 +16,8 @@ use crate::folder::PartialScenario;
 use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic};
 
 /// Mosquitto does not unsubscribe from the topics of a rule that was removed.
-const OLD_SUBSCRIPTION: &str = ". If an earlier rule did, the remote session still has it: connect once with `cleansession true`";
+const OLD_SUBSCRIPTION: &str = ". If you have removed a rule that matched, the remote broker still has its \
+     subscription: connect once with `cleansession true`";
 
 /// The way of a message from the broker where it is published.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -148,7 +149,7 @@ fn publishers(node: &Node, topic: &Topic) -> Option<String> {
     }
     if topic.as_str().starts_with("$share/") {
         return Some(
-            "`$share/GROUP/` begins a subscription: its messages have the topic behind it"
+            "`$share/GROUP/` belongs only in a subscription; publish on the topic that follows it"
                 .to_owned(),
         );
     }
@@ -267,7 +268,8 @@ fn kept_prefix(rule: &BridgeRule, hop: &Hop) -> Option<String> {
     let (local, remote) = (rule.local_prefix(), rule.remote_prefix());
     let prefix = if hop.direction == Direction::Out { local } else { remote };
     (prefix.strip_suffix('/') == Some(hop.sent.0.as_str())).then(|| {
-        format!("the prefix `{prefix}` is not removed, because the topic lacks its last slash: end the prefix one level higher")
+        format!("the prefix `{prefix}` is not removed, because the topic ends before the prefix's last slash; use a \
+             prefix that is one level shorter")
     })
 }
 
@@ -305,14 +307,17 @@ fn end_at(
                     .any(|(rule, _)| rule.filter(direction).as_str().starts_with(['#', '+']));
             is_for_other_topics = similar.is_none() && !is_hidden;
             let more = match similar {
-                _ if is_hidden => ", but `#` and `+` match no first level with `$`".to_owned(),
-                Some(name) => format!("; there is one for `{name}`"),
+                _ if is_hidden => {
+                    ", because `#` and `+` do not match a first level that begins with `$`"
+                        .to_owned()
+                }
+                Some(name) => format!("; there is a rule for `{name}`"),
                 None if keeps_old => OLD_SUBSCRIPTION.to_owned(),
                 None => String::new(),
             };
             Some(format!("no `{direction}` rule matches `{topic}`{more}"))
         }
-        (true, true) => Some("it does not send a message back to where it came from".to_owned()),
+        (true, true) => Some("a bridge does not send a message back to the broker from which it has just received it".to_owned()),
         _ if rules.rename(direction, topic).is_none() => {
             Some(format!("the new name of `{topic}` would not be a valid topic"))
         }

@@ -66,7 +66,7 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "loop",
             "topic t out 1",
             back("topic t out 1\ntopic u out 1"),
-            "remove line 7 (verified by simulation); then messages on `t` from `b` no longer reach `a`",
+            "remove line 7 (verified by simulation); then messages on topics such as `t` no longer get from `b` to `a`",
         ),
         (
             "loop",
@@ -84,7 +84,8 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "burst",
             "topic t out 2",
             String::new(),
-            "write `topic t out 1` in line 7 (verified by simulation); then a message can be delivered twice",
+            "write `topic t out 1` in line 7 (verified by simulation); with QoS 1 instead of 2, a message can be \
+             delivered twice",
         ),
         // QoS 2 would lose each 21st message.
         (
@@ -121,7 +122,8 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "dead-rule",
             "topic t out 2",
             "max_qos 1".to_owned(),
-            "write `topic t out 1` in line 7 (verified by simulation); then a message can be delivered twice",
+            "write `topic t out 1` in line 7 (verified by simulation); with QoS 1 instead of 2, a message can be \
+             delivered twice",
         ),
         (
             "odd-name",
@@ -133,7 +135,8 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "memory-only",
             "topic t in 1",
             String::new(),
-            "add `autosave_on_changes true` and `autosave_interval 1` to b.conf (verified by simulation); then mosquitto writes its whole store after each change",
+            "add `autosave_on_changes true` and `autosave_interval 1` to b.conf (verified by simulation); then \
+             mosquitto rewrites its whole database file after each change",
         ),
     ] {
         let mut files = two(rules, &of_b);

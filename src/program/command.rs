@@ -112,8 +112,8 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     if sensors.iter().any(|sensor| sensor.every.is_some()) {
         keys.refuse(
             "sensors",
-            "the sensors of a command have no `every`",
-            Some("let your program change them"),
+            "the sensors of your own program cannot have `every`",
+            Some("let your program change the values itself"),
         );
     }
     let client_id =

@@ -130,8 +130,9 @@ impl Keys {
     pub fn work(&mut self) -> Option<(Duration, Duration)> {
         let (least, most) = self.take("work_ms")?;
         if least > most || most > MAX_WORK_MS {
-            let what =
-                format!("`work_ms` has two times up to {MAX_WORK_MS} ms, the shorter one first");
+            let what = format!(
+                "`work_ms` must be two times of at most {MAX_WORK_MS} ms, the shorter one first"
+            );
             self.refuse("work_ms", what, Some("write `work_ms = [50, 150]`"));
         }
         Some((Duration::from_millis(least), Duration::from_millis(most)))

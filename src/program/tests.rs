@@ -409,7 +409,7 @@ fn notes_say_what_the_program_waits_for() {
         bench.disconnect();
         assert_eq!(bench.state().note, "", "no note without a connection");
     };
-    check(Bench::card1(), "waiting for sensors/all from board 2");
+    check(Bench::card1(), "waiting for a message on sensors/all from board 2");
     check(Bench::card2(), "Waiting for sensors/card1 from board 1");
     check(Bench::display(), "Waiting for sensors/all");
 }

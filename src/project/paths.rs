@@ -26,10 +26,10 @@ impl Paths {
         match self.mount(named) {
             Some(Mount::Path(path)) if self.tree.exists(&path) => return Ok(path),
             None if container.is_some_and(|container| !container.is_custom) => {
-                return Err("no volume brings it into the container".to_owned());
+                return Err("no volume mounts it into the container".to_owned());
             }
             Some(Mount::Path(_)) if container.is_some_and(|container| !container.is_custom) => {
-                return Err("it is not in the folder of its volume".to_owned());
+                return Err("it is not in the folder that the volume mounts".to_owned());
             }
             _ => {}
         }
@@ -54,7 +54,7 @@ impl Paths {
             .chain(ends)
             .chain(itself)
             .find(|path| self.tree.exists(path))
-            .ok_or_else(|| "it is not here".to_owned())
+            .ok_or_else(|| "it is not on this computer".to_owned())
     }
 
     fn mount(&self, named: &str) -> Option<Mount> {

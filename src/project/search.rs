@@ -212,7 +212,8 @@ impl<'a> Search<'a> {
         mistakes.extend(startup.stop.map(|stop| stops_at_once(container, stop)));
         if let Some(Mount::Namesake(name)) = container.source(conf) {
             let what = format!(
-                "without `./`, `{name}` is a volume of Docker: the service `{}` does not get your config file",
+                "without `./`, `{name}` is a named Docker volume, and not your folder: the service `{}` does not \
+                 get your config file",
                 container.service
             );
             let help =
@@ -256,7 +257,7 @@ impl<'a> Search<'a> {
             Some(Mount::Path(path)) if self.tree.exists(&path) => Some(path),
             Some(Mount::Path(path)) if !path.starts_with(folder) && guess().is_some() => guess(),
             Some(Mount::Path(_)) => {
-                mistake("it is not in the folder of its volume");
+                mistake("it is not in the folder that the volume mounts");
                 return None;
             }
             Some(Mount::Volume | Mount::Nameless | Mount::Memory | Mount::Namesake(_)) => guess(),
@@ -273,7 +274,7 @@ impl<'a> Search<'a> {
             }
             (None, CONF, _) => in_compose("", Source::Image),
             (None, ..) => {
-                mistake("no volume brings it into the container");
+                mistake("no volume mounts it into the container");
                 None
             }
         }
@@ -366,7 +367,10 @@ fn is_misplaced(container: &Container, file: &Path) -> bool {
 
 fn stops_at_once(container: &Container, stop: Stop) -> Mistake {
     let (why, help) = match stop {
-        Stop::Daemon => ("with `-d`, its first process ends", "remove `-d`"),
+        Stop::Daemon => (
+            "with `-d`, mosquitto moves to the background, and the container's main process ends",
+            "remove `-d`",
+        ),
         Stop::NoProgram => ("its command names no program", "begin the command with `mosquitto`"),
     };
     let what = format!("the container `{}` stops at once: {why}", container.service);

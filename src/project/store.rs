@@ -122,7 +122,8 @@ pub(super) fn check(brokers: &mut [Found]) {
                 let owner = owners.entry(key).or_insert_with(|| broker.name.clone());
                 if *owner != broker.name {
                     broker.add_store_note(
-                        format!("the broker `{owner}` has the same store, and each overwrites what the other has saved"),
+                        format!("the broker `{owner}` saves its data in the same file, and each overwrites what the \
+                             other has saved"),
                         "give each broker a folder of its own, or another `persistence_file`".to_owned(),
                     );
                 }

@@ -62,7 +62,7 @@ pub(crate) fn entries(findings: &[Finding]) -> (Vec<Entry<'_>>, String) {
     }
     for (id, count) in seen.into_iter().filter(|(_, count)| *count > MAX_OF_A_KIND) {
         text +=
-            &format!("… and {} more of `{id}`; `--format json` has all\n", count - MAX_OF_A_KIND);
+            &format!("… and {} more of `{id}`; `--format json` lists all\n", count - MAX_OF_A_KIND);
     }
     (entries, text)
 }
@@ -83,7 +83,7 @@ pub(crate) fn summary(findings: &[Finding], files: usize, more: &str) -> String 
         None if more.is_empty() => format!("nothing found in {files}\n"),
         None => format!("no mistake found in {files}{more}\n"),
         Some(first) => format!(
-            "{} in {files}{more}; `twinboard check --explain {}` says why it matters\n",
+            "{} in {files}{more}; `twinboard check --explain {}` explains that finding\n",
             counts(findings),
             first.id
         ),
@@ -123,7 +123,7 @@ mod tests {
             "a.conf:3: error[loop]: it goes round\n    fix: stop it\n\
              a.conf: warning[loop]: it goes round\n    fix: stop it\n\
              a.conf: warning[loop]: it goes round\n    fix: stop it\n\
-             1 error, 2 warnings in 1 file; `twinboard check --explain loop` says why it matters\n"
+             1 error, 2 warnings in 1 file; `twinboard check --explain loop` explains that finding\n"
         );
         assert_eq!(text(&[], 2), "nothing found in 2 files\n");
         assert_eq!(

@@ -30,7 +30,7 @@ pub(crate) fn text(losses: &Losses<'_>, has_advice: bool) -> String {
     let mut rows = vec![["failure", "retained", "queued", "in flight"].map(str::to_owned).to_vec()];
     for group in &groups {
         let Row { failure, rules, outcome, .. } = group[0];
-        let rules = rules.as_ref().map(|rules| format!(" ({rules})")).unwrap_or_default();
+        let rules = rules.as_ref().map(|rules| format!(" (rules: {rules})")).unwrap_or_default();
         let (noun, names) = (failure.noun(), group.iter().map(name));
         let subject = if group.len() > MAX_NAMES {
             format!(

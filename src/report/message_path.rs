@@ -6,20 +6,19 @@
 //!         0.0 ms  counter -> board1: PUBLISH 3 count QoS 2 3
 //!         0.4 ms  board1 -> counter: PUBREC 3 count
 //!         …
-//!   |- to tally1 (QoS 2): delivered [exact]
+//!   |- to tally1 (QoS 2): delivered
 //!   |         1.2 ms  board1 -> tally1: PUBLISH 3 count QoS 2 3
 //!   |         …
-//!   `- to board2 (QoS 2) by bridge_to_broker2, topic count out 2: delivered [exact]
-//!            waited 12.3 ms: it is not connected
+//!   `- to board2 (QoS 2) over the bridge `bridge_to_broker2` (rule `topic count out 2`): delivered
+//!            queued for 12.3 ms: it is not connected
 //!           13.4 ms  board1 -> board2: PUBLISH 3 count QoS 2 3
 //!           …
-//!      message 4 at board2: count (QoS 2)
-//!        `- to tally2 (QoS 2): delivered [exact]
+//!      at board2, it is message 4: count (QoS 2)
+//!        `- to tally2 (QoS 2): delivered
 //!           …
 //! ```
 //!
-//! `[exact]` means that the broker reported the delivery, `[inferred]` that the ledger matched
-//! packets.
+//! A delivery that no broker has reported, and that the ledger has found by matching packets, is marked as inferred.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -30,6 +29,7 @@ use time::UtcOffset;
 
 use crate::broker::{Event as BrokerEvent, MessageId};
 use crate::mqtt::{ClientId, Packet, QoS, Topic};
+use crate::program::fence::is_internal;
 use crate::report::entry_text::{clock, event_text};
 use crate::system::name::HostName;
 use crate::text::visible;
@@ -103,7 +103,19 @@ fn tree(ledger: &Ledger, reports: &QueueReports, message: &Message, offset: UtcO
     let by = &publisher.client;
     match &publisher.rule {
         Some((rule, before)) => {
-            tree.line("  ", format_args!("brought in by {by} ({rule}); its topic was {before}"));
+            tree.line(
+                "  ",
+                format_args!(
+                    "brought in by the bridge `{by}` (rule `{rule}`); its original topic was \
+                 {before}"
+                ),
+            );
+        }
+        None if is_internal(topic) => {
+            tree.line(
+                "  ",
+                format_args!("published by {by}; Twinboard uses this topic internally"),
+            );
         }
         None => tree.line("  ", format_args!("published by {by}")),
     }
@@ -154,29 +166,29 @@ impl Tree<'_> {
     fn delivery(&mut self, message: &Message, delivery: &Delivery, branch: &str, below: &str) {
         let ledger = self.ledger;
         let (to, bridge) = match ledger.behind_bridge(&delivery.to) {
-            Some((remote, cable)) => (remote.to_string(), format!(" by {cable}")),
+            Some((remote, cable)) => (remote.to_string(), format!(" over the bridge `{cable}`")),
             None => (delivery.to.client.to_string(), String::new()),
         };
         let mut words =
             format!("to {to} ({}{}){bridge}", delivery.qos, changed_flags(message, delivery));
         if let Some(rule) = &delivery.rule {
-            write!(words, ", {rule}").expect("writing to a string cannot fail");
+            write!(words, " (rule `{rule}`)").expect("writing to a string cannot fail");
         }
         if delivery.topic != message.topic {
             write!(words, ", as {}", delivery.topic).expect("writing to a string cannot fail");
         }
-        let how = if delivery.exact { "exact" } else { "inferred" };
+        let how = if delivery.exact { "" } else { " [inferred from the packets]" };
         let is_lost = ledger.delivery_status(message, delivery) == DeliveryStatus::Lost;
         let waited = self.waited(message, delivery).filter(|_| !is_lost);
         let does_not_wait = delivery.qos == QoS::AtMostOnce && waited.is_none();
         let progress = match delivery.progress {
-            DeliveryProgress::NotSent if is_lost => "lost".to_owned(),
+            DeliveryProgress::NotSent if is_lost => "lost: the broker never sent it".to_owned(),
             DeliveryProgress::NotSent if does_not_wait => {
                 "lost: QoS 0 messages are not queued".to_owned()
             }
             progress => progress_text(progress),
         };
-        self.line(branch, format_args!("{words}: {progress} [{how}]"));
+        self.line(branch, format_args!("{words}: {progress}{how}"));
         if let Some(waited) = waited {
             self.line(below, format_args!("      {waited}"));
         }
@@ -186,9 +198,9 @@ impl Tree<'_> {
         let Message { key, broker, topic, qos, publisher, .. } = next;
         if let Some((rule, before)) = &publisher.rule {
             let renamed = if before == topic { String::new() } else { format!(" as {topic}") };
-            self.line(below, format_args!("{broker} received it{renamed} ({rule})"));
+            self.line(below, format_args!("{broker} received it{renamed} (rule `{rule}`)"));
         }
-        self.line(below, format_args!("message {} at {broker}: {topic} ({qos})", key.0));
+        self.line(below, format_args!("at {broker}, it is message {}: {topic} ({qos})", key.0));
         self.message(next, &format!("{below}  "));
     }
 
@@ -204,7 +216,7 @@ impl Tree<'_> {
         if let Some((since, why)) = report {
             return Some(match sent {
                 Some(sent) => format!("queued for {:.1} ms: {why}", ms_between(*since, sent.at)),
-                None => format!("waits: {why}"),
+                None => format!("still queued: {why}"),
             });
         }
         // Without such an event, only a message that still waits is known to wait.
@@ -216,7 +228,7 @@ impl Tree<'_> {
         let session = broker.sessions.get(&delivery.to.client);
         let is_connected = session.is_some_and(|session| session.connection.is_some());
         let why = if is_connected { "it was not sent yet" } else { "it is not connected" };
-        Some(format!("waits: {why}"))
+        Some(format!("still queued: {why}"))
     }
 
     fn packets(&mut self, entries: &[Arc<Entry>], indent: &str) {
@@ -253,13 +265,13 @@ fn changed_flags(message: &Message, delivery: &Delivery) -> String {
 
 fn progress_text(progress: DeliveryProgress) -> String {
     match progress {
-        DeliveryProgress::NotSent => "waits".to_owned(),
+        DeliveryProgress::NotSent => "not sent yet".to_owned(),
         DeliveryProgress::Sent => "sent, but it has not arrived".to_owned(),
         DeliveryProgress::Arrived => "arrived".to_owned(),
         DeliveryProgress::Done => "delivered".to_owned(),
         DeliveryProgress::Refused(why) => format!("refused: {why}"),
-        DeliveryProgress::SessionEnded => "the session ended first".to_owned(),
-        DeliveryProgress::Lost => "lost".to_owned(),
+        DeliveryProgress::SessionEnded => "not delivered: the session ended first".to_owned(),
+        DeliveryProgress::Lost => "lost on the way".to_owned(),
         DeliveryProgress::Unknown => {
             "not known, because packets came too fast to be recorded".to_owned()
         }
@@ -320,26 +332,26 @@ mod tests {
             lines.into_iter().partition(|line| line.contains("queued for"));
         assert_eq!(waited.len(), 1, "{waited:?}");
         assert!(waited[0].ends_with("ms: it is not connected"), "{waited:?}");
-        let expected = |exact: &str| {
+        let expected = |mark: &str| {
             [
                 "message 1: a/x = hello (QoS 2, retained) at board2".to_owned(),
                 "  published by paper".to_owned(),
                 format!(
-                    "  `- to board1 (QoS 1, was QoS 2, retained) by up, topic # out 1 a/ b/, as \
-                     b/x: delivered [{exact}]"
+                    "  `- to board1 (QoS 1, was QoS 2, retained) over the bridge `up` (rule `topic # out 1 a/ b/`), as \
+                     b/x: delivered{mark}"
                 ),
-                "     message 2 at board1: b/x (QoS 1)".to_owned(),
+                "     at board1, it is message 2: b/x (QoS 1)".to_owned(),
                 format!(
-                    "       `- to inbox (QoS 1, no longer flagged as retained): delivered [{exact}]"
+                    "       `- to inbox (QoS 1, no longer flagged as retained): delivered{mark}"
                 ),
             ]
         };
-        assert_eq!(lines, expected("exact"));
+        assert_eq!(lines, expected(""));
         // From the packets alone, as with brokers that report no events.
         let mut ledger = Ledger::default();
         let packets =
             sim.trace().iter().filter(|entry| !matches!(entry.event, Event::Broker { .. }));
         packets.for_each(|entry| ledger.record(&Arc::clone(entry)));
-        assert_eq!(tree_without_times(&ledger), expected("inferred"));
+        assert_eq!(tree_without_times(&ledger), expected(" [inferred from the packets]"));
     }
 }

@@ -27,7 +27,7 @@ pub mod verdict;
 use serde::Serialize;
 
 use crate::lint::Finding;
-use crate::text::{brief, table, visible};
+use crate::text::{brief, counted, table, visible};
 use crate::verdict::Ruling;
 use detail::Detail;
 pub use verdict::VerdictReport;
@@ -102,7 +102,7 @@ impl Report {
         let all = self.expectations.len();
         let failed = self.steps.iter().filter_map(|step| step.failed.as_ref()).count();
         let steps = match failed {
-            0 => format!("{} steps done", self.steps.len()),
+            0 => format!("{} done", counted(self.steps.len(), "step")),
             _ => format!("the script stopped at step {}", self.steps.len()),
         };
         let verdict = match self.ruling() {
@@ -140,8 +140,8 @@ mod tests {
     #[test]
     fn text_shows_kept_and_broken_expectations() {
         let good = "  kept    all agree\n\
-                    \x20 nothing was tried: 0 published, 0 bridged, 0 delivered\n\
-                    PASSED: dual-board, 1 steps done, 1 of 1 expectations kept, 1.2 s\n";
+                    \x20 nothing was published, so nothing was checked: 0 published, 0 bridged, 0 delivered\n\
+                    PASSED: dual-board, 1 step done, 1 of 1 expectations kept, 1.2 s\n";
         assert_eq!(report(true).text_within(None), good);
         let bad = report(false).text_within(None);
         assert!(bad.contains("broken  all agree  but one does not"), "{bad}");

@@ -43,7 +43,8 @@ pub fn text(routes: &[Route]) -> String {
             lines.push(format!("  So {broker} gets `{topic}` {count} times."));
         }
         if arrivals.is_empty() && clients.is_empty() {
-            lines.push("  no other broker and no known client receives it".to_owned());
+            lines
+                .push("  no other broker receives it, and no client that `check` knows".to_owned());
         }
         // In a large system, most bridges are for other topics.
         let others = Some(ends.iter().filter(|end| end.is_for_other_topics).count())
@@ -59,7 +60,7 @@ pub fn text(routes: &[Route]) -> String {
         }
         if let Some(count) = others {
             lines.push(format!(
-                "  {count} more bridge directions have no matching rule; `--format json` has them"
+                "  {count} more bridges have no matching rule in this direction; `--format json` lists them"
             ));
         }
         if *loops {

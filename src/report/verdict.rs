@@ -71,7 +71,7 @@ impl VerdictReport {
         if !kept && self.counts.missed > 0 {
             return None;
         }
-        let why = (!kept).then(|| "nothing of the kind was found".to_owned());
+        let why = (!kept).then(|| "no such violation occurred".to_owned());
         Some(ExpectationReport { what: expected.to_string(), kept, why })
     }
 
@@ -83,7 +83,7 @@ impl VerdictReport {
         let more = counted.into_iter().filter_map(|(count, kind)| {
             let described = self.breaches.iter().filter(|breach| breach.kind == kind).count();
             let more = count.saturating_sub(u64::try_from(described).unwrap_or(u64::MAX));
-            (more > 0).then(|| format!("{more} more {}", kind.name()))
+            (more > 0).then(|| format!("{more} more of the kind `{}`", kind.name()))
         });
         let more: Vec<_> = more.collect();
         (!more.is_empty()).then(|| format!("… and {}", more.join(", ")))
@@ -96,7 +96,9 @@ impl VerdictReport {
         let Counts { published, bridged, delivered, .. } = self.counts;
         let sum = format!("{published} published, {bridged} bridged, {delivered} delivered");
         let line = match self.ruling {
-            Ruling::Kept if published + delivered == 0 => format!("nothing was tried: {sum}"),
+            Ruling::Kept if published + delivered == 0 => {
+                format!("nothing was published, so nothing was checked: {sum}")
+            }
             Ruling::Kept => format!("kept    every promise: {sum}"),
             Ruling::Broken => {
                 format!("broken  {}{}: {sum}", self.summary(), as_expected(self.as_expected))
@@ -127,18 +129,23 @@ impl VerdictReport {
         text
     }
 
-    /// `2 lost, 1 doubled`.
+    /// `2 lost, 1 duplicated`.
     fn summary(&self) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
-        let other = self.breaches.iter().filter(|breach| breach.kind > BreachKind::Loop).count();
-        let other = u64::try_from(other).unwrap_or(u64::MAX);
+        let of_kind = |kind, [one, many]: [&'static str; 2]| {
+            let count = self.breaches.iter().filter(|breach| breach.kind == kind).count();
+            (u64::try_from(count).unwrap_or(u64::MAX), if count == 1 { one } else { many })
+        };
         counts_text(&[
             (lost, "lost"),
-            (doubled, "doubled"),
+            (doubled, "duplicated"),
             (reordered, "reordered"),
-            (forgot, "sessions forgotten"),
-            (looped, "in a loop"),
-            (other, "other violations"),
+            (forgot, if forgot == 1 { "session lost" } else { "sessions lost" }),
+            (looped, "came back in a loop"),
+            of_kind(BreachKind::Disagree, ["retained message differs", "retained messages differ"]),
+            of_kind(BreachKind::Shows, ["wrong state shown", "wrong states shown"]),
+            of_kind(BreachKind::Claims, ["wrong count shown", "wrong counts shown"]),
+            of_kind(BreachKind::Conduct, ["packet violates MQTT", "packets violate MQTT"]),
         ])
     }
 }
@@ -180,7 +187,7 @@ mod tests {
         assert!(text.contains("  broken  1 lost, as expected: 0 published"), "{text}");
         assert!(text.contains("\n  lost, as expected: so it was\n"), "{text}");
         assert_eq!(report(&[BreachKind::Lost]).more_breaches(), None);
-        assert_eq!(report(&[]).more_breaches().as_deref(), Some("… and 1 more lost"));
+        assert_eq!(report(&[]).more_breaches().as_deref(), Some("… and 1 more of the kind `lost`"));
     }
 
     #[test]

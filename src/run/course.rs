@@ -87,9 +87,9 @@ impl Course {
                 .any(|(scene, is_own)| is_own && scene.is_packet())
         };
         if differs(&first, &other) || differs(&other, &first) {
-            Ok("other packets, the same end".to_owned())
+            Ok("different packets, but the same result".to_owned())
         } else {
-            Err("it has the same messages and the same end".to_owned())
+            Err("it has the same messages and the same result".to_owned())
         }
     }
 }
@@ -157,7 +157,7 @@ mod tests {
             (
                 "topics",
                 1,
-                "not sent to `carla`. The topic does not match its subscription to House/kitchen/temperature.",
+                "not sent to `carla`. The topic does not match that client's subscription to House/kitchen/temperature.",
             ),
             (
                 "lower-qos",
@@ -228,7 +228,7 @@ mod tests {
             .filter(|own| own.caption.place.id() == "display")
             .map(Scene::subject)
             .collect();
-        assert_eq!(shown, ["sensors/all \"KO: 2\"", "sensors/all \"all OK\""]);
+        assert_eq!(shown, ["sensors/all \"sensor 2 KO\"", "sensors/all \"all OK\""]);
     }
 
     #[test]
@@ -294,14 +294,14 @@ mod tests {
             ("file = 'scenario.toml', old = '\"door\"', new = '\"gate\"'", ""),
             (
                 "file = 'broker.conf', old = 'broker.db', new = 'other.db'",
-                "the same messages and the same end",
+                "the same messages and the same result",
             ),
             ("file = 'broker.conf', old = 'true', new = 'maybe'", "broker.conf:2"),
             ("file = 'none.conf', old = 'a', new = 'b'", "there is no file none.conf"),
             ("old = 'garden', new = 'door'", "no `[[step]]` here contains `garden`"),
             ("old = 'anna', new = 'änne'", "änne"),
             ("without = 'cut'", "no step `cut`"),
-            ("old = 'door'", "`otherwise` needs one change"),
+            ("old = 'door'", "`otherwise` must describe exactly one change"),
         ] {
             let mut folder = Folder::builtin_lesson("first-message").expect("built in");
             let text = folder.files.get_mut(LESSON_FILE).expect("a lesson");

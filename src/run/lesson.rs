@@ -224,14 +224,15 @@ impl Checker<'_> {
         }
         let unmet = player.wait_for(&self.task.expectations, SETTLE)?;
         for (line, why) in unmet {
-            self.add(line, format!("this is not true: {why}"));
+            self.add(line, format!("this condition does not hold, because {why}"));
         }
         if let Answer::Number(right) = self.task.answer {
             for own in &self.task.expectations {
                 let more = own.condition.with_one_more(right);
                 if more.is_some_and(|more| holds(&more, &player.snapshot)) {
                     let what = format!(
-                        "`right` is {right}, but there are more: this condition means at least {right}"
+                        "`right` is {right}, but the real number is higher; this condition only checks for at least \
+                         {right}"
                     );
                     self.add(own.line, what);
                 }
@@ -239,7 +240,11 @@ impl Checker<'_> {
         }
         for answer in &self.task.wrong_answers {
             if holds(&answer.condition, &player.snapshot) {
-                self.add(answer.line, "this is true, and `right` is another answer".to_owned());
+                self.add(
+                    answer.line,
+                    "the condition of this answer holds, but `right` names another answer"
+                        .to_owned(),
+                );
             }
         }
         if let Some(packet) = &self.task.packet
@@ -329,7 +334,10 @@ mod tests {
         assert_eq!(check(CLAIM), [""; 0]);
         let wrong =
             check(&CLAIM.replace("received = 3", "received = 4").replace("right = 3", "right = 4"));
-        assert!(wrong[0].starts_with("lesson.md:9: this is not true: tally2"), "{wrong:?}");
+        assert!(
+            wrong[0].starts_with("lesson.md:9: this condition does not hold, because tally2"),
+            "{wrong:?}"
+        );
         let wrong = check(&CLAIM.replace("\"PUBLISH\"", "\"PUBACK\""));
         assert!(wrong[0].starts_with("lesson.md:6: no such packet passed"), "{wrong:?}");
         let place = "right = \"here\"\n[places]\nhere = { connected = \"bridge_to_broker2\" }";
@@ -349,8 +357,14 @@ mod tests {
                       [[step]]\npublish = { program = \"counter\", count = 3 }\n```\n";
         assert_eq!(check(lesson), [""; 0]);
         let wrong = check(&lesson.replace("right = \"Yes\"", "right = \"No\""));
-        assert!(wrong[0].starts_with("lesson.md:8: this is not true: tally2"), "{wrong:?}");
-        assert!(wrong[1].starts_with("lesson.md:7: this is true, and `right`"), "{wrong:?}");
+        assert!(
+            wrong[0].starts_with("lesson.md:8: this condition does not hold, because tally2"),
+            "{wrong:?}"
+        );
+        assert!(
+            wrong[1].starts_with("lesson.md:7: the condition of this answer holds, but `right`"),
+            "{wrong:?}"
+        );
     }
 
     #[test]
@@ -379,13 +393,19 @@ mod tests {
         folder.files.insert("lesson.fr.md".to_owned(), french);
         assert_eq!(super::check(&folder.clone().in_language("")).expect("a lesson"), []);
         let wrong = super::check(&folder.in_language("fr")).expect("a lesson");
-        assert!(wrong[0].to_string().starts_with("lesson.fr.md:9: this is not true"), "{wrong:?}");
+        assert!(
+            wrong[0].to_string().starts_with("lesson.fr.md:9: this condition does not hold"),
+            "{wrong:?}"
+        );
     }
 
     #[test]
     fn a_number_that_is_too_low_is_found() {
         let wrong = check(&CLAIM.replace("count = 3", "count = 4"));
-        assert!(wrong[0].starts_with("lesson.md:9: `right` is 3, but there are more"), "{wrong:?}");
+        assert!(
+            wrong[0].starts_with("lesson.md:9: `right` is 3, but the real number is higher"),
+            "{wrong:?}"
+        );
     }
 
     #[test]

@@ -155,7 +155,7 @@ impl Script {
         match &self.steps[step].action {
             StepAction::WaitUntil { condition, within } => {
                 let why = unmet_reason(condition, snapshot).unwrap_or_default();
-                format!("not within {} s: {why}", within.as_secs())
+                format!("the condition did not become true within {} s: {why}", within.as_secs())
             }
             _ => String::new(),
         }
@@ -240,7 +240,10 @@ mod tests {
         );
         assert_eq!(script.clone().next_action(&snapshot, secs(7)), ScriptAction::TimedOut(1));
         let why = script.timeout_reason(1, &snapshot);
-        assert_eq!(why, "not within 5 s: card1_monitor shows sensor 2 as KO");
+        assert_eq!(
+            why,
+            "the condition did not become true within 5 s: card1_monitor shows sensor 2 as KO"
+        );
         program_mut(&mut snapshot, "card1_monitor").state.own_sensors[1].state = Some(true);
         assert_eq!(script.next_action(&snapshot, secs(6)), ScriptAction::StepDone(1));
         let kill = Command::Node { node: program, action: Action::Kill };

@@ -143,7 +143,7 @@ pub fn merge(original: &str, copy: &str, edited: &str) -> Result<String, String>
         let Some(place) = place else {
             let line = new.get(hunk.new_range().start).or(base.get(changed.start));
             return Err(format!(
-                "`{}` has no place in the original file: change it there",
+                "`{}` cannot be written back to the original file: make this change in that file",
                 line.map_or("", |line| line)
             ));
         };

@@ -72,8 +72,12 @@ fn of_cable<'a>(cable: &'a str, command: &CableCommand) -> ActionText<'a> {
     let (long, effect, level) = match command {
         CableCommand::Set(fault) => {
             let long = match fault.kind {
-                FaultKind::Cut(_) => "cable cut; both ends notice".to_owned(),
-                FaultKind::Silent(_) => "cable cut silently; neither end notices".to_owned(),
+                FaultKind::Cut(_) => {
+                    "its cable is cut, and both ends notice that at once".to_owned()
+                }
+                FaultKind::Silent(_) => {
+                    "its cable is cut silently, so neither end notices".to_owned()
+                }
                 _ => format!("cable set to {fault}"),
             };
             // Each packet that a fault for single packets disturbs gets its own mark.
@@ -83,7 +87,7 @@ fn of_cable<'a>(cable: &'a str, command: &CableCommand) -> ActionText<'a> {
                 Level::Bad,
             )
         }
-        CableCommand::Mend => ("cable mended".to_owned(), MarkEffect::Heals, Level::Good),
+        CableCommand::Mend => ("its cable is mended".to_owned(), MarkEffect::Heals, Level::Good),
         CableCommand::Clear(_) => (format!("cable: {command}"), MarkEffect::Heals, Level::Warn),
         _ => (format!("cable: {command}"), MarkEffect::Moment, Level::Warn),
     };
@@ -106,7 +110,7 @@ fn of_disk(board: &str, fault: Option<DiskFault>) -> ActionText<'_> {
                 MarkEffect::Breaks,
                 Level::Warn,
             );
-            words.long += " for each commit";
+            words.long += " for each write";
             (format!("{ms} ms slower"), words)
         }
     };

@@ -141,7 +141,9 @@ impl Event {
             Self::EngineDrops { board, client } => {
                 format!("{board} drops messages for {client}: its queue is full")
             }
-            Self::Bridges(bridges) => format!("the system has {} bridges", bridges.len()),
+            Self::Bridges(bridges) => {
+                format!("the system has {}", crate::text::counted(bridges.len(), "bridge"))
+            }
             Self::SameBrokers(same) => {
                 format!("{} boards share the broker of another one", same.len())
             }

@@ -19,6 +19,8 @@ use crate::trace::connection::{Connection, Endpoint};
 
 /// The number of characters of a payload that are shown.
 const MAX_PAYLOAD_CHARS: usize = 24;
+/// What trace files call a persistent session. Saved runs have a digest of their trace, so this word cannot change.
+const STORED_PERSISTENT: &str = "kept";
 
 /// A packet that came to a cable.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,7 +110,7 @@ impl Serialize for PacketEvent {
             level: level.number(),
             bytes: hex(&self.bytes),
             topic: self.decoded.topic.clone(),
-            text: self.describe(),
+            text: self.describe_with(STORED_PERSISTENT),
         };
         written.serialize(serializer)
     }
@@ -145,13 +147,18 @@ fn unhex(text: &str) -> Option<Bytes> {
 impl PacketEvent {
     /// Example: "PUBLISH 5 sensors/card1 QoS 2 retained {…}".
     pub fn describe(&self) -> String {
+        self.describe_with("persistent")
+    }
+
+    /// `persistent` is the word for a persistent session.
+    fn describe_with(&self, persistent: &str) -> String {
         let packet = match &self.decoded.packet {
             Ok(packet) => packet,
             Err(error) => return format!("no packet: {error}"),
         };
         let mut words = packet.name().to_owned();
         match packet {
-            Packet::Connect(connect) => write_connect(&mut words, connect),
+            Packet::Connect(connect) => write_connect(&mut words, connect, persistent),
             Packet::ConnAck(answer) => {
                 words += if answer.session_present { " session present" } else { "" };
                 write_reason(&mut words, answer.reason);
@@ -208,18 +215,18 @@ impl PacketEvent {
     }
 }
 
-fn write_connect(words: &mut String, connect: &Connect) {
+fn write_connect(words: &mut String, connect: &Connect, persistent: &str) {
     let Connect { client_id, level, bridge, clean_start, keep_alive_s, .. } = connect;
     let client = if client_id.as_str().is_empty() { "(no id)" } else { client_id.as_str() };
     add(words, format_args!("{client}, MQTT {}", level.as_str()));
     if *bridge {
         *words += ", bridge";
     }
-    *words += match (*level == ProtocolLevel::V5, *clean_start, connect.keeps_session()) {
-        (true, true, _) => ", clean start,",
-        (false, true, _) => ", clean session,",
-        (_, false, true) => ", kept session,",
-        (_, false, false) => ", no clean start, no session expiry,",
+    *words += &match (*level == ProtocolLevel::V5, *clean_start, connect.keeps_session()) {
+        (true, true, _) => ", clean start,".to_owned(),
+        (false, true, _) => ", clean session,".to_owned(),
+        (_, false, true) => format!(", {persistent} session,"),
+        (_, false, false) => ", no clean start, no session expiry,".to_owned(),
     };
     add(words, format_args!("keep-alive {keep_alive_s} s"));
 }

@@ -92,7 +92,7 @@ pub(super) fn forgotten_session(ledger: &Ledger, forgotten: &Anomaly<usize>) -> 
         owed => format!("{owed} messages were queued for it"),
     };
     let description = format!(
-        "`{}` had promised to keep the session of {}, but no longer has it; {owed}",
+        "`{}` has lost the persistent session of {}; {owed}",
         forgotten.session.broker.name(),
         session_name(ledger, &forgotten.session),
     );
@@ -123,7 +123,7 @@ pub(super) fn wrong_delivery(ledger: &Ledger, wrong: &Anomaly<WrongDeliveryKind>
         WrongDeliveryKind::RetainSet => {
             "but the retain flag is only for new subscriptions [MQTT-3.3.1-9]".to_owned()
         }
-        WrongDeliveryKind::Echo => "but it came from there".to_owned(),
+        WrongDeliveryKind::Echo => "but the message had come from there".to_owned(),
         WrongDeliveryKind::PassedOn => {
             "but it came from a peer, which sends it to all others itself".to_owned()
         }
@@ -144,15 +144,15 @@ pub(super) fn looped(ledger: &Ledger, broker: &Endpoint, topic: &Topic, found: &
     let count = found.messages;
     let rate = if seconds > 0.0 {
         let count = u32::try_from(count).map_or(f64::from(u32::MAX), f64::from);
-        format!(", {:.0} a second", count / seconds)
+        format!(" ({:.0} a second)", count / seconds)
     } else {
         String::new()
     };
     let path: Vec<String> =
         found.path.iter().map(|(at, rule)| format!("{at} --({rule})--> ")).collect();
     let description = format!(
-        "{topic} is in a loop: it came back to {broker} {count} times{rate}, one message up to {} \
-         times; its path is {}{broker}",
+        "`{topic}` is in a loop: messages on it came back to `{broker}` {count} times{rate}, and the same \
+         message up to {} times; its path is {}{broker}",
         found.passes - 1,
         path.concat(),
     );

@@ -107,7 +107,7 @@ impl Causes {
     /// A broker has not accepted a message of this session.
     pub(super) fn dropped(&mut self, session: &SessionKey, topic: &Topic, reason: DropReason) {
         let SessionKey { broker, client } = session;
-        let dropped = || format!("{broker} dropped {topic} of {client}");
+        let dropped = || format!("{broker} dropped a message on {topic} from {client}");
         if reason == DropReason::TooLarge {
             let what = || format!("{}: it is too large for `message_size_limit`", dropped());
             self.add(Cause::TooLarge, session, what);
@@ -134,7 +134,7 @@ impl Causes {
             self.add(Cause::OldName, session, || {
                 let broker = &session.broker;
                 format!(
-                    "at {broker}, {old} arrives as {new}, but its payload still names `{named}`"
+                    "at {broker}, {old} arrives as {new}, but its payload still contains the topic `{named}`"
                 )
             });
         }
@@ -185,7 +185,9 @@ impl Cause {
             Self::Defaults => "after subscribing, wait for the retained state before you publish",
             Self::OldCopy => "restore from the topic on which the client itself publishes",
             Self::Dropped(DropReason::InFlight) => "for a bridge, see `twinboard check --losses`",
-            Self::Echo => "see `try_private`",
+            Self::Echo => {
+                "write `try_private true`, or use rules that do not match the same topics in both directions"
+            }
             Self::Refused | Self::Dropped(_) | Self::OldName => return None,
         })
     }

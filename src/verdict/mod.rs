@@ -254,7 +254,11 @@ impl Verdict {
             ..
         } = self.counts;
         let notes = [
-            (waiting, "delivery", "queued for an offline client, and not lost"),
+            (
+                waiting,
+                "delivery",
+                "still queued for an offline client at the end; that does not count as a loss",
+            ),
             (
                 stalled,
                 "delivery",
@@ -264,10 +268,15 @@ impl Verdict {
             (
                 sent_as_retained,
                 "retained message",
-                "sent for a new subscription or connection, which is not a duplicate",
+                "sent again for a new subscription or connection; MQTT requires that, so it does not count as a duplicate",
             ),
             (lost_on_the_way, "QoS 0 message", "lost on the way, which QoS 0 allows"),
-            (unexplained, "message", "published as a will message, or before this trace began"),
+            (
+                unexplained,
+                "message",
+                "received without a visible PUBLISH: as a will message, or from before this \
+                 trace began",
+            ),
             (unjudged, "delivery", "not judged, because there were too many messages to remember"),
             (missed, "packet", "too fast to be recorded, so later packets are not judged"),
         ];

@@ -39,12 +39,13 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
             if ours == theirs {
                 continue;
             }
+            let [ours, theirs] = from_difference([ours, theirs]);
             let differ = format!(
-                "{} retains {}, {} retains {}",
+                "{} retains {}, but {} retains {}",
                 bridge.local,
-                describe(&local, ours),
+                describe(&local, ours.as_ref()),
                 bridge.remote,
-                describe(&remote, theirs),
+                describe(&remote, theirs.as_ref()),
             );
             if let Some(why) = harmless_reason(ledger, &messages, bridge, rule, &local, &remote) {
                 notes.push(format!("{differ}: {why}"));
@@ -102,7 +103,7 @@ fn harmless_reason(
 ) -> Option<String> {
     let session = ledger.broker(&bridge.local)?.sessions.get(&bridge.local_session)?;
     if rule.qos() == QoS::AtMostOnce && !session.peer {
-        return Some("the rule has QoS 0, which promises nothing".to_owned());
+        return Some("the rule has QoS 0, which does not guarantee delivery".to_owned());
     }
     let messages = |broker: &Endpoint, topic: &Topic| {
         messages.get(broker).and_then(|topics| topics.get(topic)).into_iter().flatten()
@@ -111,7 +112,9 @@ fn harmless_reason(
         messages(broker, topic).any(|message| message.retain && message.qos == QoS::AtMostOnce)
     };
     if !session.peer && (used_qos0(&bridge.local, local) || used_qos0(&bridge.remote, remote)) {
-        return Some("some messages were published with QoS 0, which promises nothing".to_owned());
+        return Some(
+            "some messages were published with QoS 0, which does not guarantee delivery".to_owned(),
+        );
     }
     let refused = |broker, client: &ClientId, topic| {
         let mut deliveries = messages(broker, topic)
@@ -143,7 +146,7 @@ fn harmless_reason(
     let there = written(&bridge.remote, remote, &bridge.remote_session);
     if here && there {
         return Some(
-            "clients published to it at both ends, so the ends may have exchanged their messages"
+            "clients published on this topic at both brokers, so the two messages may have crossed on the bridge"
                 .to_owned(),
         );
     }
@@ -155,6 +158,24 @@ fn is_written(broker: &BrokerState, topic: &Topic, bridge: &ClientId) -> bool {
     let retained = broker.retained.get(topic);
     retained.is_some_and(|retained| {
         retained.writers.iter().any(|client| client.as_ref() != Some(bridge))
+    })
+}
+
+/// Two payloads. If their previews would look the same, both begin shortly before their first difference.
+fn from_difference(payloads: [Option<&Bytes>; 2]) -> [Option<Bytes>; 2] {
+    /// So many equal characters stay.
+    const CONTEXT: usize = 12;
+    let [Some(Ok(one)), Some(Ok(other))] = payloads.map(|own| own.map(|own| str::from_utf8(own)))
+    else {
+        return payloads.map(Option::<&_>::cloned);
+    };
+    if payload_preview(one.as_bytes()) != payload_preview(other.as_bytes()) {
+        return payloads.map(Option::<&_>::cloned);
+    }
+    let equal = one.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
+    [one, other].map(|text| {
+        let rest = text.chars().skip(equal.saturating_sub(CONTEXT));
+        Some(std::iter::once('…').chain(rest).collect::<String>().into())
     })
 }
 
@@ -187,12 +208,13 @@ pub fn stale_retained(
                 let last =
                     allowed.last().map_or_else(String::new, |payload| payload_preview(payload));
                 let found = describe(topic, Some(&found).filter(|found| !found.is_empty()));
-                let description =
-                    format!("{broker} retains {found}, although {last} was acknowledged last");
+                let description = format!(
+                    "{broker} retains {found}, although the last message that it acknowledged was {last}"
+                );
                 let (kind, rule) = if is_durable {
                     (BreachKind::Conduct, " [MQTT-3.3.1-5]")
                 } else {
-                    (BreachKind::Lost, ": its state is not on the disk")
+                    (BreachKind::Lost, ", because it had not saved that message to disk")
                 };
                 breaches.push(Breach::without_entries(kind, description + rule));
             }
@@ -245,4 +267,26 @@ fn allowed(
         last.is_none_or(|last| last >= newest)
     });
     Some(may_be.map(|message| message.payload.clone()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_long_payloads_are_shown_where_they_differ() {
+        let shown = |texts: [&'static str; 2]| {
+            let [one, other] = texts.map(Bytes::from);
+            from_difference([Some(&one), Some(&other)])
+                .map(|own| payload_preview(&own.expect("a payload")))
+        };
+        assert_eq!(shown(["on", "off"]), ["on", "off"]);
+        assert_eq!(
+            shown([
+                r#"{"Tür": true, "lock": true, "door": "shut"}"#,
+                r#"{"Tür": true, "lock": true, "door": "open"}"#
+            ]),
+            [r#"…e, "door": "shut"}"#, r#"…e, "door": "open"}"#]
+        );
+    }
 }

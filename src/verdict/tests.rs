@@ -545,7 +545,8 @@ fn a_forgotten_session_is_a_breach_and_its_messages_are_lost() {
     assert_eq!(trace.breach_kinds(), [BreachKind::Lost, BreachKind::Forgot]);
     let description = trace.verdict().breaches[1].description.clone();
     assert!(
-        description.ends_with("no longer has it; 1 message was queued for it"),
+        description
+            .ends_with("has lost the persistent session of `sub`; 1 message was queued for it"),
         "{description}"
     );
     // A client that asks for a clean session gets one. This is no breach.
@@ -732,7 +733,11 @@ fn a_loop_of_three_bridges_is_found() {
         verdict.breaches.iter().find(|breach| breach.kind == BreachKind::Loop).expect("a loop");
     let way = "one --(topic t out 2)--> two --(topic t out 2)--> three --(topic t out 2)--> one";
     assert!(breach.description.contains(way), "{}", breach.description);
-    assert!(breach.description.contains("one message up to 3 times"), "{}", breach.description);
+    assert!(
+        breach.description.contains("the same message up to 3 times"),
+        "{}",
+        breach.description
+    );
     assert_eq!(verdict.counts.looped, 7);
 }
 

@@ -124,7 +124,8 @@ fn unpublished(name: &str, count: u64, views: &Views<'_>) -> Option<String> {
     let program = program(name, views);
     let acknowledged = program.and_then(|program| program.state.shown.number("acknowledged"));
     let acknowledged = acknowledged.unwrap_or_default();
-    (acknowledged < count).then(|| format!("{name} has published {acknowledged}"))
+    (acknowledged < count)
+        .then(|| format!("the broker has acknowledged only {acknowledged} from {name}"))
 }
 
 fn not_received(
@@ -140,7 +141,9 @@ fn not_received(
         message.topic.as_str() == topic && payload.is_none_or(|payload| message.payload == payload)
     });
     (!found).then(|| match last {
-        Some(last) => format!("the last message of {name} is {} = {:?}", last.topic, last.payload),
+        Some(last) => {
+            format!("the last message that {name} received is {} = {:?}", last.topic, last.payload)
+        }
         None => format!("{name} has received nothing"),
     })
 }
@@ -161,6 +164,9 @@ fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> 
         || wrong(counts.doubled, "doubled")
         || wrong(counts.out_of_order, "out of order");
     is_wrong.then(|| {
+        if number("received") == 0 {
+            return format!("{name} has received no numbers");
+        }
         let all = shown.counts.iter().map(|count| format!("{} {}", count.number, count.name));
         let all = all.collect::<Vec<_>>().join(", ");
         let more: String =
@@ -328,12 +334,16 @@ mod tests {
         };
         let published = |count| Condition::Published { program: "counter".into(), count };
         check(&published(1_000), |_| {}, None);
-        check(&published(1_001), |_| {}, Some("counter has published 1000"));
+        check(
+            &published(1_001),
+            |_| {},
+            Some("the broker has acknowledged only 1000 from counter"),
+        );
         let short: Change = |snapshot| {
             set_count(snapshot, "counter", "acknowledged", 3);
             program_mut(snapshot, "counter").state.shown.unsent = 997;
         };
-        check(&published(4), short, Some("counter has published 3"));
+        check(&published(4), short, Some("the broker has acknowledged only 3 from counter"));
         check(&Condition::Quiet, |_| {}, None);
         check(&Condition::Quiet, short, Some("997 numbers of counter are not sent yet"));
         let asked: Change = |snapshot| program_mut(snapshot, "counter").state.shown.unsent = 7;

@@ -76,8 +76,8 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
                 let (name, title) = (&program.name, sensor.name.title());
                 if published.next_back() == Some(false) {
                     let description = format!(
-                        "{name} started {title} as OK, although it had published KO, \
-                         and {} had acknowledged that",
+                        "{name} showed {title} as OK after its start, although it had published KO before, and {} \
+                         had acknowledged that",
                         board.name,
                     );
                     breaches.push(Breach::without_entries(BreachKind::Shows, description));
@@ -99,8 +99,7 @@ pub fn false_claims<'a>(
         let arrived = ledger.anomalies().answered.get(name).copied().unwrap_or_default();
         if claimed > arrived {
             let description = format!(
-                "{name} says that {claimed} messages are acknowledged, and {arrived} acknowledgements \
-                 arrived"
+                "{name} counts {claimed} messages as acknowledged, but only {arrived} acknowledgements arrived"
             );
             breaches.push(Breach::without_entries(BreachKind::Claims, description));
         }

@@ -17,7 +17,7 @@ use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
-    Breach, CAUSE, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
+    Breach, CAUSE, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
 };
 use crate::world::consistency;
 use crate::world::history::History;
@@ -202,8 +202,13 @@ impl WorldRecord {
 
     fn set_verdict(&mut self, verdict: Verdict) {
         let diagnoses = self.ledger.diagnoses().into_iter();
-        self.mistakes =
-            diagnoses.filter(|own| own.cause.is_client_mistake() && !own.is_outdated).collect();
+        // A built-in program also ignores its own old message, after the user has changed its sensors.
+        let is_users = |own: &Diagnosis| {
+            own.cause != Cause::Ignored
+                || self.ledger.clients.iter().any(|client| client.session == own.session)
+        };
+        let mistakes = diagnoses.filter(|own| own.cause.is_client_mistake() && !own.is_outdated);
+        self.mistakes = mistakes.filter(is_users).collect();
         (self.verdict, self.judged) = (Arc::new(verdict), self.trace.last_number());
     }
 

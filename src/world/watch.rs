@@ -155,8 +155,10 @@ impl WatchedBrokers {
                     && reason != crate::cable::CLOSED_BY_BOTH
                     && self.brokers[at].cable.now().is_clear() =>
             {
-                self.unreachable
-                    .insert(at, format!("nobody answers at {}: {reason}", self.brokers[at].name));
+                self.unreachable.insert(
+                    at,
+                    format!("no broker answers at {}: {reason}", self.brokers[at].name),
+                );
             }
             CableEventKind::Forwarded { direction: Direction::In, .. }
             | CableEventKind::Affected { .. } => {

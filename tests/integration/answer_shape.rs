@@ -50,8 +50,8 @@ fn check_and_sim_have_the_same_table_and_it_does_not_change_the_exit_status() {
         "broker `edge` is killed lost 50 of 50 lost -",
         "broker `hub` restarts lost 50 of 50 lost -",
         "broker `hub` is killed lost 50 of 50 lost -",
-        "bridge `up` is cut (in 0) kept 50 of 50 lost lost",
-        "bridge `up` is cut (out 2) kept 2 of 50 lost delivered",
+        "bridge `up` is cut (rules: in 0) kept 50 of 50 lost lost",
+        "bridge `up` is cut (rules: out 2) kept 2 of 50 lost delivered",
     ];
     assert_eq!((rows(&said), status), (expected.map(str::to_owned).into(), Some(0)), "{said}");
     assert_says(
@@ -120,7 +120,7 @@ fn a_store_that_the_container_cannot_keep_is_lost() {
     let in_memory = "volumes:\n  store: {driver_opts: {type: tmpfs, device: tmpfs}}\n";
     for (volume, more, lines, fault) in [
         (data, "", usual, None),
-        (data, "", "", Some("where mosquitto may not write")),
+        (data, "", "", Some("where it may not write")),
         (data, "", "user root", None),
         (data, "    working_dir: /mosquitto/data\n", "", None),
         (data, "", "persistence_file /mosquitto/data/a.db", None),
@@ -163,7 +163,7 @@ fn two_containers_must_not_share_a_store() {
         let a = format!("{OPEN}{SAVES}persistence_location /mosquitto/data/\n");
         let b = format!("{a}persistence_file {file}\n");
         let said = answer(&[("compose.yml", &compose), ("a.conf", &a), ("b.conf", &b)], &["check"]);
-        assert_eq!(said.contains("has the same store"), is_shared, "{said}");
+        assert_eq!(said.contains("saves its data in the same file"), is_shared, "{said}");
     }
 }
 
@@ -189,10 +189,10 @@ fn answers_name_what_they_assume_and_do_not_follow() {
     );
     for command in ["check", "sim"] {
         let expected = [
-            "Assumed: broker `a`: it is mosquitto 2.1",
+            "Assumed: broker `a`: the version is mosquitto 2.1",
             "Assumed: `far:1883`",
-            "Not followed: ./a.conf:3: with `persistent_client_expiration`",
-            "Not followed: ./a.conf:6: with `start_type lazy`",
+            "Not checked: ./a.conf:3: with `persistent_client_expiration`",
+            "Not checked: ./a.conf:6: with `start_type lazy`",
         ];
         assert_says(&answer(&[("a.conf", &conf)], &[command]), &expected, &[]);
     }

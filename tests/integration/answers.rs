@@ -16,7 +16,7 @@ fn a_volume_with_the_name_of_a_folder_is_not_that_folder() {
         ("filled_by_hand:/mosquitto/config", "config/mosquitto.conf", false),
     ] {
         let said = answer(&[("compose.yml", &compose("2.0", &[volume])), (file, OPEN)], &["check"]);
-        assert_eq!(said.contains("is a volume of Docker"), is_meant, "{volume}:\n{said}");
+        assert_eq!(said.contains("is a named Docker volume"), is_meant, "{volume}:\n{said}");
     }
 }
 
@@ -70,7 +70,11 @@ fn all_commands_know_the_limits_of_a_service() {
         &["gets `"],
     );
     assert_says(&topic("jobs"), &["refuses its subscription"], &["gets `"]);
-    assert_says(&of_bridge(azure, &["sim"]), &["cause", "dropped home/x of pi"], &[]);
+    assert_says(
+        &of_bridge(azure, &["sim"]),
+        &["cause", "dropped a message on home/x from pi"],
+        &[],
+    );
     let rabbit = "address rabbitmq\ntry_private false\ntopic home/# both 2";
     assert_says(
         &of_bridge(rabbit, &["check", "--topic", "home/lamp"]),
@@ -94,13 +98,13 @@ fn all_commands_know_the_limits_of_a_service() {
 #[test]
 fn a_topic_that_goes_nowhere_gets_its_reason() {
     for (rule, topic, reason) in [
-        ("topic a/# out 1", "/a/b", "there is one for `a/b`"),
-        ("topic /a/# out 1", "a/b", "there is one for `/a/b`"),
-        ("topic a/b out 1", "A/b", "there is one for `a/b`"),
-        ("topic a/1/# in 1", "a/2/b", "If an earlier rule did"),
+        ("topic a/# out 1", "/a/b", "there is a rule for `a/b`"),
+        ("topic /a/# out 1", "a/b", "there is a rule for `/a/b`"),
+        ("topic a/b out 1", "A/b", "there is a rule for `a/b`"),
+        ("topic a/1/# in 1", "a/2/b", "If you have removed a rule that matched"),
         ("topic a out 1", "$SYS/broker/x", "only the broker itself publishes"),
-        ("topic a out 1", "$share/g/a", "begins a subscription"),
-        ("topic # out 1", "$aws/a", "match no first level with `$`"),
+        ("topic a out 1", "$share/g/a", "belongs only in a subscription"),
+        ("topic # out 1", "$aws/a", "do not match a first level that begins with `$`"),
         ("topic a out 1\nmax_packet_size 2048", "b", "more than 2048 bytes ends its connection"),
         ("topic a out 1\nmessage_size_limit 9", "b", "a payload of more than 9 bytes is dropped"),
     ] {
@@ -222,7 +226,7 @@ fn lines_for_tls_in_a_wrong_place_get_one_finding() {
     for (conf, expected) in [
         (
             "listener 8883\nlistener 8083\nTLS",
-            Some("a.conf:1: warning[misleading]: this is the port for TLS"),
+            Some("a.conf:1: warning[misleading]: this is the usual port for TLS"),
         ),
         ("listener 1883\nTLS\nlistener 8883", Some("apply only to port 1883")),
         ("listener 1883\nlistener 8883\nTLS", None),
@@ -252,7 +256,7 @@ fn lines_for_tls_in_a_wrong_place_get_one_finding() {
 #[test]
 fn a_rule_of_an_access_list_that_does_not_hold_as_it_seems() {
     let (for_all, reserved) =
-        ("applies to every client, not only for `ann`", "only the broker itself");
+        ("applies to every client, and not only to `ann`", "only the broker itself");
     for (rules, expected) in [
         ("user ann\npattern readwrite #", Some(for_all)),
         ("user ann\ntopic read a\npattern write b", Some(for_all)),
@@ -305,4 +309,52 @@ fn check_and_sim_agree_on_a_store_that_a_container_cannot_write() {
 fn a_path_with_a_drive_letter_is_not_called_missing() {
     let conf = format!("{OPEN}persistence true\npersistence_location C:\\mosquitto\\\n");
     assert_says(&answer(&[("a.conf", &conf)], &["check"]), &["in 1 file"], &["saves nothing"]);
+}
+
+#[test]
+fn a_bridge_to_its_own_broker_is_not_removed_but_gets_the_advice_on_its_address() {
+    let edge = format!("{OPEN}connection up\naddress localhost:1883\ntopic a/# out 1\n");
+    let compose = compose("2.1", &["./edge.conf:/mosquitto/config/mosquitto.conf"]);
+    for (files, advice) in [
+        (&[("edge.conf", &*edge)][..], "correct its `address`"),
+        (&[("edge.conf", &edge), ("compose.yml", &compose)], "the name of the other service"),
+    ] {
+        assert_says(&answer(files, &["check"]), &["error[loop]", advice], &["remove "]);
+        assert_says(&answer(files, &["check", "--diff"]), &[], &["-connection", "-topic"]);
+    }
+}
+
+#[test]
+fn a_wrong_port_of_a_broker_in_the_folder_is_named() {
+    let check = |port: u16| {
+        let edge = format!("{OPEN}connection up\naddress hub:{port}\ntopic a/# out 1\n");
+        answer(&[("edge.conf", &edge), ("hub.conf", OPEN)], &["check"])
+    };
+    assert_says(&check(1833), &["`hub` does not listen on port 1833", "use its port 1883"], &[]);
+    assert_says(&check(1883), &[], &["does not listen"]);
+}
+
+#[test]
+fn advice_names_only_what_is_missing() {
+    let check = |conf: &str| answer(&[("a.conf", conf), ("crt", "")], &["check"]);
+    assert_says(&check("listener 8883\ncertfile crt\n"), &["fix: add `keyfile FILE`"], &[]);
+    assert_says(&check(&format!("port 99999\n{OPEN}")), &["99999"], &["is before the `listener`"]);
+    let edge = format!("{OPEN}connection up\naddress hub:1883\ntopic a/# out 1\n");
+    let hub = format!("{OPEN}acl_file acl\n");
+    let files = [("edge.conf", &*edge), ("hub.conf", &hub), ("acl", "topic b/#\n")];
+    assert_says(&answer(&files, &["check"]), &["write `a/#`"], &["`a/#` with QoS"]);
+}
+
+#[test]
+fn the_table_says_that_it_ignores_a_bridge_that_never_connects() {
+    let check = |hub: &str| {
+        let edge = format!("{OPEN}connection up\naddress hub:1883\ntopic a/# out 1\n");
+        answer(&[("edge.conf", &edge), ("hub.conf", hub)], &["check"])
+    };
+    assert_says(
+        &check("listener 1883 127.0.0.1\nallow_anonymous true\n"),
+        &["The table assumes"],
+        &[],
+    );
+    assert_says(&check(OPEN), &[], &["The table assumes"]);
 }

@@ -114,7 +114,8 @@ fn each_step_is_executed_and_a_wrong_step_does_not_end_the_run() {
     session.check("wait = 0.01", "done: wait 0.01 s");
     session.check(
         "wait_until = { offline = 'c1' }, within = 1",
-        "not done: wait until c1 is not connected, at most 1 s: not within 1 s: c1 is connected",
+        "not done: wait until c1 is not connected, at most 1 s: the condition did not become true within 1 s: c1 is \
+         connected",
     );
     drop(session.input);
     let mut verdict = String::new();

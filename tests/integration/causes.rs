@@ -30,7 +30,7 @@ fn the_cause_comes_first() {
         (
             "mosquitto",
             "topic count out 2",
-            "cause   4 times: far dropped count of lab.up: more are in flight",
+            "cause   4 times: far dropped a message on count from lab.up: more are in flight",
             false,
         ),
         (
@@ -45,7 +45,12 @@ fn the_cause_comes_first() {
             "cause   100 times: count came back to near as an echo",
             true,
         ),
-        ("native", "topic home/# out 1 \"\" a/", "its payload still names `home/state`", true),
+        (
+            "native",
+            "topic home/# out 1 \"\" a/",
+            "its payload still contains the topic `home/state`",
+            true,
+        ),
         (
             "native",
             "topic x in 1\nbridge_protocol_version mqttv50",

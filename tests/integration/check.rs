@@ -60,12 +60,11 @@ fn a_topic_is_followed_over_bridges() {
     let path = folder.path().display().to_string();
     let (text, status) = run(&["check", &path, "--topic", "house/door"]);
     let text = text.replace(&format!("{path}/"), "");
-    let expected = "`house/door`, published at east with QoS 2:\n  \
-                    west gets `far/house/door` with QoS 1 by east.conf:5 (`topic house/# out 1 \"\" far/`)\n  \
-                    cloud.example.org:8883 gets `far/house/door` with QoS 0 by west.conf:5 (`topic far/# out 0`)\n\
-                    `house/door`, published at west with QoS 2:\n  no other broker and no known client receives it\n  \
-                    bridge `up` does not forward it from west: no `in` rule matches `house/door`\n  \
-                    bridge `cloud` does not forward it from west: no `out` rule matches `house/door`\n";
+    let expected = "`house/door`, published at east with QoS 2:\n  west gets `far/house/door` with QoS 1 by \
+         east.conf:5 (`topic house/# out 1 \"\" far/`)\n  cloud.example.org:8883 gets `far/house/door` with QoS 0 \
+         by west.conf:5 (`topic far/# out 0`)\n`house/door`, published at west with QoS 2:\n  no other broker \
+         receives it, and no client that `check` knows\n  bridge `up` does not forward it from west: no `in` rule \
+         matches `house/door`\n  bridge `cloud` does not forward it from west: no `out` rule matches `house/door`\n";
     assert_eq!((text.as_str(), status), (expected, Some(0)));
     let (json, _) = run(&["check", &path, "--topic", "house/door", "--format", "json"]);
     let routes: Value = serde_json::from_str(&json).expect("JSON");

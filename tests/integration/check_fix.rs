@@ -131,7 +131,7 @@ fn fix_removes_no_bridge_because_of_a_guess() {
     };
     let folder = folder(&[("a.conf", &conf("a", 2)), ("b.conf", &conf("b", 1))]);
     let (said, _) = answer_in(folder.path(), &["check", "--diff"]);
-    assert_says(&said, &["Not applied", "guessed address"], &["-connection"]);
+    assert_says(&said, &["Not applied", "had to guess where a bridge leads"], &["-connection"]);
     let confirmed =
         ["check", "--diff", "--address", "10.0.0.1:1883=a", "--address", "10.0.0.2:1883=b"];
     assert_says(&answer_in(folder.path(), &confirmed).0, &["-connection"], &["Not applied"]);
@@ -143,7 +143,7 @@ fn fix_changes_no_file_outside_the_folder() {
     let outside = folder(&[("up.conf", bridge)]);
     let main = format!("{LOCAL}{SAVES}include_dir {}\n", outside.path().display());
     let (said, _) = answer_in(folder(&[("a.conf", &main)]).path(), &["check", "--fix"]);
-    assert_says(&said, &["cannot be changed here"], &[]);
+    assert_says(&said, &["does not change that file"], &[]);
     assert_eq!(text(outside.path(), "up.conf"), bridge);
 }
 

@@ -79,7 +79,7 @@ fn a_bridge_reaches_a_container_by_the_names_that_its_own_container_knows() {
         ("    links: ['hub:centre']\n", "centre:1883", "hub gets"),
         ("    extra_hosts: ['box:host-gateway']\n", "box:1885", "hub gets"),
         ("    extra_hosts: {box: 172.17.0.1}\n", "box:1885", "hub gets"),
-        ("    network_mode: host\n", "hub:1883", "does not know the service `hub`"),
+        ("    network_mode: host\n", "hub:1883", "cannot resolve the service name `hub`"),
     ] {
         let conf = format!("{OPEN}connection up\naddress {address}\ntopic a out 1\n");
         let files = [("compose.yaml", &*(service(lines) + hub)), ("mosquitto.conf", &conf)];
@@ -147,7 +147,7 @@ fn keys_and_variables_that_are_not_followed_are_named() {
 fn a_container_that_cannot_stay_up_is_reported() {
     let conf = "/mosquitto/config/mosquitto.conf";
     for (lines, listener, problem) in [
-        (format!("command: mosquitto -d -c {conf}"), "", Some("its first process ends")),
+        (format!("command: mosquitto -d -c {conf}"), "", Some("main process ends")),
         (format!("command: sh -c 'mosquitto -d -c {conf} && sleep 999'"), "", None),
         (format!("command: -c {conf}"), "", Some("names no program")),
         ("restart: always".to_owned(), "192.168.1.10", Some("itself has the address")),

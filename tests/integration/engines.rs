@@ -327,7 +327,7 @@ fn a_remote_broker_is_used_and_never_stopped() {
     assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");
     world.execute_ok(Command::Judge);
     let (expected, notes) =
-        (", board1 retains sensors/all = other", &world.snapshot().verdict.notes);
+        (", but board1 retains sensors/all = other", &world.snapshot().verdict.notes);
     assert!(notes.iter().any(|note| note.contains(expected)), "{notes:?}");
     world.end();
     TcpStream::connect(remote.address()).expect("the remote broker still runs");
@@ -372,7 +372,10 @@ fn conf_options_that_an_engine_does_not_support_are_reported_with_help() {
     assert!(error.contains("rumqttd cannot run a bridge"), "{error}");
     assert!(error.contains("help: the engines native and mosquitto support it"), "{error}");
     let error = run(&["--engine", "board1=rumqttd"]);
-    assert!(error.contains("it leads to board1: rumqttd closes connections"), "{error}");
+    assert!(
+        error.contains("it leads to board1: rumqttd closes the connection of this bridge"),
+        "{error}"
+    );
     assert!(error.contains("help: add `try_private false`"), "{error}");
     let error = run(&["--engine", "board3=rumqttd"]);
     assert!(error.contains("there is no board `board3`"), "{error}");

@@ -77,10 +77,10 @@ fn a_real_mosquitto_runs_the_copy() {
 #[test]
 fn check_says_why_a_bridge_never_connects() {
     for (address, hub, expected) in [
-        ("hub", "persistence true", "hub accepts only programs of its own machine"),
+        ("hub", "persistence true", "hub accepts only clients on its own machine"),
         ("hub", "listener 1883\nprotocol websockets", "is not for plain MQTT"),
         ("hub", "listener 1883\ncertfile a\nkeyfile b", "hub expects TLS"),
-        ("cloud:8883", "listener 1883", "port 8883 is for TLS"),
+        ("cloud:8883", "listener 1883", "port 8883 is the port for TLS"),
         ("10.0.0.9:7\ntopic v1/gateway/telemetry", "listener 1883", "ThingsBoard"),
     ] {
         let root = site(&[

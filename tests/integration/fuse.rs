@@ -109,7 +109,10 @@ fn a_looping_message_is_reported_and_commands_still_work() {
     let mut triangle = Triangle::start(folder.path(), "");
     triangle.publish();
     let description = triangle.wait_for_loop();
-    assert!(description.starts_with("sensors/x is in a loop: it came back to "), "{description}");
+    assert!(
+        description.starts_with("`sensors/x` is in a loop: messages on it came back to "),
+        "{description}"
+    );
     // There are several loops: a broker also returns messages to a bridge with `try_private false`.
     // Each of them is reported with its rules.
     let has_rules = description.contains("its path is ") && description.contains(" --(topic ");
@@ -131,6 +134,6 @@ fn a_fuse_cuts_a_bridge_of_the_loop() {
     triangle.wait_until("a bridge is cut", |snapshot| !cut(snapshot).is_empty());
     let (first, description) = (cut(&triangle.newest)[0].to_owned(), triangle.wait_for_loop());
     assert!(BRIDGES.contains(&first.as_str()), "{first}");
-    assert!(description.contains("sensors/x is in a loop"), "{description}");
+    assert!(description.contains("`sensors/x` is in a loop"), "{description}");
     triangle.live.end();
 }

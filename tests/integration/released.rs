@@ -142,7 +142,7 @@ fn traces_open() {
     for (version, name, verdict) in [
         ("ad8d67b", "dual-board", "every promise"),
         ("a34163a", "greenhouse", "every promise"),
-        ("7088e65", "like-mosquitto", "7 doubled"),
+        ("7088e65", "like-mosquitto", "7 duplicated"),
     ] {
         check_trace(&path(version, &format!("{name}.jsonl.gz")), verdict);
     }

@@ -47,7 +47,9 @@ fn the_trace_of_a_run_gives_the_same_verdict_again() {
     let paths = run(folder, &["trace", "run.jsonl", "--paths", "--topic", "count"]);
     let paths = text(&paths.stdout);
     assert_eq!(paths.lines().filter(|line| line.starts_with("message ")).count(), 350);
-    assert!(paths.contains("by bridge_to_broker2, topic count out 2: delivered [exact]"));
+    assert!(
+        paths.contains("over the bridge `bridge_to_broker2` (rule `topic count out 2`): delivered")
+    );
     let ladder = text(&run(folder, &["trace", "run.jsonl", "--ladder"]).stdout);
     assert!(ladder.contains("** bridge_to_broker2: cut **"), "{ladder}");
     let no_trace = run(folder, &["trace", "run.html"]);
@@ -195,7 +197,7 @@ fn watch_fails_when_the_broker_forgets_a_session() {
     let (output, stderr) = watch.quit();
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(
-        stderr.contains("forgot: ") && stderr.contains("the session of `subscriber`"),
+        stderr.contains("forgot: ") && stderr.contains("the persistent session of `subscriber`"),
         "{stderr}"
     );
     let shown = text(&output.stdout);

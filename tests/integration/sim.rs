@@ -216,6 +216,28 @@ fn a_loop_ends_a_run_and_is_its_result() {
         let output = twinboard(arguments, folder.path());
         let text = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(1), "{text}");
-        assert!(text.contains(" is in a loop: it came back to "), "{arguments:?}: {text}");
+        assert!(
+            text.contains("` is in a loop: messages on it came back to "),
+            "{arguments:?}: {text}"
+        );
+    }
+}
+
+#[test]
+fn a_slip_on_the_command_line_is_named() {
+    let folder = tempfile::tempdir().expect("a folder");
+    trace(&["sim", "counting"], folder.path());
+    for (arguments, status, expected) in [
+        (&["chek", "site"][..], 2, "`chek` is not a command; did you mean `check`?"),
+        (&["tracee", "a.jsonl", "--paths"], 2, "did you mean `trace`?"),
+        (&["sim", "--engine", "nats"], 1, "choose native or mosquitto"),
+        (&["sim", "--engine", "board1=rumqttd"], 1, "rumqttd cannot be simulated"),
+        (&["replay", "trace.jsonl"], 1, "show it with `twinboard trace FILE`"),
+        (&["nowhere"], 1, "neither a built-in scenario nor a folder"),
+    ] {
+        let output = twinboard(arguments, folder.path());
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(said.contains(expected), "{arguments:?}: {said}");
+        assert_eq!(output.status.code(), Some(status), "{arguments:?}");
     }
 }

@@ -183,7 +183,7 @@ fn watch_names_causes_and_shows_control_characters() {
     let watch = Watch::start(folder.path(), broker.address());
     Client::new("early", true).connect(watch.address).expect_err("no broker");
     let (_, output) = watch.quit();
-    assert!(output.contains("cause   nobody answers at 127.0.0.1:"), "{output}");
+    assert!(output.contains("cause   no broker answers at 127.0.0.1:"), "{output}");
     broker.start();
     let watch = Watch::start(folder.path(), broker.address());
     let mut clients = [(); 8].map(|()| Client::new("a\u{1b}\nb", true));

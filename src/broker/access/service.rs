@@ -120,7 +120,7 @@ impl fmt::Display for Reaction {
             Self::Refuses => "it refuses the connection",
             Self::Closes => "it closes the connection",
             Self::Drops => "it acknowledges the message and drops it",
-            Self::Ignores => "it never completes the message",
+            Self::Ignores => "it never acknowledges the message",
             Self::Lowers => "it lowers the QoS",
         })
     }

@@ -37,72 +37,86 @@ macro_rules! differences {
 
 differences! {
     RareSaves in V2_0 | V2_1 =>
-        "saves every 30 minutes (`autosave_interval`) and at a clean stop, so a crash loses all later changes; it \
-         saves no will messages",
-        "saves before each acknowledgement";
+        "It saves its state only every 30 minutes (`autosave_interval`) and at a clean stop, so a crash loses all \
+         later changes. It does not save the will messages of connected clients.",
+        "It saves each message before it acknowledges it.";
     ShortQueues in V2_0 | V2_1 =>
-        "drops what exceeds a queue of 1000, also retained messages, and also for a bridge or a connected client",
-        "publishers wait; see [limits](limits.md)";
+        "It drops messages when a queue has 1,000, even for a bridge or a connected client, and even retained \
+         messages for a new subscription.",
+        "It slows the publishers down instead, and has [longer queues](#what-is-queued-and-what-is-lost).";
     LateQos2 in V2_0 | V2_1 =>
-        "delivers QoS 2 only after the handshake; while 20 handshakes are open, further messages are acknowledged \
-         and lost",
-        "delivers it at once";
+        "It delivers a QoS 2 message only after the publisher's PUBREL. While 20 handshakes of a publisher are \
+         open, it acknowledges further messages, but loses them.",
+        "It delivers the message as soon as it has accepted the PUBLISH.";
     MiscountedWindow in V2_0 | V2_1 =>
-        "a bridge's state message makes it send one message too many, so **after a cut, every 21st message of QoS 2 \
-         is lost** (fix: `notifications false`). Each queued message of QoS 0 counts as in flight until the next \
-         connection",
-        "counts the messages in flight";
+        "A bridge miscounts its messages in flight, because of the notification that it publishes when it connects. \
+         It then sends 21 messages where the remote broker accepts 20, so **after a cut, every 21st QoS 2 message \
+         is lost** (fix: `notifications false`). A second bug has no such fix: each queued QoS 0 message keeps \
+         counting as in flight after it was sent, until the bridge's next reconnection.",
+        "It counts the messages in flight correctly.";
     ReceiveMaximum in V2_0 | V2_1 =>
-        "the other side's Receive Maximum replaces `max_inflight_messages`; a client that sends too many stays connected",
-        "uses the lower limit, and disconnects all but mosquitto's bridges";
+        "If the other end announces a Receive Maximum, mosquitto uses that instead of `max_inflight_messages`. It \
+         does not disconnect a client that has too many messages in flight.",
+        "It uses the lower of the two limits. It disconnects a client that sends too many, unless that client is a \
+         bridge of mosquitto.";
     Qos0Overtakes in V2_0 | V2_1 =>
-        "QoS 0 overtakes the queue of a connected client, also with `queue_qos0_messages true`",
-        "keeps the order with that option";
+        "It sends QoS 0 messages to a connected client ahead of the client's queued messages, even with \
+         `queue_qos0_messages true`.",
+        "With that option, it keeps the order.";
     StrictRotation in V2_0 | V2_1 =>
-        "a member of a shared subscription also gets its share while it is offline, and no other member receives \
-         those messages",
-        "prefers connected members";
+        "A member of a shared subscription gets its share of the messages even while it is offline, and no other \
+         member receives those messages.",
+        "It gives the messages to connected members, if there are any.";
     GroupsAreNotSaved in V2_0 | V2_1 =>
-        "after a restart, a persistent session has no shared subscriptions, and its client is not told",
-        "saves them";
+        "A persistent session loses its shared subscriptions when the broker restarts, and the client is not told.",
+        "It saves shared subscriptions.";
     FirstSubscription in V2_0 | V2_1 =>
-        "with `allow_duplicate_messages false`, overlapping subscriptions give the QoS of the first; MQTT 5 gets all copies",
-        "one copy, with the highest QoS";
+        "With `allow_duplicate_messages false`, a message that matches several subscriptions of a client has the \
+         QoS of the first one. An MQTT 5 client still gets a copy for each subscription.",
+        "It sends one copy, with the highest QoS.";
     NoWillAtTakeover in V2_0 | V2_1 =>
-        "a new connection clears the will of the old one, if the session is persistent or the will has a delay",
-        "publishes the will";
+        "When a new connection takes over a client id, mosquitto discards the will of the old connection, if the \
+         session is persistent or the will has a delay.",
+        "It publishes the will.";
     WillOutlivesSession in V2_0 | V2_1 =>
-        "waits for the delay of a will although the session ends with its connection",
-        "publishes it at once";
+        "It waits for the Will Delay Interval even if the session has already ended with the connection.",
+        "It publishes the will when the session ends.";
     WillsAtStop in V2_0 | V2_1 =>
-        "publishes all wills at a stop, but too late for a handshake of QoS 2",
-        "publishes each as its connection ends";
+        "When it stops, it publishes the wills of all clients at the very end, too late for a QoS 2 handshake with \
+         their subscribers.",
+        "It publishes each will when it closes that client's connection.";
     ExpiryZero in V2_0 | V2_1 =>
-        "a message with the expiry 0 never expires",
-        "it is not queued";
+        "A message with a Message Expiry Interval of 0 never expires.",
+        "It does not queue such a message.";
     RetainedAgain in V2_0 | V2_1 =>
-        "a bridge exchanges all retained messages on each connection, also its own, so an old state can come back",
-        "only what has changed";
+        "Each time a bridge connects, the two brokers exchange all retained messages again, including those that \
+         came from the other side. So an old value can overwrite a newer one.",
+        "A bridge exchanges only the retained messages that have changed.";
     OldSubscriptions in V2_0 | V2_1 =>
-        "a bridge still brings in the topics of a removed rule, while the remote broker keeps its session",
-        "unsubscribes";
+        "After you remove an `in` rule, the bridge still receives its topics for as long as the remote broker keeps \
+         the bridge's session.",
+        "The bridge unsubscribes from these topics.";
     RefusalIsFinal in V2_0 | V2_1 =>
-        "a bridge with MQTT 5 drops a message for which the other side has no room",
-        "sends it again";
+        "An MQTT 5 bridge drops a message that the remote broker refuses for lack of room.",
+        "The bridge sends the message again.";
     NextAddress in V2_0 | V2_1 =>
-        "after each failure, a bridge waits and connects to its next address; it waits 32 s for CONNACK",
-        "begins with the first, and tries all at once";
+        "A bridge with several addresses tries only one at a time, and waits after each failure. It waits up to 32 \
+         s for a CONNACK.",
+        "The bridge tries its addresses one after another without a pause, always beginning with the first.";
     HastyReturn in V2_0 | V2_1 =>
-        "a bridge leaves its second address after 6 s unless the first one refuses. A machine without power does not \
-         refuse, so this repeats (fix: `round_robin true`)",
-        "returns when the first one answers";
+        "A bridge that uses its second address tests the first one, and drops the working connection after 6 s \
+         unless the first address refuses. A machine without power does not refuse, so this repeats (fix: \
+         `round_robin true`).",
+        "The bridge returns to the first address only when a broker answers there.";
     NeverOnce in V2_0 | V2_1 =>
-        "a bridge with `start_type once` never connects",
-        "it connects once";
+        "A bridge with `start_type once` never connects.",
+        "The bridge connects once.";
     Packets in V2_0 | V2_1 =>
-        "no reason strings, other reason codes and properties, one SUBSCRIBE for each rule, no `$SYS` topics of Twinboard",
-        "sends reason strings";
+        "Its packets differ in details: they have no reason strings, and some of them have different reason codes \
+         and properties. Its bridges send one SUBSCRIBE for each rule. Mosquitto also lacks the additional `$SYS` \
+         topics of Twinboard's broker.",
+        "Its packets have reason strings, and its bridges subscribe to several patterns at once.";
     NoAliases in V2_0 =>
-        "sends no topic aliases, and its bridges accept none",
-        "uses ten";
+        "It sends no topic aliases, and its bridges accept none.",
+        "It uses up to ten topic aliases.";
 }

@@ -204,7 +204,7 @@ fn each_difference_shows_only_where_the_table_says() {
 
 #[test]
 fn the_manual_has_the_table() {
-    let mut text = "\n## All differences\n\n| name | in | mosquitto | Twinboard |\n| --- | --- | --- | --- |\n".to_owned();
+    let mut text = "\n## All differences\n\n| name | versions | mosquitto | Twinboard's broker |\n| --- | --- | --- | --- |\n".to_owned();
     for (difference, mosquitto, twinboard) in Difference::ALL {
         let versions = [(V2_0, "2.0"), (V2_1, "2.1")]
             .into_iter()

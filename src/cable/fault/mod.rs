@@ -86,25 +86,25 @@ kinds! {
     "silent" Silent true "{}"
         "no packet passes, and neither end notices"
     "hold" Hold true "{}"
-        "packets wait until they are released"
+        "packets are held in the cable until a `release` step lets them pass"
     "drop" Drop false r#"{ packet = "PUBREC", nth = 2 }"#
-        "the second PUBREC is lost, on an open connection"
+        "the second PUBREC is lost, and the connection stays open"
     "cut_before" CutBefore false r#"{ packet = "PUBLISH", topic = "a/#" }"#
         "the connection ends before this packet"
     "cut_after" CutAfter false r#"{ client = "guest", times = 3 }"#
         "the connection ends after each of the next three packets of this client"
     "repeat" Repeat false r#"{ last = 2, after = { packet = "PUBLISH" } }"#
-        "the last two packets are sent again, each PUBLISH with DUP"
+        "after the next PUBLISH, the last two packets are sent again; a repeated PUBLISH gets the DUP flag"
     "lose" Lose true "{ chance = 0.1 }"
-        "each packet ends the connection with this probability; `seed` is optional"
+        "with this probability, a packet is lost and its connection ends; `seed` is optional"
     "delay" Delay true "{ ms = 20, jitter_ms = 5 }"
         "each packet is delayed"
     "bandwidth" Bandwidth true "{ bytes_per_s = 1000 }"
-        "at most so many bytes pass in a second"
+        "at most this many bytes pass in a second"
     "slice" Slice true "{ bytes = 3 }"
-        "packets are split into pieces of so many bytes"
+        "packets are split into TCP segments of this many bytes"
     "slow_close" SlowClose true "{ ms = 500 }"
-        "a clean close reaches the other side with this delay"
+        "when one end closes the connection, the other end learns of it with this delay"
 }
 
 impl Fault {

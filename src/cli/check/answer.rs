@@ -4,7 +4,7 @@
 //! what does not start, never connects, or loops; other warnings
 //! the table of what each failure loses
 //! notes; open ports; the table of ports
-//! what was found, assumed and not followed; the summary
+//! what was found, assumed and not checked; the summary
 //! ```
 
 use std::fmt::Write;
@@ -26,11 +26,15 @@ pub(super) fn print(mut found: Vec<Finding>, allowed: usize, checked: &Checked) 
     let (first, later) =
         found.split_at(found.partition_point(|finding| finding.harm() < Harm::Hint));
     print_findings(first, checked);
-    let mut lossy = 0;
+    let (mut lossy, mut has_table) = (0, false);
     for system in &checked.systems {
         let losses = Losses::of(system);
         lossy += losses.rows.iter().filter_map(|row| row.outcome).filter(Outcome::is_loss).count();
         output::out_lines(losses::text(&losses, true));
+        has_table |= !losses.rows.is_empty();
+    }
+    if has_table && first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops) {
+        output::outln!("  The table assumes that the problems above are solved.");
     }
     print_findings(later, checked);
     let nodes = checked.systems.iter().flat_map(|system| &system.nodes);

@@ -96,7 +96,7 @@ fn round(proposals: Vec<Proposal>, checked: &Checked, left: &mut Vec<String>) ->
     for Proposal { title, fix } in proposals {
         let is_writable = fix.edits.iter().all(|edit| writable(checked, edit).is_some());
         if let Some(why) =
-            fix.obstacle().or((!is_writable).then_some("its file cannot be changed here"))
+            fix.obstacle().or((!is_writable).then_some("`--fix` does not change that file"))
         {
             left.push(format!("{title}, because {why}"));
             continue;

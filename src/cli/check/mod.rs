@@ -148,7 +148,9 @@ fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
                 errln!("{finding}");
             }
             if !obstacles.is_empty() {
-                errln!("These mistakes can stop the message. Without them, it goes as follows:");
+                errln!(
+                    "The mistakes above can stop the message. Once they are corrected, it takes this path:"
+                );
             }
             output::out_lines(report::routes::text(&routes));
         }

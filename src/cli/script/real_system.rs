@@ -29,7 +29,7 @@ impl RealSystem {
             _ => false,
         });
         if stands_for_mosquitto {
-            real.differences.insert(0, "simulated mosquitto".to_owned());
+            real.differences.insert(0, "a simulated mosquitto".to_owned());
         }
         for broker in folder.project.iter().flat_map(|project| &project.brokers) {
             match broker.start_problem() {
@@ -54,17 +54,20 @@ impl RealSystem {
 
     /// What the last line of a report must add to be true by itself.
     pub(super) fn caveat(&self) -> String {
-        let names =
-            |names: Vec<&String>| listed(names.iter().map(|name| format!("`{name}`")), MAX_NAMES);
-        let (stopped, doubtful) = (
-            names(self.stopped.iter().map(|(name, _)| name).collect()),
-            names(self.doubtful.iter().collect()),
-        );
+        let brokers = |names: Vec<&String>, what: &str| {
+            let noun = if names.len() == 1 { "broker" } else { "brokers" };
+            let list = listed(names.iter().map(|name| format!("`{name}`")), MAX_NAMES);
+            (!names.is_empty()).then(|| format!("; the real {noun} {list} {what}"))
+        };
         let parts = [
-            (!stopped.is_empty()).then(|| format!("; the real broker {stopped} would not start")),
-            (!doubtful.is_empty()).then(|| format!("; the real broker {doubtful} may not start")),
-            (!self.differences.is_empty())
-                .then(|| format!("; this run had {}", joined(&self.differences, "and"))),
+            brokers(self.stopped.iter().map(|(name, _)| name).collect(), "would not start"),
+            brokers(self.doubtful.iter().collect(), "may not start"),
+            (!self.differences.is_empty()).then(|| {
+                format!(
+                    "; unlike the real system, this run had {}",
+                    joined(&self.differences, "and")
+                )
+            }),
         ];
         brief(parts.into_iter().flatten().collect::<String>())
     }

@@ -70,7 +70,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             played.push(StepReport { number: index + 1, what, at_seconds, failed });
         })?;
         if let (Some(found), Some(spinner)) = (&self.player.ended_by, &self.spinner) {
-            spinner.suspend(|| errln!("           ENDED: {found}"));
+            spinner.suspend(|| errln!("           ENDED: the script stops here, because {found}"));
         }
         Ok(())
     }

@@ -95,13 +95,14 @@ fn compare(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
     let remarks = [
         (
             strangers,
-            "have rules and no password, so they cannot log in",
+            "have ACL rules but are not in the password file, so they cannot log in",
             "add them with `mosquitto_passwd FILE USER`, or correct their names",
         ),
         (
             idle,
-            "have a password and no rule, so they can use no topic",
-            "add `user NAME` and its `topic` lines: rules above the first `user` are for clients without a name",
+            "have a password but no ACL rule, so they cannot use any topic",
+            "add `user NAME` and its `topic` lines: rules above the first `user` apply only to clients without a \
+             user name",
         ),
     ];
     remarks.into_iter().filter(|(names, ..)| !names.is_empty()).map(|(names, what, help)| {

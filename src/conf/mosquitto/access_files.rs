@@ -38,11 +38,11 @@ pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
         let parsed = PasswordHash::parse(hash.trim());
         if let Some(first) = lines.insert(written, number) {
             remark(Mistake::refused(
-                format!("the user `{name}` is in line {first}, too"),
+                format!("the user `{name}` is already defined in line {first}"),
                 "keep one of the two lines",
             ));
         } else if name.is_empty() {
-            remark(Mistake::refused("this line has no user", "remove it"));
+            remark(Mistake::refused("this line has no user name", "remove it"));
         } else if parsed.is_none() || hash != hash.trim() {
             let what = format!(
                 "the user `{name}` cannot connect: the line has no password hash from `mosquitto_passwd`"
@@ -53,7 +53,8 @@ pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
         } else if let Some(odd) = first_odd_in(raw, written) {
             remark(
                 Mistake::misleading(
-                    format!("at mosquitto, `{name}` cannot log in, because the name has more characters than are visible"),
+                    format!("with mosquitto, `{name}` cannot log in, because the name in this line contains \
+                         invisible characters"),
                     "",
                 )
                 .with_cause(Some(odd)),
@@ -116,7 +117,7 @@ pub(crate) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
                 Some(Mistake::refused("only spaces may come before the first word", ""))
             }
             Ok(None) if odd.is_some() => Some(Mistake::misleading(
-                "mosquitto also reads characters that are not visible",
+                "this line contains invisible characters, which mosquitto reads as a part of it",
                 "",
             )),
             Ok(remark) => remark,
@@ -172,7 +173,7 @@ fn parse_rule(text: &str) -> Result<Rule, Mistake> {
         text.split_once(' ').map_or(("readwrite", text), |(word, rest)| (word, rest.trim()));
     let permission = permission(word).ok_or_else(|| {
         Mistake::new(format!("`{word}` is not a kind of access"))
-            .with_help("it is read, write, readwrite or deny")
+            .with_help("write `read`, `write`, `readwrite` or `deny`")
     })?;
     let filter = Filter::parse(filter).map_err(|why| {
         if filter.contains('\t') && Filter::parse(&filter.replace('\t', " ")).is_ok() {
@@ -212,7 +213,7 @@ fn misread(rule: &Rule, word: &str, text: &str) -> Option<Mistake> {
 fn pattern_below_user(rule: &Rule, user: &str) -> Option<Mistake> {
     let filter = rule.filter.as_str();
     (!filter.contains("%c") && !filter.contains("%u")).then(|| {
-        let what = format!("a `pattern` applies to every client, not only for `{user}`");
+        let what = format!("a `pattern` applies to every client, and not only to `{user}`");
         Mistake::misleading(
             what,
             "write `topic` in place of `pattern`, or move it above the first `user`",

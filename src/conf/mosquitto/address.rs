@@ -33,9 +33,8 @@ fn typed(text: &str) -> Result<Address, Mistake> {
         }
     };
     if rest.contains('@') {
-        return Err(
-            Mistake::new("an address has no user and no password").with_help("write HOST:PORT")
-        );
+        return Err(Mistake::new("an address must not contain a user name or a password")
+            .with_help("write HOST:PORT"));
     }
     let parts: Vec<_> = rest
         .trim_end_matches('/')

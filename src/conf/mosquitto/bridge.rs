@@ -203,7 +203,7 @@ fn restart_timeout(
     let (base, cap, stable) = (number(0, i64::MIN)?, number(1, 0)?, number(2, 0)?);
     if cap.is_none() && line.all_words().nth(1).is_some() {
         remarks.push(Mistake::refused(
-            "the comment is read as the maximum wait",
+            "the comment is read as the second value, which is the longest wait",
             "give the comment a line of its own",
         ));
     }
@@ -211,8 +211,11 @@ fn restart_timeout(
     let base = clamp("a restart timeout", base.unwrap_or(0), (1, 3600), remarks);
     let cap = cap.map_or(base, |cap| clamp("a maximum wait", cap, (0, 7200), remarks));
     if cap < base {
-        return Err(Mistake::new("the cap of `restart_timeout` is below its base")
-            .with_help("write the shortest wait first: `restart_timeout 5 30`"));
+        return Err(Mistake::new(
+            "the second value of `restart_timeout` (the longest wait) is below the first one \
+             (the shortest wait)",
+        )
+        .with_help("write the shortest wait first: `restart_timeout 5 30`"));
     }
     Ok(Restart {
         base,
@@ -250,8 +253,11 @@ fn check_peer(
         rule.direction() == Direction::In && rule.local_filter() == rule.remote_filter()
     };
     if !settings.rules.iter().all(only_subscribes) {
-        return Err(Mistake::new("a bridge to a peer only subscribes: the peer has a bridge back")
-            .with_help("write `topic # in 2`, without prefixes"));
+        return Err(Mistake::new(
+            "a bridge to a peer can only bring messages in; the peer needs its own bridge for \
+             the other direction",
+        )
+        .with_help("write `topic # in 2`, without prefixes"));
     }
     Ok(())
 }

@@ -87,7 +87,7 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
     let access = &reader.config.settings.access.common;
     let is_restricted = !access.allow_anonymous || access.acl.is_some();
     if options.secret.is_none() && is_restricted {
-        let what = "the other nodes are refused: without a secret they are ordinary clients";
+        let what = "this node refuses the other nodes: without a `cluster_secret`, they count as ordinary clients";
         let help = "add the same `cluster_secret TEXT` at all nodes";
         reader.add_mistake(&line, Mistake::new(what).with_help(help));
     } else if options.secret.is_none() {

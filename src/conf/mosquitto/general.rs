@@ -113,7 +113,7 @@ fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mista
                 return Err(Mistake::new(
                     "for Twinboard, `persistence_file` is a file's name, without a folder",
                 )
-                .with_help("name the folder by `persistence_location`")
+                .with_help("give the folder with `persistence_location`")
                 .with_kind(MistakeKind::Unsupported));
             }
             name.clone_into(&mut reader.config.persistence_file);

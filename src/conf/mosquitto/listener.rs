@@ -271,8 +271,7 @@ impl Listeners {
         let has_partner = PARTNER_OPTIONS.into_iter().any(has);
         let has_only_text = self.places().all(|(.., line)| found.contains(&line));
         if let Some(line) = last.filter(|_| has_partner && has_only_text) {
-            let what =
-                "the other brokers cannot connect: they need MQTT, and all listeners expect text";
+            let what = "the other brokers cannot connect: they need MQTT, but all listeners have `protocol text`";
             let help = "add a `listener` without `protocol text`";
             reader.add_mistake(&line, Mistake::new(what).with_help(help));
         }
@@ -296,7 +295,8 @@ impl Listeners {
         let other = self.places().find_map(|(index, port, _)| Some((port, first_of(index)?)));
         if let (Some((.., line)), Some((port, first))) = (plain, other) {
             let what = format!(
-                "this is the port for TLS, and it has none: the TLS options that begin in {} apply only to port {port}",
+                "this is the usual port for TLS, but this listener has no TLS: the TLS options that begin in {} \
+                 apply only to port {port}",
                 reader.config.place(first, line)
             );
             let note = Mistake::misleading(what, "repeat them below this line");
@@ -351,7 +351,9 @@ impl Listeners {
             .order
             .sections
             .default_listener
-            .filter(|_| self.default.is_none() && !self.found.is_empty());
+            .filter(|_| self.default.is_none() && !self.found.is_empty())
+            // A `port` line that opens no listener has a wrong value, and that is reported already.
+            .filter(|number| reader.line(*number).option != "port");
         let what = "this option is before the `listener` that it belongs to";
         let help = "move it below the `listener` line: here, mosquitto would open another listener on port 1883";
         let Some(early) = early else { return };

@@ -96,14 +96,17 @@ pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> 
             };
             let has_none = !others.names_in(path).ok()?.iter().any(is_hashed);
             return has_none.then(|| {
-                format!("`{path}` has no certificate under a name from `openssl rehash`")
+                format!("the folder `{path}` has no certificate with the file name that `openssl rehash` gives it")
             });
         }
         Content::Other | Content::OutputFile | Content::OutputFolder => return None,
     };
     let text = others.lossy_text(path)?;
     if content == Content::Key && text.contains("ENCRYPTED") {
-        return Some(format!("the key in `{path}` has a password, which a service cannot ask for"));
+        return Some(format!(
+            "the key in `{path}` is protected by a password, which mosquitto cannot ask for when it \
+             runs as a service"
+        ));
     }
     (!text.contains(label)).then(|| format!("`{path}` has no {name} in PEM format"))
 }

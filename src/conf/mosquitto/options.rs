@@ -71,8 +71,8 @@ pub(crate) enum Support {
     No,
 }
 
-const UNKNOWN: &str = "does not know it";
-const ABOVE_LISTENER: &str = "accepts it above the first listener, too";
+const UNKNOWN: &str = "does not start: unknown option";
+const ABOVE_LISTENER: &str = "also accepts it before the first `listener` line";
 const CIPHERS: &str = "the TLS library uses safe ciphers only, and chooses among them";
 const WEBSOCKETS: &str = "the WebSocket library decides";
 const MAX_INT: i64 = i32::MAX as i64;
@@ -98,7 +98,7 @@ const LOG_TYPES: &[&str] = &[
 
 #[rustfmt::skip]
 pub(super) static OPTIONS: &[ConfOption] = &[
-    broker("allow_duplicate_messages", Flag).in_2_0("has the default false"),
+    broker("allow_duplicate_messages", Flag).in_2_0("the default is false"),
     broker("autosave_interval", INT),
     broker("autosave_on_changes", Flag),
     broker("check_retain_source", Flag).ignored(),
@@ -117,7 +117,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("max_inflight_bytes", INT),
     broker("max_inflight_messages", Number(MIN_INT, 65_535)),
     broker("max_keepalive", SHORT),
-    broker("max_packet_size", Number(20, MAX_INT)).in_2_0("has no limit by default"),
+    broker("max_packet_size", Number(20, MAX_INT)).in_2_0("by default, there is no limit"),
     broker("max_queued_bytes", INT),
     broker("max_queued_messages", INT),
     broker("memory_limit", LooseNumber),
@@ -127,7 +127,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("persistence", Flag).old_name("retained_persistence"),
     broker("persistence_file", Text).once(),
     broker("persistence_location", Path(OutputFolder)).once(),
-    broker("persistent_client_expiration", Words("a number and s, h, d, w, m or y")).in_2_0("has no unit s"),
+    broker("persistent_client_expiration", Words("a number followed by a unit: s, h, d, w, m or y")).in_2_0("does not accept the unit s"),
     broker("pid_file", Path(OutputFile)).once_in_mosquitto().no_effect("no pid file is written"),
     broker("plugin_load", Words("NAME PATH")).adds().ignored().in_2_0(UNKNOWN),
     broker("queue_qos0_messages", Flag),
@@ -164,7 +164,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     any_listener("max_connections", INT),
     any_listener("max_qos", Number(0, 2)).old_name("maximum_qos"),
     any_listener("port", Number(1, 65_535)),
-    any_listener("protocol", Choice(&["mqtt", "websockets", "http_api", "text"])).in_2_0("has no http_api"),
+    any_listener("protocol", Choice(&["mqtt", "websockets", "http_api", "text"])).in_2_0("does not accept http_api"),
     any_listener("psk_hint", Text).once_in_mosquitto().unsupported().tls(),
     any_listener("require_certificate", Flag).tls(),
     any_listener("socket_domain", Choice(&["ipv4", "ipv6"])),
@@ -186,9 +186,9 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     listener("proxy_protocol_v2_require_tls", Flag).unsupported().in_2_0(UNKNOWN),
     listener("tls_version", Text).once_in_mosquitto().tls().in_2_0(ABOVE_LISTENER),
     listener("websockets_origin", Text).adds().unsupported().in_2_0(UNKNOWN),
-    option(Section::NamedListener, "accept_protocol_versions", Words("3, 4 and 5, with commas")).in_2_0(UNKNOWN),
+    option(Section::NamedListener, "accept_protocol_versions", Words("MQTT versions (3, 4 or 5), separated by commas")).in_2_0(UNKNOWN),
     option(Section::NamedListener, "plugin_use", Text).adds().ignored().in_2_0(UNKNOWN),
-    broker("dhparamfile", Anything).adds().no_effect(CIPHERS).in_2_0("reads the file"),
+    broker("dhparamfile", Anything).adds().no_effect(CIPHERS).in_2_0("reads the file, which 2.1 ignores"),
 
     bridge("connection", Word).adds(),
     bridge("address", Words("HOST[:PORT] …")).old_name("addresses").once(),
@@ -417,18 +417,18 @@ mod tests {
         let mut rules = vec![option.kind.to_string()];
         rules.extend(
             matches!(option.twice, Twice::Refused | Twice::RefusedByMosquitto)
-                .then(|| "only once".to_owned()),
+                .then(|| "must not be repeated".to_owned()),
         );
-        rules.extend(option.needs.map(|other| format!("needs `{other}`")));
+        rules.extend(option.needs.map(|other| format!("needs `{other}`, too")));
         rules.extend(
             (!option.not_after.is_empty())
-                .then(|| format!("not after `{}`", option.not_after.join("`, `"))),
+                .then(|| format!("cannot be used after `{}`", option.not_after.join("`, `"))),
         );
         let support = match option.support {
             Support::Yes => "",
-            Support::Own => "only in Twinboard",
-            Support::NoEffect(_) | Support::Ignored => "ignores it",
-            Support::No => "does not start",
+            Support::Own => "exists only in Twinboard",
+            Support::NoEffect(_) | Support::Ignored => "ignores the option",
+            Support::No => "not supported: does not start",
         };
         format!(
             "| {} | {} | {support} | {} |\n",
@@ -441,20 +441,49 @@ mod tests {
     #[test]
     fn the_manual_lists_the_table() {
         let sections = [
-            (Section::Broker, "Anywhere"),
-            (Section::Security, "Anywhere; with `per_listener_settings true`, below a listener"),
+            (
+                Section::Broker,
+                "Options of the broker",
+                "These options can be anywhere in the file.",
+            ),
+            (
+                Section::Security,
+                "Security options",
+                "These options can be anywhere, and apply to all listeners. With `per_listener_settings true`, each \
+                 of them\napplies only to the `listener` line above it, and mosquitto 2.1 refuses it before the first one.",
+            ),
             (
                 Section::AnyListener,
-                "Below a listener; above the first one, they open another on port 1883",
+                "Basic options of a listener",
+                "`listener` begins a listener, and the other options apply to the `listener` line above them. If you \
+                 write one of\nthem before the first `listener` line, the broker opens an additional *default listener* for it. Its port is 1883,\nunless the old option `port` sets another.",
             ),
-            (Section::Listener, "Below a listener"),
-            (Section::NamedListener, "Below a `listener` line, not `port`"),
-            (Section::Bridge, "Below `connection`"),
-            (Section::Plugin, "Below a plugin"),
+            (
+                Section::Listener,
+                "Further options of a listener",
+                "These options apply to the listener above them, which can be the default listener. They do not open it themselves.",
+            ),
+            (
+                Section::NamedListener,
+                "Options that the default listener cannot have",
+                "These options apply to the `listener` line above them. A listener that only the old option `port` \
+                 defines cannot have them.",
+            ),
+            (
+                Section::Bridge,
+                "Options of a bridge",
+                "These options apply to the `connection` line above them.",
+            ),
+            (
+                Section::Plugin,
+                "Options of a plugin",
+                "These options apply to the `plugin` line above them.",
+            ),
         ];
-        let tables = sections.map(|(section, title)| {
+        let tables = sections.map(|(section, title, place)| {
             let rows: String = OPTIONS.iter().filter(|option| option.section == section).map(row).collect();
-            format!("\n## {title}\n\n| option | value | Twinboard | mosquitto 2.0 |\n| --- | --- | --- | --- |\n{rows}")
+            let head = "| option | value | Twinboard's broker | mosquitto 2.0 |\n| --- | --- | --- | --- |";
+            format!("\n## {title}\n\n{place}\n\n{head}\n{rows}")
         });
         crate::manual::assert_ends_with("options.md", &tables.concat());
     }

@@ -95,7 +95,7 @@ impl<'a> Order<'a> {
             remarks.push(Mistake::refused(what, "make it the first line"));
         } else if name == "per_listener_settings" && was_per_listener && !line.flag() {
             remarks.push(Mistake::misleading(
-                "a line above has set it to true, and so it stays",
+                "an earlier line has set this option to true, and it cannot be switched off again",
                 "keep one of the two lines",
             ));
         }

@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
         } else {
             let end = raw.find('\r').filter(|_| raw.starts_with(['#', '\r']));
             end.map(|end| {
-                Mistake::misleading("all that follows in this line is ignored", "")
+                Mistake::misleading("the rest of this line is ignored", "")
                     .with_cause(first_odd_in(raw, &raw[end..]))
             })
         };
@@ -146,7 +146,13 @@ impl<'a> Reader<'a> {
         let result = match options::find(line.option) {
             Some(option) => self.read_line(&line, option, raw),
             None if self.for_mosquitto => {
-                self.note(&line, format!("`{}` is not known here: mosquitto decides", line.name()));
+                self.note(
+                    &line,
+                    format!(
+                        "Twinboard does not know `{}`, and leaves it to mosquitto",
+                        line.name()
+                    ),
+                );
                 Ok(())
             }
             None => {
@@ -222,7 +228,10 @@ impl<'a> Reader<'a> {
             if matches!(option.kind, Kind::Words(_)) { line.value.find(" #") } else { None };
         let read = line.value[..comment.unwrap_or(line.value.len())].trim_ascii();
         if self.remarks.is_empty() && option.support == Support::Yes && first_odd(read).is_some() {
-            self.remarks.push(Mistake::misleading("the value is not what it looks like", ""));
+            self.remarks.push(Mistake::misleading(
+                "the value contains a character that is not what it looks like",
+                "",
+            ));
         }
         Ok(())
     }

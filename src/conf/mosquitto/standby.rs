@@ -37,8 +37,10 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
                 cable: String::new(),
             };
             if options.other.replace((standby, *line)).is_some() {
-                return Err(Mistake::new("a broker works with one other machine only")
-                    .with_help("keep one line with `standby` or `standby_of`"));
+                return Err(Mistake::new(
+                    "a broker can have only one standby, or be the standby of only one primary",
+                )
+                .with_help("keep one line with `standby` or `standby_of`"));
             }
         }
         "without_standby" => {
@@ -65,7 +67,7 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
     }
     let Some((standby, line)) = options.other else {
         if let Some(line) = options.first {
-            let what = format!("`{}` needs another machine", line.option);
+            let what = format!("`{}` has an effect only with a standby", line.option);
             let help =
                 "add `standby HOST:PORT` here, and `standby_of HOST:PORT` at the other machine";
             reader.add_mistake(&line, Mistake::new(what).with_help(help));
@@ -73,7 +75,8 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
         return;
     };
     if !reader.config.settings.persistence {
-        let what = "a standby gets a copy of the store, and this broker has no store";
+        let what =
+            "a standby needs a copy of the saved data, but this broker does not save its data";
         reader.add_mistake(&line, Mistake::new(what).with_help("add `persistence true`"));
     }
     reader.config.settings.standby = Some(Standby {

@@ -509,7 +509,11 @@ fn mistakes_in_a_bridge() {
     check("keepalive_interval 65536", "to 65535, not 65536");
     check("restart_timeout", "`restart_timeout` needs a value");
 
-    check("restart_timeout 10 5", "the cap of `restart_timeout` is below its base");
+    check(
+        "restart_timeout 10 5",
+        "the second value of `restart_timeout` (the longest wait) is below the first one \
+         (the shortest wait)",
+    );
 
     check("start_type manual", "`start_type` does not accept `manual`");
     check("bridge_protocol_version 5", "it takes mqttv31, mqttv311 or mqttv50");
@@ -601,7 +605,7 @@ fn a_bridge_to_a_peer_only_subscribes() {
         let error = error(&peer(lines));
         assert!(error.starts_with("b.conf:3: ") && error.contains(expected), "{lines}: {error}");
     };
-    check("topic # both 2", "a bridge to a peer only subscribes");
+    check("topic # both 2", "a bridge to a peer can only bring messages in");
     check("topic # in 2 here/ there/", "write `topic # in 2`, without prefixes");
     check("topic # in 2\nbridge_protocol_version mqttv311", "peers need MQTT 5");
     let (_, mistakes) = read_for(&Engine::Mosquitto, "b.conf", &peer("topic # in 2"), "host");
@@ -623,12 +627,12 @@ fn options_of_a_standby() {
     assert_eq!(standby.other.to_string(), "other:1884");
     assert!(standby.is_standby && standby.refuse_alone && standby.takeover_after_s == 9);
     for (text, expected) in [
-        ("standby a\n", "b.conf:1: a standby gets a copy of the store"),
+        ("standby a\n", "b.conf:1: a standby needs a copy of the saved data"),
         (
             "persistence true\nstandby a\nstandby_of b\n",
-            "b.conf:3: a broker works with one other machine",
+            "b.conf:3: a broker can have only one standby",
         ),
-        ("takeover_after 3\n", "b.conf:1: `takeover_after` needs another machine"),
+        ("takeover_after 3\n", "b.conf:1: `takeover_after` has an effect only with a standby"),
         (
             "persistence true\nstandby a\nwithout_standby no\n",
             "`without_standby` does not accept `no`",
@@ -746,7 +750,10 @@ fn mistakes_in_the_tls_of_listeners_and_bridges() {
     check("certfile c\nkeyfile k", "b.conf:2: this option is before the `listener`");
     let tls = "listener 1\ncertfile c\nkeyfile k";
     check(&format!("{tls}\nrequire_certificate true"), "b.conf:3: no client could connect");
-    check(&format!("{tls}\nuse_identity_as_username 1"), "the listener asks for none");
+    check(
+        &format!("{tls}\nuse_identity_as_username 1"),
+        "the listener does not ask for a certificate",
+    );
     let bridge = "connection a\naddress a\ntopic # in";
     check(&format!("{bridge}\nbridge_insecure true"), "b.conf:5: the bridge would not use TLS");
     check(&format!("{bridge}\nbridge_cafile a\nbridge_keyfile k"), "give both `bridge_certfile`");

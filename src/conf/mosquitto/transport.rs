@@ -154,10 +154,15 @@ impl TransportOptions {
         let has_files = self.certfile.is_some()
             || self.keyfile.is_some()
             || self.authorities != Authorities::default();
+        let help = match (&self.certfile, &self.keyfile) {
+            (Some(_), _) => "add `keyfile FILE`",
+            (None, Some(_)) => "add `certfile FILE`",
+            (None, None) => "add `certfile FILE` and `keyfile FILE`",
+        };
         let (Some(chain), Some(key)) = (self.certfile, self.keyfile) else {
             let kind = if has_files { MistakeKind::Invalid } else { MistakeKind::Misleading };
             let what = "a listener with TLS needs a certificate and its key";
-            let mistake = fill(&first, what, "add `certfile FILE` and `keyfile FILE`");
+            let mistake = fill(&first, what, help);
             return (plain, Some(mistake.with_kind(kind)));
         };
         let certificate = Certificate { chain, key, issuers: self.authorities.file.clone() };
@@ -167,13 +172,15 @@ impl TransportOptions {
         let mistake = match &user {
             Some((_, place)) if !self.require_certificate => Some(fill(
                 place,
-                "no client could connect: the user names are in their certificates, and the listener asks for none",
+                "no client could connect: the user name is to be taken from the client's certificate, but the \
+                 listener does not ask for a certificate",
                 "set `require_certificate` to `true`, or remove this line",
             )),
             _ if self.require_certificate && self.authorities == Authorities::default() => {
                 Some(fill(
                     &first,
-                    "no client could connect: it is not known which certificates are accepted",
+                    "no client could connect: the listener requires certificates, but does not say which authority \
+                     must have signed them",
                     "add `cafile FILE`, with the authority that signed the certificates of the clients",
                 ))
             }
@@ -198,7 +205,7 @@ impl TransportOptions {
         if self.authorities == Authorities::default() {
             return Err(fill(
                 &first,
-                "the bridge would not use TLS: it is not known which certificates it accepts",
+                "the bridge would not use TLS, because no option says which certificate authority it trusts",
                 "add `bridge_cafile FILE`, with the authority that signed the certificate of the \
                  remote broker, or `bridge_tls_use_os_certs true` for well-known authorities",
             ));

@@ -100,7 +100,8 @@ impl Kind {
             Self::Number(least, most) | Self::WiderNumber { own: (least, most), .. } => {
                 let number: i64 = parse_in_range(option, word, &(least..=most))?;
                 if word.parse().is_ok_and(|decimal: i64| decimal != number) {
-                    let what = format!("`{word}` is read as {number}: a 0 begins an octal number");
+                    let what =
+                        format!("`{word}` is read as {number}: a leading 0 means an octal number");
                     remarks.push(Mistake::misleading(what, "leave out the 0"));
                 }
                 if let Self::WiderNumber { mosquitto: (least, most), .. } = self {

@@ -245,10 +245,11 @@ impl Lesson {
                         Some(part) if part.task.is_none() => part.task = task,
                         part => {
                             let what = match part {
-                                Some(_) => "this is the second block of the part",
-                                None => "this block belongs to no part",
+                                Some(_) => "this part already has a `toml` block",
+                                None => "this block is before the first `##` heading",
                             };
-                            let help = "begin a part with a line `## Title`; each has one block";
+                            let help =
+                                "begin each part with a line `## Title`; a part can have one block";
                             check.add_mistake(from, what, Some(help.into()));
                         }
                     }
@@ -296,7 +297,7 @@ impl Lesson {
         }
         if lesson.parts.iter().all(|part| part.task.is_none()) && check.is_correct() {
             let help = "add a block that begins with ```toml and has a `question`";
-            check.add_mistake(0, "the lesson asks nothing", Some(help.to_owned()));
+            check.add_mistake(0, "the lesson has no question and no goal", Some(help.to_owned()));
         }
         check.finish().map(|()| (lesson, extras))
     }
@@ -385,7 +386,11 @@ impl ScenarioReader<'_> {
             self.add_mistake(at, &what, Some(help.to_owned()));
         } else if expectations.is_empty() && self.is_correct() {
             let help = "add an `[[expect]]` with the condition that must hold";
-            self.add_mistake(at, "nothing shows that the goal is reached", Some(help.to_owned()));
+            self.add_mistake(
+                at,
+                "this goal has no condition that says when it is reached",
+                Some(help.to_owned()),
+            );
         }
         let line = self.line_number(at);
         let packet = raw.packet.map(|packet| {
@@ -424,7 +429,11 @@ impl ScenarioReader<'_> {
         {
             let help =
                 "write `old` and `new`, with or without a `file`, or only `without = \"cut\"`";
-            self.add_mistake(at, "`otherwise` needs one change", Some(help.to_owned()));
+            self.add_mistake(
+                at,
+                "`otherwise` must describe exactly one change",
+                Some(help.to_owned()),
+            );
         }
         Otherwise { line: self.line_number(at), ..otherwise }
     }
@@ -455,9 +464,13 @@ impl ScenarioReader<'_> {
                     format!("write one of: {}", answers.join(", ")),
                 ),
             },
+            _ if answers.is_empty() => (
+                "this cannot be the right answer",
+                "write a whole number, or a text in quotes with a table `[answers]`".to_owned(),
+            ),
             _ => (
                 "this is not one of the answers",
-                "write a number, or one of the answers".to_owned(),
+                format!("write one of these, in quotes: {}", answers.join(", ")),
             ),
         };
         self.add_mistake(at, what, Some(help));
@@ -534,7 +547,7 @@ mod tests {
             "right = \"b\"\n[answers]\na = { counted = { program = \"tally1\", received = 3 } }";
         check("right = 3", answers, "lesson.md:11: this is not one of the answers");
         check("question", "goal", "lesson.md:10: this goal has no solution");
-        check("## One", "", "this block belongs to no part");
+        check("## One", "", "this block is before the first `##` heading");
         check("```\n\nAfter.", "", "lesson.md:10: this block has no end");
         check("```\n\nAfter.", "After.\n\n## Two", "lesson.md:10: this block has no end");
     }

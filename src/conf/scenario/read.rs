@@ -43,7 +43,7 @@ pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
         ConfError { mistakes: std::mem::take(&mut check.mistakes) }
     })?;
     if let Some(board) = raw.board.iter().flatten().nth(MAX_BOARDS) {
-        let what = format!("a scenario can have {MAX_BOARDS} boards, and this is one more");
+        let what = format!("a scenario can have at most {MAX_BOARDS} boards");
         check.add_mistake(board.name.span().start, what, None);
         return Err(ConfError { mistakes: check.mistakes });
     }
@@ -514,8 +514,8 @@ impl ScenarioReader<'_> {
     pub(super) fn check_button(&mut self, at: usize, program: &str, sensor: &SensorName) {
         let Some(setup) = self.check_program(at, program) else { return };
         if !setup.facts.buttons().any(|own| own == sensor) {
-            let help = sensors_text(program, &setup.facts.buttons().collect::<Vec<_>>());
-            let what = format!("`{program}` has no button for {}", sensor.title());
+            let help = sensors_text("its own sensors", &setup.facts.buttons().collect::<Vec<_>>());
+            let what = format!("`{program}` cannot change {}", sensor.title());
             self.add_mistake(at, what, Some(help));
         }
     }
@@ -524,7 +524,7 @@ impl ScenarioReader<'_> {
         let Some(setup) = self.check_program(at, program) else { return };
         let shown: Vec<_> = setup.facts.sensors.iter().map(|(name, _)| name).collect();
         if !shown.contains(&sensor) {
-            let help = sensors_text(program, &shown);
+            let help = sensors_text("the sensors that it shows", &shown);
             let what = format!("`{program}` does not show {}", sensor.title());
             self.add_mistake(at, what, Some(help));
         }
@@ -551,13 +551,13 @@ impl ScenarioReader<'_> {
     }
 }
 
-/// "card1 has 1, 2, 3".
-fn sensors_text(program: &str, sensors: &[&SensorName]) -> String {
+/// "its own sensors: 1, 2, 3".
+fn sensors_text(which: &str, sensors: &[&SensorName]) -> String {
     match sensors {
-        [] => format!("{program} has no sensors"),
+        [] => format!("{which}: none"),
         all => {
             let all: Vec<_> = all.iter().map(ToString::to_string).collect();
-            format!("{program} has {}", all.join(", "))
+            format!("{which}: {}", all.join(", "))
         }
     }
 }
@@ -575,5 +575,5 @@ pub(crate) fn suggestion<'a>(
 fn there_is<'a>(mut known: impl Iterator<Item = &'a str>) -> Option<String> {
     let first: Vec<_> = known.by_ref().take(MAX_LISTED).map(|name| format!("`{name}`")).collect();
     let more = if known.next().is_some() { " and more" } else { "" };
-    (!first.is_empty()).then(|| format!("there is {}{more}", first.join(", ")))
+    (!first.is_empty()).then(|| format!("the known names are {}{more}", first.join(", ")))
 }

@@ -41,7 +41,8 @@ impl ScenarioReader<'_> {
                 if let FaultKind::Lose(lose) = &fault.kind
                     && !(0.0..=1.0).contains(&lose.chance)
                 {
-                    let help = "0.01 cuts the connection at one packet of a hundred";
+                    let help =
+                        "0.01 means that, on average, one packet in a hundred ends the connection";
                     self.add_mistake(at, "`chance` must be 0 to 1", Some(help.to_owned()));
                 }
             }

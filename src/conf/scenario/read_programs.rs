@@ -71,7 +71,7 @@ impl ScenarioReader<'_> {
         if let Some(other) = client_ids.get(client_id) {
             let help = "the broker would disconnect one of them again and again; put the second program on \
                         another board, or give it another name";
-            let what = format!("it would have the client id of `{other}`");
+            let what = format!("this program would have the same client id as `{other}`");
             self.add_mistake(kind.span().start, what, Some(help.to_owned()));
         }
         client_ids.entry(client_id.clone()).or_insert_with(|| name.clone());

@@ -33,15 +33,15 @@ actions! {
     "toggle" = r#"{ program = "card1_monitor", sensor = 2 }"#
         "clicks a sensor"
     "set" = r#"{ program = "card2_monitor", sensor = 5, ok = false }"#
-        "sets it to KO; `to = 21.5` sets one of its values"
+        "sets a sensor to KO; with `to = 21.5` instead of `ok`, sets it to a value"
     "stop" = r#"{ program = "card1_monitor" }"#
-        "ends a `program`, `broker`, `bridge` or `balancer` cleanly"
+        "stops a part cleanly; a part is a `program`, `broker`, `bridge` or `balancer`"
     "start" = r#"{ broker = "board1" }"#
-        "starts such a part"
+        "starts a part"
     "restart" = r#"{ bridge = "bridge_to_broker1" }"#
         "stops a part, and starts it again"
     "kill" = r#"{ broker = "board1" }"#
-        "ends a part without DISCONNECT, and without saving"
+        "ends a part at once, without DISCONNECT and without saving"
     "freeze" = r#"{ broker = "board2" }"#
         "pauses a program, a broker or a balancer"
     "thaw" = r#"{ broker = "board2" }"#
@@ -51,39 +51,39 @@ actions! {
     "power_on" = r#""board1""#
         "switches a board on"
     "disk_full" = r#""board1""#
-        "fills the disk of a board"
+        "makes the disk of a board full, so that its broker cannot save"
     "disk_slow" = r#"{ board = "board1", ms = 50 }"#
-        "delays each write to the disk"
+        "delays each write to the disk of a board"
     "disk_ok" = r#""board1""#
-        "ends the faults of the disk"
+        "ends `disk_full` and `disk_slow`"
     "end_session" = r#"{ board = "board1", client = "phone" }"#
-        "removes an offline client's session and queue"
+        "deletes the session of an offline client, with its queued messages"
     "cut" = r#""bridge_to_broker1""#
         "cuts a cable"
     "cut_silently" = r#""bridge_to_broker1""#
-        "cuts it so that neither end notices"
+        "cuts a cable silently, so that neither end notices"
     "hold" = r#""bridge_to_broker1""#
-        "holds all packets"
+        "holds back all packets in a cable"
     "fault" = r#"{ cable = "card1_monitor", direction = "in", cut = {} }"#
-        "sets a fault; `direction` is optional"
+        "sets a fault on a cable; `direction` is optional"
     "clear" = r#"{ cable = "card1_monitor", fault = "delay" }"#
-        "ends a fault"
+        "ends one fault of a cable"
     "release" = r#"{ cable = "card1_monitor", packets = 1, direction = "in" }"#
-        "lets held packets pass; one by default"
+        "lets this many held packets pass (default: 1)"
     "reset" = r#""bridge_to_broker1""#
-        "cuts a cable for a moment"
+        "closes the connections on a cable once; the clients can reconnect at once"
     "mend" = r#""bridge_to_broker1""#
-        "ends the cut and all faults of a cable"
+        "repairs a cable: ends its cut and all its other faults"
     "publish" = r#"{ program = "counter", count = 10 }"#
-        "a counter publishes so many numbers at once"
+        "makes a counter publish this many numbers at once"
     "message" = r#"{ program = "card1_monitor", topic = "a/b", payload = "x", qos = 1, retain = true }"#
-        "a program publishes"
+        "makes a program publish this message"
     "console" = r#""mosquitto_pub -p 1883 -t a/b -m x""#
-        "runs a line of the console"
+        "runs a command of the console"
     "wait" = "1.5"
-        "waits so many seconds"
+        "waits for this many seconds"
     "wait_until" = "{ agree = true }"
-        "waits for a condition; `within = 20` is the limit in seconds"
+        "waits until a condition holds; with `within = 20`, fails after 20 seconds"
 }
 
 /// Its key in a file is its name in snake case.
@@ -181,7 +181,7 @@ impl StepAction {
 
 /// What a step can stop, start, restart and kill.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase", try_from = "WrittenTarget")]
 pub enum StepTarget {
     /// A program, by its name.
     Program(String),
@@ -191,6 +191,33 @@ pub enum StepTarget {
     Bridge(String),
     /// A balancer, by its name.
     Balancer(String),
+}
+
+/// A [`StepTarget`] as a table. The errors of a table can show the right form, and those of an enum cannot.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table such as { program = \"NAME\" }")]
+struct WrittenTarget {
+    program: Option<String>,
+    broker: Option<String>,
+    bridge: Option<String>,
+    balancer: Option<String>,
+}
+
+impl TryFrom<WrittenTarget> for StepTarget {
+    type Error = &'static str;
+
+    fn try_from(written: WrittenTarget) -> Result<Self, Self::Error> {
+        let WrittenTarget { program, broker, bridge, balancer } = written;
+        match (program, broker, bridge, balancer) {
+            (Some(name), None, None, None) => Ok(Self::Program(name)),
+            (None, Some(name), None, None) => Ok(Self::Broker(name)),
+            (None, None, Some(name), None) => Ok(Self::Bridge(name)),
+            (None, None, None, Some(name)) => Ok(Self::Balancer(name)),
+            _ => Err(
+                "this must have exactly one of the keys `program`, `broker`, `bridge` and `balancer`",
+            ),
+        }
+    }
 }
 
 impl fmt::Display for StepAction {
@@ -289,7 +316,7 @@ impl ScenarioReader<'_> {
                 self.check_button(at, program, sensor);
                 if ok.is_some() == to.is_some() {
                     let help = "write `ok = false`, or `to = 21.5`";
-                    let what = "this needs the new state, or the new value";
+                    let what = "this step does not say what the sensor is set to";
                     self.add_mistake(at, what, Some(help.to_owned()));
                 } else if let Some(value) = to {
                     // Not `ok`: saved random schedules have `ok = false` for sensors without a KO value, too.

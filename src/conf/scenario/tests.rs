@@ -215,17 +215,17 @@ fn mistakes_in_steps_are_reported_with_line_and_help() {
     );
     step(
         "toggle = { program = 'monitor', sensor = 2 }",
-        "help: there is `all`, `c1`, `c2`, `n`, `t`",
+        "help: the known names are `all`, `c1`, `c2`, `n`, `t`",
     );
-    step("toggle = { program = 'c1', sensor = 4 }", "`c1` has no button for sensor 4");
-    step("toggle = { program = 'all', sensor = 1 }", "`all` has no button for sensor 1");
-    step("set = { program = 'c2', sensor = 0, ok = true }", "`c2` has no button for sensor 0");
+    step("toggle = { program = 'c1', sensor = 4 }", "`c1` cannot change sensor 4");
+    step("toggle = { program = 'all', sensor = 1 }", "`all` cannot change sensor 1");
+    step("set = { program = 'c2', sensor = 0, ok = true }", "`c2` cannot change sensor 0");
     step("toggle = { program = 'c1' }", "s.toml:13: missing field `sensor`");
     step(
         "toggel = { program = 'c1', sensor = 1 }",
         "s.toml:13: unknown field `toggel`, expected one of",
     );
-    step("kill = { prog = 'c1' }", "s.toml:13: unknown variant `prog`");
+    step("kill = { prog = 'c1' }", "s.toml:13: unknown field `prog`");
     step("power_off = 'three'", "there is no board `three`");
     step("kill = { broker = 'twoo' }", "help: did you mean `two`?");
     step("kill = { program = 'one' }", "there is no program `one`");
@@ -264,14 +264,17 @@ fn mistakes_in_steps_are_reported_with_line_and_help() {
         "wait_until = { shows = { program = 'c1', sensor = 4, as = 'ok' } }",
         "`c1` does not show sensor 4",
     );
-    step("set = { program = 'c1', sensor = 1 }", "this needs the new state, or the new value");
+    step(
+        "set = { program = 'c1', sensor = 1 }",
+        "this step does not say what the sensor is set to",
+    );
     check(
         "[[expect]]\nshows = { program = 'all', sensor = 7, as = 'ok' }",
         "`all` does not show sensor 7",
     );
     step("publish = { program = 'n', count = 0 }", "`count` must be from 1 to 10000, not 0");
     step("publish = { program = 't', count = 1 }", "`t` is not a counter\n    publish");
-    step("publish = { program = 'all', count = 1 }", "help: there is `n`");
+    step("publish = { program = 'all', count = 1 }", "help: the known names are `n`");
     step("message = { program = 'm', topic = 'a' }", "there is no program `m`");
     step("message = { program = 'n', topic = 'a/#' }", "must not contain + or #");
     step("message = { program = 'n', topic = 'a', qos = 3 }", "`qos` must be 0, 1 or 2, not 3");
@@ -354,11 +357,11 @@ fn mistakes_in_boards_are_reported() {
     };
     check("name = 'two'", "name = 'one'", "s.toml:8: there is already a board `one`");
     let many = format!("title = 'T'\n{}", "[[board]]\nname = 'n'\n".repeat(5_001));
-    check(BOARDS, &many, "a scenario can have 5000 boards");
+    check(BOARDS, &many, "a scenario can have at most 5000 boards");
     check("name = 'two'", "name = '../x'", "s.toml:8: `../x` is not a valid name");
     check("name = 'two'", "name = ''", "s.toml:8: `` is not a valid name");
     check("name = 'c2'", "name = 'c1'", "s.toml:10: there is already a program `c1`");
-    check("'display'", "'card2'", "it would have the client id of `c2`");
+    check("'display'", "'card2'", "this program would have the same client id as `c2`");
     check("'display'", "'dispaly'", "s.toml:10: there is no kind of program `dispaly`");
     check("conf = 'two.conf'\n", "", "s.toml:8: this board has no config file");
     check("'two.conf'", "'../two.conf'", "s.toml:9: `../two.conf` is not a file name");
@@ -470,7 +473,7 @@ fn a_board_may_have_several_tallies_but_no_reserved_client_id() {
     assert_eq!(Scenario::parse("s.toml", &several).map(drop), Ok(()));
     let taken = BOARDS.replace("name = 't'", "name = 'card2_monitor'");
     let error = Scenario::parse("s.toml", &taken).expect_err("a card's client id").to_string();
-    assert!(error.contains("it would have the client id of `c2`"), "{error}");
+    assert!(error.contains("this program would have the same client id as `c2`"), "{error}");
 }
 
 #[test]

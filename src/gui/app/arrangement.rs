@@ -113,7 +113,8 @@ pub(crate) fn alone(screen: Option<Screen>) -> Geometry {
 /// Arranges all windows on a screen. Without a screen, it sets only the sizes.
 pub(crate) fn arrange(snapshot: &Snapshot, screen: Option<Screen>) -> Arrangement {
     let programs = snapshot.programs().filter(|_| snapshot.system.windows);
-    let programs: Vec<_> = programs.map(|(_, program)| program).collect();
+    let programs = programs.map(|(_, program)| program);
+    let programs: Vec<_> = programs.filter(|own| own.setup.has_window_content()).collect();
     if programs.is_empty() {
         return Arrangement { monitors: BTreeMap::new(), lab: alone(screen) };
     }

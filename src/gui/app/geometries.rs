@@ -184,6 +184,21 @@ impl Geometries {
         self.move_lab(ctx, arrangement.lab);
     }
 
+    /// Gives the window of a program that was added later a place among those that are `open`, if the screen has room
+    /// for all. Otherwise, the desktop chooses its place.
+    pub(crate) fn make_room_for(
+        &mut self,
+        ctx: &Context,
+        program: &NodeName,
+        snapshot: &Snapshot,
+        open: &BTreeSet<NodeName>,
+    ) {
+        let is_new = !open.is_empty() && !self.initial.contains_key(program);
+        if is_new && arrangement::can_separate(snapshot, self.screen) {
+            self.arrange(ctx, snapshot, open);
+        }
+    }
+
     /// Reads where the windows of the programs `open` are now. A minimized or maximized window keeps its last geometry.
     pub(crate) fn update(&mut self, ctx: &Context, open: &BTreeSet<NodeName>) {
         // Before its first frame, a window has no size.
@@ -299,6 +314,20 @@ mod tests {
                 assert_eq!(start(second, &mut storage), first == second, "{first}, {second}");
             }
         }
+    }
+
+    #[test]
+    fn the_window_of_a_new_program_covers_no_other() {
+        let (all, mut before) = (fixtures::dual_board(), fixtures::dual_board());
+        let new = before.hosts[1].nodes.pop().expect("a program").name().clone();
+        let screen = Some(Screen::plain(vec2(1920.0, 1080.0)));
+        let mut geometries = Geometries { screen, ..Geometries::load(None) };
+        geometries.restore(&before, false);
+        let open = before.programs().map(|(_, own)| own.name.clone()).collect();
+        geometries.make_room_for(&Context::default(), &new, &all, &open);
+        let rects: Vec<_> =
+            all.programs().map(|(_, own)| geometries.initial(own).outer_rect()).collect();
+        assert!(rects.is_sorted_by(|one, next| one.right() <= next.left()), "{rects:?}");
     }
 
     #[test]

@@ -69,6 +69,9 @@ pub(crate) struct App {
     pub(super) lab: Lab,
     /// Whether the Lab is the only window.
     is_one_window: bool,
+    /// Whether *A+* was on in the last frame, and whether it has closed the other windows.
+    was_enlarged: Option<bool>,
+    is_alone_for_size: bool,
     geometries: Geometries,
     quitting: bool,
     theme: Option<egui::Theme>,
@@ -92,6 +95,8 @@ impl App {
             windows: Windows::default(),
             lab: Lab::load(storage),
             is_one_window: one_window,
+            was_enlarged: None,
+            is_alone_for_size: false,
             geometries: Geometries::load(storage),
             quitting: false,
             theme: None,
@@ -153,6 +158,7 @@ impl App {
         if !self.geometries.are_placed() {
             self.place_windows(ui.ctx(), &snapshot);
         }
+        self.follow_size(ui.ctx(), &snapshot);
         let now = Now {
             snapshot: &snapshot,
             clock,
@@ -225,6 +231,24 @@ impl App {
         }
     }
 
+    /// If the screen has no room for all windows at the size of *A+*, the Lab is the only one until the size is normal again.
+    fn follow_size(&mut self, ctx: &Context, snapshot: &Snapshot) {
+        let is_enlarged = theme::is_enlarged(ctx);
+        if self.was_enlarged.replace(is_enlarged).is_none_or(|was| was == is_enlarged) {
+            return;
+        }
+        if std::mem::take(&mut self.is_alone_for_size) {
+            self.is_one_window = false;
+            self.geometries.arrange(ctx, snapshot, &BTreeSet::new());
+        } else if is_enlarged
+            && !self.own_windows().is_empty()
+            && !arrangement::can_separate(snapshot, self.geometries.screen)
+        {
+            (self.is_one_window, self.is_alone_for_size) = (true, true);
+            self.geometries.place_lab(ctx, snapshot, true);
+        }
+    }
+
     /// Repaints all windows after a theme change. An idle window would keep the old colours.
     fn follow_theme(&mut self, ctx: &Context) {
         if self.theme.replace(ctx.theme()) != Some(ctx.theme()) {
@@ -247,11 +271,15 @@ impl App {
                 }
             }
             AppRequest::Reopen(program) => self.windows.reopen(&program),
-            AppRequest::OwnWindow(program) => self.windows.open(&program),
+            AppRequest::OwnWindow(program) => {
+                let Some((snapshot, _)) = &self.latest else { return };
+                self.geometries.make_room_for(ctx, &program, snapshot, &self.feed.windows());
+                self.windows.open(&program);
+            }
             AppRequest::ToggleWindows => {
                 let Some((snapshot, _)) = &self.latest else { return };
                 self.is_one_window = !self.is_one_window;
-                self.lab.hints.tells_of_one_window = false;
+                (self.lab.hints.tells_of_one_window, self.is_alone_for_size) = (false, false);
                 if self.is_one_window {
                     self.geometries.enlarge_lab(ctx);
                 } else {

@@ -153,6 +153,11 @@ impl TestApp {
         next
     }
 
+    /// Tells the application its screen, as a desktop does in each frame.
+    pub(crate) fn set_screen(&mut self, screen: Screen) {
+        self.harness.state_mut().geometries.screen = Some(screen);
+    }
+
     pub(crate) fn close_window(&mut self, program: &str) {
         self.harness.state().outbox.request(AppRequest::WindowClosed(NodeName::new(program)));
         self.frames(2);

@@ -579,7 +579,7 @@ mod tests {
         assert_eq!(page.buttons("Dismiss Note", false), 1);
         let status = page.0.state_mut().controller.snapshot().run_status.expect("a run");
         let note = status.note.expect("a note");
-        assert!(note.starts_with("this run is not the same here"), "{note}");
+        assert!(note.starts_with("this replay differs from the original run"), "{note}");
     }
 
     #[test]

@@ -58,7 +58,7 @@ impl BoardForm {
         ui.horizontal_wrapped(|ui| {
             if field(ui, &mut self.title, 140.0, "", &format!("Title of {}", host.title)) {
                 let (what, title) =
-                    (format!("Rename {} to {}", host.title, self.title), &self.title);
+                    (format!("Renamed {} to {}", host.title, self.title), &self.title);
                 result = files
                     .change(&what, outbox, |folder| folder.rename_board(board, title))
                     .map(|()| None);
@@ -72,7 +72,7 @@ impl BoardForm {
                 result = Err(why);
             }
             if Button::symbol(Icon::Trash2, "Delete").of(&host.title).clicked(ui) {
-                let what = format!("Delete {}", host.title);
+                let what = format!("Deleted {}", host.title);
                 result =
                     files.change(&what, outbox, |folder| folder.remove_board(board)).map(|()| None);
             }
@@ -90,7 +90,7 @@ impl BoardForm {
                 .map(|(id, _)| id.clone())
                 .collect();
             result = files
-                .change(&format!("Change what {} shows", host.title), outbox, |folder| {
+                .change(&format!("Changed which sensors {} shows", host.title), outbox, |folder| {
                     folder.show_sensors(board, &wanted)
                 })
                 .map(|()| None);
@@ -99,7 +99,7 @@ impl BoardForm {
             let name = program::name(keys);
             for (key, value) in program::show(ui, keys) {
                 result = files
-                    .change(&format!("Change {name}"), outbox, |folder| {
+                    .change(&format!("Changed {name}"), outbox, |folder| {
                         program::check(key, &value)?;
                         folder.set_program_key(name, key, value)
                     })
@@ -138,7 +138,7 @@ impl BoardForm {
             row.inner
         });
         let (program, title) = shown.body_returned??;
-        Some(files.change(&format!("Replace {title} by your own program"), outbox, |folder| {
+        Some(files.change(&format!("Replaced {title} by your own program"), outbox, |folder| {
             folder.replace_by_command(program.as_str(), &command::words(&self.command)?)
         }))
     }
@@ -243,7 +243,7 @@ pub(crate) fn add_bridge(
         let host = snapshot.hosts.iter().find(|host| host.name == *name);
         host.map_or_else(|| name.to_string(), |host| host.title.clone())
     };
-    let what = format!("Add a bridge from {} to {}", title(from), title(to));
+    let what = format!("Added a bridge from {} to {}", title(from), title(to));
     let edit = |folder: &mut Folder| folder.add_bridge(from.as_str(), to.as_str(), login);
     files.change(&what, outbox, edit).map(|name| BridgeName::new(&name))
 }
@@ -268,25 +268,28 @@ fn show_sensors(
             let hint = "OK or KO";
             let label = format!("Values of sensor {name}");
             if field(ui, &mut sensor.values, 124.0, hint, &label) || renamed {
-                change =
-                    Some((format!("Change the sensor {}", sensor.name), at, Some(sensor.clone())));
+                change = Some((
+                    format!("Changed the sensor \"{}\"", sensor.name),
+                    at,
+                    Some(sensor.clone()),
+                ));
             }
             for ((key, label, hint), text) in KEYS.into_iter().zip(texts) {
                 if field(ui, text, 56.0, hint, &format!("{label} of sensor {name}")) {
                     result = Some(files.change(
-                        &format!("Change the sensor {name}"),
+                        &format!("Changed the sensor \"{name}\""),
                         outbox,
                         |folder| folder.set_sensor_key(program, at, key, text),
                     ));
                 }
             }
             if Button::symbol(Icon::X, "Remove").of(&format!("sensor {name}")).clicked(ui) {
-                change = Some((format!("Remove the sensor {name}"), at, None));
+                change = Some((format!("Removed the sensor \"{name}\""), at, None));
             }
         });
     }
     if Button::new("Add sensor").icon(Icon::Plus).of(&format!("to {title}")).clicked(ui) {
-        change = Some(("Add a sensor".to_owned(), sensors.len(), Some(SensorText::default())));
+        change = Some(("Added a sensor".to_owned(), sensors.len(), Some(SensorText::default())));
     }
     controls::remark(
         ui,

@@ -114,7 +114,7 @@ fn apply(change: Change, bridge: &str, files: &mut Files, outbox: &Outbox) -> Re
     };
     let (old, new) = match change {
         Change::Delete => {
-            return files.change(&format!("Delete {bridge}"), outbox, |folder| {
+            return files.change(&format!("Deleted the bridge {bridge}"), outbox, |folder| {
                 folder.remove_bridge(bridge)
             });
         }
@@ -137,9 +137,9 @@ fn apply(change: Change, bridge: &str, files: &mut Files, outbox: &Outbox) -> Re
         Change::Remove(index) => (Some(rule(index)?), None),
     };
     let what = match (old, &new) {
-        (Some(_), Some(new)) => format!("Change the rule to \"{new}\""),
-        (None, Some(new)) => format!("Add the rule \"{new}\""),
-        (Some(old), None) => format!("Remove the rule \"{old}\""),
+        (Some(_), Some(new)) => format!("Changed the rule to \"{new}\""),
+        (None, Some(new)) => format!("Added the rule \"{new}\""),
+        (Some(old), None) => format!("Removed the rule \"{old}\""),
         (None, None) => return Ok(()),
     };
     files.change(&what, outbox, |folder| folder.change_rule(bridge, old, new.as_ref()))

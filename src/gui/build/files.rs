@@ -13,12 +13,13 @@ use crate::gui::widgets::outbox::Outbox;
 use crate::lint;
 use crate::run::spec::RunSpec;
 use crate::system::{Command, System};
+use crate::text::joined;
 
 /// How many changes can be undone.
 const MAX_UNDO: usize = 100;
 
 /// The change by which typed text runs, and that text while it does not run yet.
-pub(crate) const TEXT: &str = "Change the text";
+pub(crate) const TEXT: &str = "Applied the changed text";
 const RESET: &str = "Reset";
 const TYPED: &str = "The typed text";
 /// The error of everything that needs a disk.
@@ -135,6 +136,7 @@ enum Operation {
 /// A change, and the texts on the other side of it.
 #[derive(Debug)]
 struct Change {
+    /// In the past tense: "Added a sensor".
     what: String,
     texts: Texts,
     /// What the folder had for the real machines there. A pasted broker brings its own real files, with its passwords.
@@ -391,11 +393,11 @@ impl Files {
         });
         let restarted = old.map(|old| restarted(&old, system)).unwrap_or_default();
         let title = match operation {
-            Operation::Change => "Done",
-            Operation::Undo => "Undone",
-            Operation::Redo => "Done again",
+            Operation::Change => "",
+            Operation::Undo => "Undone: ",
+            Operation::Redo => "Done again: ",
         };
-        let text = format!("{title}: {what}. {restarted}");
+        let text = format!("{title}{what}. {restarted}");
         self.message = Some(Message { text, can_undo: operation != Operation::Undo });
         self.changes += 1;
         self.keep_draft();
@@ -409,5 +411,5 @@ fn restarted(old: &System, new: &System) -> String {
     let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
     let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));
     let names: Vec<_> = nodes.map(|node| names::part(new, node.name.as_str())).collect();
-    if names.is_empty() { String::new() } else { format!("Restarted: {}.", names.join(", ")) }
+    if names.is_empty() { String::new() } else { format!("Restarted {}.", joined(names, "and")) }
 }

@@ -15,9 +15,9 @@ use crate::system::HostName;
 const BUTTON_WIDTH: f32 = 124.0;
 
 const TEMPLATES: [(Template, &str, &str); 3] = [
-    (Template::Sensors, "Sensor board", "a broker, a sensor that you can click, and what arrives"),
-    (Template::Display, "Display", "a broker, and what arrives there"),
-    (Template::Broker, "Broker only", "for a bridge between two others, or for your own clients"),
+    (Template::Sensors, "Sensor board", "a broker, a sensor that you can click, and a subscriber"),
+    (Template::Display, "Display", "a broker, and a subscriber that shows all messages"),
+    (Template::Broker, "Broker only", "to connect other boards, or your own clients"),
 ];
 
 /// The name that the user has typed; none while the dialog is closed.
@@ -35,12 +35,13 @@ impl NewBoard {
     /// Shows the dialog while it is open. Returns the board that was added.
     pub(crate) fn show(&mut self, ui: &Ui, files: &mut Files, outbox: &Outbox) -> Option<HostName> {
         let mut name = self.name.take()?;
+        let default = default_title(files);
         let shown = dialog::show(ui, "Add a board", dialog::SMALL, |ui| {
             let mut chosen = None;
             ui.horizontal(|ui| {
                 ui.label("Name");
                 let width = ui.available_width();
-                let edit = controls::field(ui, &mut name, width, "Garden", "Name of the board");
+                let edit = controls::field(ui, &mut name, width, &default, "Name of the board");
                 if ui.memory(|memory| memory.focused().is_none()) && !edit.lost_focus() {
                     edit.request_focus();
                 }
@@ -88,8 +89,8 @@ impl NewBoard {
         });
         let (chosen, closes) = shown.inner;
         if let Some(template) = chosen {
-            let title = if name.trim().is_empty() { "Board" } else { name.trim() };
-            let added = files.change(&format!("Add {title}"), outbox, |folder| {
+            let title = if name.trim().is_empty() { &default } else { name.trim() };
+            let added = files.change(&format!("Added {title}"), outbox, |folder| {
                 folder.add_board(template, title)
             });
             match added {
@@ -102,4 +103,11 @@ impl NewBoard {
         }
         None
     }
+}
+
+/// "Board 3" in a system with two boards.
+fn default_title(files: &Files) -> String {
+    let boards = files.source.folder.boards();
+    let mut titles = (boards.len() + 1..).map(|number| format!("Board {number}"));
+    titles.find(|title| boards.iter().all(|own| own.title != *title)).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! The dialog that asks for a new folder, and for the addresses, passwords and TLS of the real machines. It writes nothing.
 
-use egui::{Label, Ui};
+use egui::{Key, Label, Ui};
 use lucide_icons::Icon;
 
 use super::files::Texts;
@@ -13,6 +13,7 @@ use crate::gui::widgets::findings::{show_findings, show_with_fix};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::lint::Severity;
 use crate::project::listed;
+use crate::text::counted;
 
 #[derive(Debug)]
 pub(crate) struct Dialog {
@@ -50,6 +51,16 @@ impl Dialog {
         dialog
     }
 
+    /// Suggests the addresses that these boards had before.
+    pub(crate) fn use_addresses(&mut self, known: &[(String, String, String)], folder: &Folder) {
+        for (board, _, address) in &mut self.machines {
+            if let Some((.., old)) = known.iter().find(|(own, ..)| own == board) {
+                address.clone_from(old);
+            }
+        }
+        self.check(folder);
+    }
+
     /// The folder with what the user has chosen.
     pub(crate) fn apply(&mut self, folder: &Folder) -> Result<Folder, String> {
         let mut folder = folder.clone();
@@ -80,10 +91,11 @@ impl Dialog {
 
     /// Returns whether the user saves.
     pub(crate) fn show(&mut self, ui: &mut Ui, folder: &Folder) -> bool {
-        if let Some(path) = &mut self.path {
-            row(ui, "New folder", "New folder", path)
-                .on_hover_text("A path, or a name in the folder where Twinboard was started");
-        }
+        let is_entered = self.path.as_mut().is_some_and(|path| {
+            let hint = "A path, or a name in the folder where Twinboard was started";
+            row(ui, "New folder", "New folder", path).on_hover_text(hint).lost_focus()
+                && ui.input(|input| input.key_pressed(Key::Enter))
+        });
         let (mut is_changed, mut fix) = (false, None);
         dialog::scrolled(ui, if self.error.is_some() { 2.0 } else { 1.0 }, |ui| {
             is_changed = self.can_secure && self.show_security(ui);
@@ -93,14 +105,22 @@ impl Dialog {
             }
             fix = self.show_findings(ui, true);
             if !self.machines.is_empty() {
-                controls::remark(ui, "Each broker gets a mosquitto.conf for its real machine, at:");
+                controls::remark(
+                    ui,
+                    "Each broker gets a mosquitto.conf for its real machine. Enter the machines' addresses:",
+                );
             }
             for (board, title, address) in &mut self.machines {
                 let label = format!("Machine of {title}");
                 is_changed |=
                     ui.push_id(&*board, |ui| row(ui, title, &label, address)).inner.lost_focus();
             }
-            fix = self.show_findings(ui, false).or(fix);
+            let notes = self.findings.iter().filter(|own| own.finding.severity == Severity::Note);
+            if let count @ 1.. = notes.count() {
+                let title = format!("Good to know: {}", counted(count, "note"));
+                let shown = ui.collapsing(title, |ui| self.show_findings(ui, false));
+                fix = shown.body_returned.flatten().or(fix);
+            }
         });
         match fix {
             Some(index) => self.fix(index, folder),
@@ -112,6 +132,7 @@ impl Dialog {
         }
         let can_save = self.path.as_ref().is_none_or(|path| !path.trim().is_empty());
         Button::primary("Save").icon(Icon::Save).enabled(can_save).clicked(ui)
+            || can_save && is_entered
     }
 
     /// Shows the warnings and errors, or else the notes. Returns the index of the one whose fix the user applies.
@@ -151,10 +172,11 @@ impl Dialog {
         });
         if security.has_passwords || security.tls != Tls::None {
             let text = format!(
-                "Paths on each machine; {BOARD} stands for its board. machines/README.md will say which file goes where."
+                "Where the files will be on the real machines. In a path, you can write {BOARD} for the name of \
+                 each board."
             );
             controls::remark(ui, text);
-            row(ui, "Its files", "Folder on the machines", &mut security.folder);
+            row(ui, "Config folder", "Folder on the machines", &mut security.folder);
         }
         for (name, path) in ["Authority", "Certificate", "Key"]
             .into_iter()

@@ -56,11 +56,8 @@ impl Saving {
     pub(crate) fn show_button(&mut self, ui: &mut Ui, files: &mut Files) {
         let has_place = self.place.is_some() || self.saved.originals.is_some();
         let can_save = !has_place || self.is_changed(files);
-        let hint = if can_save {
-            "Write the files to the disk"
-        } else {
-            "The files on the disk have these texts"
-        };
+        let hint =
+            if can_save { "Write the files to the disk" } else { "There are no unsaved changes" };
         let button = Button::new(if has_place { "Save" } else { "Save…" }).icon(Icon::Save);
         if button.named("Save rules").hint(hint).enabled(can_save).clicked(ui) {
             self.begin(SaveAction::Save, files);
@@ -73,8 +70,9 @@ impl Saving {
             && self.saved.originals.is_some()
             && let Err(why) = files.system()
         {
-            files.error =
-                Some(format!("Not saved, since the real broker would not start with it: {why}"));
+            files.error = Some(format!(
+                "Not saved, because the real broker would not start with this file: {why}"
+            ));
             return;
         }
         let folder = &mut files.source.folder;
@@ -83,16 +81,22 @@ impl Saving {
             (1..folder.machines().len()).contains(&folder.machine_confs().len())
                 && folder.machines().len() > self.saved.machines().len()
         };
+        // An undo can take all addresses away, and saving would then remove the files of all machines.
+        let has_lost_addresses = !folder.machines().is_empty()
+            && folder.machine_confs().is_empty()
+            && !self.saved.machine_confs().is_empty();
         let is_clear = action == SaveAction::Save
+            && !has_lost_addresses
             && !lacks_address()
             && folder.secure(folder.home.security.clone()).is_ok();
-        match is_clear.then(|| self.changes(folder)).flatten() {
-            Some(changes) => self.write_or_ask(changes, files),
-            None => {
-                self.dialog =
-                    Some(Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none()));
-            }
+        if let Some(changes) = is_clear.then(|| self.changes(folder)).flatten() {
+            return self.write_or_ask(changes, files);
         }
+        let mut dialog = Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none());
+        if has_lost_addresses {
+            dialog.use_addresses(&self.saved.machines(), folder);
+        }
+        self.dialog = Some(dialog);
     }
 
     /// What changes on the disk; none if the system has no place there for it.
@@ -150,11 +154,15 @@ impl Saving {
         let names = listed(
             texts.iter().filter_map(|(path, _)| Some(path.file_name()?.display().to_string())),
         );
+        let removed = changes.old.keys().filter(|path| !changes.new.contains_key(*path));
+        let removed = listed(removed.map(|path| path.display().to_string()));
+        let saved = match texts[..] {
+            [] => "No file needed a change.".to_owned(),
+            _ => format!("Saved in {}: {names}.", changes.folder.display()),
+        };
         match written {
-            Ok(()) if texts.is_empty() => {
-                self.done("The files on the disk need no change.".to_owned(), files);
-            }
-            Ok(()) => self.done(format!("Saved in {}: {names}.", changes.folder.display()), files),
+            Ok(()) if removed.is_empty() => self.done(saved, files),
+            Ok(()) => self.done(format!("{saved} Removed: {removed}."), files),
             Err(why) => files.error = Some(format!("Not saved: {why}")),
         }
     }
@@ -223,7 +231,7 @@ impl Saving {
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {
-            files.change("Prepare the files for the real machines", outbox, |folder| {
+            files.change("Added the settings for the real machines", outbox, |folder| {
                 folder.files = chosen.files;
                 Ok(())
             })?;

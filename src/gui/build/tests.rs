@@ -93,6 +93,30 @@ fn read(root: &tempfile::TempDir, file: &str) -> String {
 }
 
 #[test]
+fn saving_after_one_undo_too_many_asks_for_the_addresses_and_removes_nothing() {
+    let (root, mut builder) = (tempfile::tempdir().expect("a folder"), Builder::garden());
+    builder.save_with(Some(&root.path().join("new")), |dialog| {
+        dialog.machines[1].2 = "10.0.0.9".to_owned();
+    });
+    let before = read(&root, "new/machines/garden/mosquitto.conf");
+    builder.files.step(true, &builder.outbox).expect("an undo");
+    builder.save();
+    assert_eq!(read(&root, "new/machines/garden/mosquitto.conf"), before);
+    let dialog = builder.saving.dialog.as_ref().expect("a question");
+    assert_eq!(dialog.machines[1].2, "10.0.0.9");
+}
+
+#[test]
+fn saving_names_the_files_that_it_removes() {
+    let (root, mut builder) = (tempfile::tempdir().expect("a folder"), Builder::garden());
+    builder.save_with(Some(&root.path().join("new")), |_| {});
+    builder.change(|folder| folder.remove_board("house"));
+    builder.save();
+    let message = builder.files.message.take().expect("a confirmation").text;
+    assert!(message.contains(" Removed: house.conf, machines"), "{message}");
+}
+
+#[test]
 fn only_the_change_gets_into_the_files_of_an_existing_system() {
     let root = site(UP);
     let mut builder = Builder::open(&root.path().join("site"));

@@ -70,7 +70,7 @@ pub(crate) fn label(folder: &Folder, time: &str) -> String {
         boards.filter_map(|board| Some(board.get("title")?.as_str()?.to_owned())),
     );
     format!(
-        "Unsaved, {time}: {} ({boards})",
+        "Unsaved, from {time}: {} ({boards})",
         scenario.get("title").and_then(toml::Value::as_str).unwrap_or_default()
     )
 }

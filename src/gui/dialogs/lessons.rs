@@ -22,6 +22,28 @@ const SUBJECTS: [(usize, &str, &str); 5] = [
     (1, "What can go wrong", "both-wrote"),
 ];
 
+/// The terms of MQTT that each lesson teaches. Its title is meant to make curious, and seldom has them.
+const TERMS: [(&str, &str); 18] = [
+    ("first-message", "publish, subscribe"),
+    ("topics", "wildcards"),
+    ("last-will", "will message"),
+    ("lower-qos", "QoS levels"),
+    ("who-remembers", "sessions"),
+    ("four-packets", "QoS 2"),
+    ("same-id", "client ids"),
+    ("too-late", "message expiry"),
+    ("shared-work", "shared subscriptions"),
+    ("passwords", "passwords, ACLs"),
+    ("whose-in", "in and out"),
+    ("qos", "the QoS of a rule"),
+    ("retained", "retain flag"),
+    ("both-wrote", "conflicts"),
+    ("silent-cut", "keep-alive"),
+    ("triangle", "loops"),
+    ("renamed", "prefixes"),
+    ("false-defaults", "restarts"),
+];
+
 #[derive(Debug, Default)]
 pub(super) struct Lessons {
     /// The half that a phone shows.
@@ -62,7 +84,7 @@ impl Lessons {
             })
         });
         let afresh = Button::quiet("Forget my progress").icon(Icon::Eraser);
-        let afresh = afresh.hint("For the next learner: no lesson is begun or finished then");
+        let afresh = afresh.hint("Delete all answers on this device, for the next learner");
         let in_footer = ui.horizontal(|ui| {
             let next = next_lesson(&scenarios.lessons_done).filter(|(number, _)| {
                 Button::primary(format!("Start lesson {number}")).icon(Icon::Play).clicked(ui)
@@ -107,10 +129,11 @@ fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> 
         }
         let text = files.iter().find(|(file, _)| *file == LESSON_FILE).map(|(_, text)| *text);
         let title = text.and_then(|text| text.lines().next()?.strip_prefix("# ")).unwrap_or(name);
+        let terms = TERMS.iter().find(|(own, _)| own == name).map_or("", |(_, terms)| terms);
         let (icon, remark) = match (is_done(name), next == Some(name)) {
             (true, _) => (Icon::CircleCheck, "finished"),
-            (false, true) => (Icon::CirclePlay, ""),
-            (false, false) => (Icon::BookOpen, ""),
+            (false, true) => (Icon::CirclePlay, terms),
+            (false, false) => (Icon::BookOpen, terms),
         };
         if is_shown
             && Button::item(format!("{number}. {title}")).icon(icon).remark(remark).clicked(ui)
@@ -124,6 +147,12 @@ fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_lesson_has_its_terms() {
+        let names: Vec<_> = builtin::LESSONS.iter().map(|(name, _)| *name).collect();
+        assert_eq!(names, TERMS.map(|(name, _)| name));
+    }
 
     #[test]
     fn the_second_half_has_the_lessons_with_more_than_one_broker() {

@@ -33,8 +33,8 @@ impl SaveRun {
         }
         let shown = dialog::show(ui, "Save this run", dialog::SMALL, |ui| {
             ui.label(format!(
-                "This saves the scenario, the seed {} and all commands. A replay gives exactly the \
-                 same run.",
+                "This saves the scenario, everything that you did, and the seed of its random numbers ({}). A \
+                 replay repeats the run exactly.",
                 status.seed
             ));
             match &status.shared {

@@ -81,12 +81,16 @@ impl Systems {
             Some(Card { name, system, picture })
         });
         let recent = scenarios.recent.iter().filter(|path| !discarded.contains(path));
+        // An unsaved system that was saved since has no folder any more.
+        let recent = recent.map(|path| (path.clone(), draft_label(scenarios, path)));
+        let recent =
+            recent.filter(|(path, label)| label.is_some() || draft_time(path.as_ref()).is_none());
         Self {
             cards: cards.collect(),
             mode: if IN_BROWSER { Mode::Simulated } else { Mode::Real },
             folder: String::new(),
             picker: FolderPicker::default(),
-            recent: recent.map(|path| (path.clone(), draft_label(scenarios, path))).collect(),
+            recent: recent.collect(),
             doomed: None,
             error: None,
         }

@@ -62,7 +62,7 @@ fn show_outcome(
     let failure = same.map_or_else(|| outcome.failure.clone(), |own| names::failure(system, own));
     let outcome = &FailureOutcome { failure, ..outcome.clone() };
     let row = ui.horizontal_top(|ui| {
-        let hint = "Let it happen in this run, until you repair it. What was simulated after this moment is forgotten.";
+        let hint = "Cause this failure in your run, until you repair it. The run after this moment is discarded.";
         let is_clicked = Button::new("Do it").of(&outcome.failure).hint(hint).clicked(ui);
         ui.vertical(|ui| {
             ui.spacing_mut().item_spacing.y = 0.0;

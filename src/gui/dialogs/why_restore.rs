@@ -17,7 +17,7 @@ use crate::text::{capitalized, joined};
 use crate::trace::Entry;
 use crate::world::Snapshot;
 
-pub(crate) const TITLE: &str = "Why does it restore?";
+pub(crate) const TITLE: &str = "What restores the state?";
 
 #[derive(Debug)]
 pub(crate) struct WhyRestore {
@@ -95,7 +95,7 @@ impl WhyRestore {
             }
         });
         let states = if self.restart.has_other_states {
-            " One sensor of each board is KO there, because a lost OK would look like its default."
+            " In the copy, one sensor of each board is KO, because OK is the default and would hide a loss."
         } else {
             ""
         };
@@ -130,7 +130,7 @@ fn conclusion(smallest: &[Support]) -> String {
     match smallest {
         [] => "No change below makes this restart lose a state: the programs that keep running still have all of them.".to_owned(),
         [one] => format!("The smallest change that loses a state: {}.", one.words().1),
-        [_, _] => format!("{} each suffice here. A state is lost only without both.", capitalized(&names)),
-        _ => format!("{} each suffice here. A state is lost only without all of them.", capitalized(&names)),
+        [_, _] => format!("{} can each restore the state alone. It is lost only without both.", capitalized(&names)),
+        _ => format!("{} can each restore the state alone. It is lost only without all of them.", capitalized(&names)),
     }
 }

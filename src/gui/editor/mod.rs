@@ -98,7 +98,7 @@ impl RuleEditor {
         let editor = self.editor()?;
         let system = editor.files.system()?;
         let login = system.known_login(host);
-        editor.change("Add a client", outbox, |folder| folder.add_client(host.as_str(), login))
+        editor.change("Added a client", outbox, |folder| folder.add_client(host.as_str(), login))
     }
 
     /// Adds a bridge from the broker of a host to that of another one. Returns its name.
@@ -138,7 +138,7 @@ impl RuleEditor {
     /// # Errors
     /// When it is neither.
     pub(crate) fn paste(&mut self, text: &str, outbox: &Outbox) -> Result<(), String> {
-        self.editor()?.change("Paste a board", outbox, |folder| folder.paste(text).map(drop))
+        self.editor()?.change("Pasted a board", outbox, |folder| folder.paste(text).map(drop))
     }
 
     /// The text of a board, for the clipboard.
@@ -525,16 +525,17 @@ impl Editor {
 
     fn cure(&mut self, at: usize, outbox: &Outbox) {
         let ((finding, fix), files) = (self.reading.cures[at].clone(), self.reading.files.clone());
-        let cured = self.change(&format!("Fix {}", finding.id), outbox, |folder| {
-            for edit in fix.edits.iter().rev() {
-                let file = files.iter().find(|file| file.shown_name == edit.file);
-                let text = file
-                    .and_then(|file| folder.files.get_mut(&file.name))
-                    .ok_or("the file is gone")?;
-                *text = edit.apply(text);
-            }
-            Ok(())
-        });
+        let cured =
+            self.change(&format!("Applied the fix for \"{}\"", finding.id), outbox, |folder| {
+                for edit in fix.edits.iter().rev() {
+                    let file = files.iter().find(|file| file.shown_name == edit.file);
+                    let text = file
+                        .and_then(|file| folder.files.get_mut(&file.name))
+                        .ok_or("the file is gone")?;
+                    *text = edit.apply(text);
+                }
+                Ok(())
+            });
         self.files.error = cured.err().or(self.files.error.take());
     }
 

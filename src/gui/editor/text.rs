@@ -143,7 +143,7 @@ fn show_findings(ui: &mut Ui, place: Rect, findings: &[&Finding]) {
     // A child takes no room in the layout, as the text has it already.
     let layout = Layout::left_to_right(Align::Center);
     let mut child = ui.new_child(UiBuilder::new().max_rect(place).layout(layout));
-    let label = RichText::new(short.join("; ")).small().color(colour);
+    let label = RichText::new(short.join("; ").replace('`', "\"")).small().color(colour);
     let label = child.add(Label::new(label).truncate().selectable(false));
-    label.on_hover_text(long.join("\n\n"));
+    label.on_hover_text(findings::with_code(ui, &long.join("\n\n"), theme::palette(ui).text));
 }

@@ -158,7 +158,7 @@ impl Lab {
                     Entry::Enlarge,
                     size_icon,
                     size_text,
-                    "The size for a projector, or the normal one",
+                    "Enlarge everything for a projector, or return to the normal size",
                 ),
             ),
         ];
@@ -170,13 +170,14 @@ impl Lab {
         let is_lab = !self.is_teaching();
         let (can_build, has_windows) = (is_lab && self.rules.can_build(), is_lab && !IN_BROWSER);
         let windows = if now.is_one_window { "Separate windows" } else { "One window" };
+        let share = if now.snapshot.run_status.is_some() { "Save run…" } else { "Copy link" };
         let files = vec![
             (is_lab, (Entry::Undo(true), Icon::Undo2, "Undo", "Ctrl+Z")),
             (is_lab, (Entry::Undo(false), Icon::Redo2, "Redo", "Ctrl+Y")),
             (can_build, (Entry::Save(SaveAction::Save), Icon::Save, "Save", "Ctrl+S")),
             (can_build, (Entry::Save(SaveAction::SaveAs), Icon::FolderPlus, "Save as…", "")),
             (can_build, (Entry::Save(SaveAction::Machines), Icon::Server, "Real machines…", "")),
-            (can_build, (Entry::Share, Icon::Link, "Copy link", "")),
+            (can_build, (Entry::Share, Icon::Link, share, "")),
         ];
         let others = vec![
             (

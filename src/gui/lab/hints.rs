@@ -38,13 +38,19 @@ pub(super) enum Hint {
 }
 
 impl Hints {
-    /// Offers the unsaved work of an earlier start.
-    pub(super) fn offer(&self) -> Option<Notice> {
+    /// Offers the unsaved work of an earlier start, unless the user has chosen to begin a new system.
+    pub(super) fn offer(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+        self.draft.take_if(|_| snapshot.hosts.is_empty());
         let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
         let notice = Notice::new(Level::Normal, name).titled("Continue your work?");
         let notice =
             notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
-        Some(notice.closable("Not now: it stays in the list of Open", Action::Close(Hint::Draft)))
+        Some(
+            notice.closable(
+                "Not now. You can open it later with \"Open\"",
+                Action::Close(Hint::Draft),
+            ),
+        )
     }
 
     pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {

@@ -197,6 +197,7 @@ impl Lab {
             self.follow_fates(ui, now, &wrong);
         }
         let notice = self.notice(ui, now);
+        let old_failure = self.line.failure.take();
         let has_time =
             snapshot.run_status.is_some() && self.lesson.as_ref().is_none_or(|own| own.shows_time);
         let mut bars = regions::bars(ui, notice.as_ref(), has_time);
@@ -214,7 +215,9 @@ impl Lab {
             self.act(ui, action, now);
         }
         self.keys(ui, now);
-        self.show_dialogs(ui, now).map(LabRequest::Open).or(request)
+        let choice = self.show_dialogs(ui, now);
+        self.line.keep_failure(ui, old_failure);
+        choice.map(LabRequest::Open).or(request)
     }
 
     /// Returns the scenario that the user wants to open.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use egui::Ui;
+use egui::{Event, Ui};
 use lucide_icons::Icon;
 
 use super::demo::DemoAction;
@@ -111,6 +111,16 @@ impl Line {
         self.confirmation.iter_mut().for_each(|own| own.can_undo = can_undo);
     }
 
+    /// The failure of an earlier frame stays until the user does something else, or another failure replaces it.
+    pub(super) fn keep_failure(&mut self, ui: &Ui, old: Option<String>) {
+        let is_key = |event: &Event| matches!(event, Event::Key { pressed: true, .. });
+        let has_acted =
+            ui.input(|input| input.pointer.any_click() || input.events.iter().any(is_key));
+        if self.failure.is_none() {
+            self.failure = old.filter(|text| !has_acted && !self.dismissed.contains(text));
+        }
+    }
+
     /// The first of these errors or notes that the user has not dismissed.
     fn error(&self, snapshot: &Snapshot, all: &[(Kind, String)]) -> Option<Notice> {
         let mut left = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
@@ -145,9 +155,10 @@ impl Line {
         self.known_mistakes.retain(|known| all.iter().any(|own| key(own) == *known));
         let mistake = all.iter().find(|own| !self.known_mistakes.contains(&key(own)))?;
         let fix =
-            mistake.fix.map(|fix| format!(" Fix: {}.", fix.replace('`', ""))).unwrap_or_default();
-        let notice = Notice::new(Level::Warn, mistake_text(snapshot, mistake) + &fix)
-            .titled("Client mistake:");
+            mistake.fix.map(|fix| format!(" Fix: {}.", names::unquoted(&snapshot.system, fix)));
+        let notice =
+            Notice::new(Level::Warn, mistake_text(snapshot, mistake) + &fix.unwrap_or_default())
+                .titled("Client mistake:");
         Some(notice.closable(
             "Dismiss the mistake",
             Action::CloseMistake(mistake.cause, mistake.session.clone()),
@@ -220,7 +231,7 @@ impl Lab {
         }
         self.line.unplaced = unplaced;
         let drawing = self.map.new_bridge.is_open().then(|| {
-            Notice::new(Level::Normal, "Click the board to which the bridge leads, or press Esc.")
+            Notice::new(Level::Normal, "Click the board to which the new bridge should connect.")
         });
         let urgent = (self.line.error(snapshot, &errors).or(drawing))
             .or_else(|| self.line.confirmation(ui))
@@ -228,7 +239,7 @@ impl Lab {
             .or_else(|| self.unplaced(false))
             .or_else(|| self.line.stopped(snapshot))
             .or_else(|| self.demos.notice(snapshot, &self.verdict.text))
-            .or_else(|| self.hints.offer());
+            .or_else(|| self.hints.offer(snapshot));
         if urgent.is_some() {
             return urgent;
         }
@@ -302,9 +313,7 @@ impl Lab {
         let Now { snapshot, outbox, .. } = now;
         match action {
             Action::Dismiss(text) => {
-                if self.line.failure.take_if(|own| *own == text).is_none() {
-                    self.line.dismissed.insert(text);
-                }
+                self.line.dismissed.insert(text);
             }
             Action::Undo => self.step(ui, true, now),
             Action::CloseConfirmation => self.line.confirmation = None,

@@ -21,6 +21,8 @@ use crate::gui::widgets::tokens::{NARROW, space};
 /// The least size of the map, and of the tabs with their names; in points.
 pub(super) const MIN_MAP: Vec2 = egui::vec2(400.0, 150.0);
 const MIN_TABS: Vec2 = egui::vec2(440.0, 176.0);
+/// A lower map could not show a board with two programs, so it gets a tab of its own; in points.
+const USEFUL_MAP: f32 = 240.0;
 /// The part of the width or the height that the map has at first.
 const MAP_PART: f32 = 0.6;
 
@@ -73,7 +75,7 @@ impl Lab {
         let (body, size) = (bars.body, bars.body.size() + egui::vec2(0.0, bars.borrowed));
         self.map.can_build = self.rules.can_build() && !self.is_teaching();
         let is_beside = size.x >= 1150.0 && size.x > 2.9 * size.y;
-        let is_small = size.x < NARROW || size.y < 2.0 * MIN_TABS.y && !is_beside;
+        let is_small = size.x < NARROW || size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
         let room = |width, heights| Room { width, heights };
         if is_small || self.is_teaching() {
             let (names, content) = body.split_top_bottom_at_y(body.top() + bar_height(ui));

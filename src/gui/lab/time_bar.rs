@@ -21,8 +21,8 @@ use crate::system::run_control::{MarkKind, RunControl, RunStatus, Speed};
 const WIDE: (f32, f32) = (640.0, 1100.0);
 
 /// The warning on everything that goes back in time.
-const BRANCH_HINT: &str = "After you go back, the next command starts a new run from there, and \
-                           the later events are lost";
+const BRANCH_HINT: &str = "If you go back and then click something, the run continues from there, and its later \
+     events are discarded";
 
 /// A dialog that the bar opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,14 +44,14 @@ const STEPS: [(Icon, &str, RunControl, &str, bool); 4] = [
         Icon::StepBack,
         "One step back",
         RunControl::Back,
-        "Go back by one packet, commit or command",
+        "Go back by one packet, disk write or action",
         true,
     ),
     (
         Icon::StepForward,
         "One step forward",
         RunControl::Forward,
-        "Run to the next packet, commit or command",
+        "Run to the next packet, disk write or action",
         false,
     ),
     (

@@ -235,7 +235,7 @@ impl LessonPage {
                 if playback.is_paused { ("Continue", Icon::Play) } else { ("Pause", Icon::Pause) };
             playback.is_paused ^= Button::quiet(text).icon(icon).of("the messages").clicked(ui);
             let count = playback.story.played.len();
-            ui.weak(format!("{} of {count}", count.min(playback.at + 1)));
+            ui.weak(format!("Scene {} of {count}", count.min(playback.at + 1)));
             return;
         }
         let (page, count) = (self.answers.page, self.course.lesson.parts.len());
@@ -244,7 +244,9 @@ impl LessonPage {
             let is_over = self.tries().is_none_or(|tries| tries.is_over());
             let button = Button::primary(if is_over { "Next" } else { "Answer first" });
             next = button.enabled(is_over).clicked(ui).then_some(page + 1).or(next);
-            ui.weak(format!("{page} of {count}"));
+            if page > 0 {
+                ui.weak(format!("Part {page} of {count}"));
+            }
         } else if let Some(open) = self.answers.open_page(&self.course.lesson) {
             next = Button::primary("Try again").clicked(ui).then_some(open).or(next);
         } else if Button::primary("Finish").clicked(ui) {

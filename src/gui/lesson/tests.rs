@@ -38,6 +38,22 @@ fn the_message_comes_before_the_result() {
 }
 
 #[test]
+fn the_map_of_a_phone_scrolls_to_the_scene_that_plays() {
+    let mut learner = TestApp::playing("retained", PHONE);
+    learner.click("Next");
+    learner.target("Select Late 2: *").scroll_to_me();
+    learner.frames(8);
+    let is_in_view = |learner: &TestApp| {
+        learner.place("Select Board 1's broker: *").top() > learner.place("Map").bottom()
+    };
+    assert!(!is_in_view(&learner));
+    learner.click("Only the temperature");
+    learner.frames(4);
+    learner.expect(&["From Sensor to Board 1's broker"]);
+    assert!(is_in_view(&learner));
+}
+
+#[test]
 fn the_other_possibility_is_below_the_first_run() {
     let mut learner = TestApp::playing("lower-qos", PHONE);
     learner.click_all(&["Next"]);
@@ -148,7 +164,7 @@ fn no_built_in_goal_needs_toml() {
 #[test]
 fn the_dual_board_is_compared_without_a_command() {
     let mut learner = TestApp::playing("dual-board", PHONE);
-    learner.click_all(&["Menu", "Why does it restore?"]);
+    learner.click_all(&["Menu", "What restores the state?"]);
     learner.expect(&[
         "Nothing was restarted yet",
         "The smallest change that loses a state: no program sets the retain flag.",

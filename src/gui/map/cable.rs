@@ -162,10 +162,19 @@ impl CableCard {
         if is_held && state == CableState::Whole && is_connected {
             texts = ["Holds packets", "Holds"].map(str::to_owned).to_vec();
         }
+        let name = match &cable.dialer {
+            // Nobody has chosen the id of this cable.
+            Some(balancer @ Endpoint::Balancer(_)) => {
+                let ends =
+                    [balancer, &cable.target].map(|end| names::endpoint(&snapshot.system, end));
+                ends.join(" to ")
+            }
+            _ => names::part(&snapshot.system, cable.name.as_str()),
+        };
         Self {
             id: cable.name.clone(),
             opposite: None,
-            name: names::part(&snapshot.system, cable.name.as_str()),
+            name,
             file: file.filter(|file| !file.is_empty()).map(str::to_owned),
             is_cut: state != CableState::Whole,
             works: state == CableState::Whole && is_connected,
@@ -323,6 +332,11 @@ impl CableCard {
             egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), mend.size(canvas.ui));
         let button =
             if self.is_cut { mend } else { Button::new("Cut").icon(Icon::Scissors).sized(sizes) };
+        room.max.x = place.left() - space::XS;
+        // The Tab key follows the order of these calls.
+        if canvas.has_buttons && !self.rules.is_empty() {
+            room.max.x -= self.show_slow_motion(canvas, room);
+        }
         let id = canvas.id(&Selection::Cable(self.id.clone())).with("cut");
         let response = button
             .of(&format!("cable {}", self.name))
@@ -331,10 +345,6 @@ impl CableCard {
         // Both have the same place, so the second click of a double click does nothing.
         if response.clicked() && !response.double_clicked() {
             cut_or_mend(canvas.snapshot, &self.id, canvas.outbox);
-        }
-        room.max.x = place.left() - space::XS;
-        if canvas.has_buttons && !self.rules.is_empty() {
-            room.max.x -= self.show_slow_motion(canvas, room);
         }
         let kind = if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
         if self.is_one_line(canvas.look) && *level == Level::Good {

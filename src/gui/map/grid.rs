@@ -81,6 +81,11 @@ impl Grid {
         self.boards.extend(cell.map(|cell| (id.to_owned(), cell)));
     }
 
+    /// How many cells two boards are apart; none unless both have a cell.
+    pub(super) fn distance(&self, [one, other]: [&str; 2]) -> Option<usize> {
+        Some(self.boards.get(one)?.distance(*self.boards.get(other)?))
+    }
+
     /// Gives a new cable a cell near its boards that `has_room` for it.
     pub(super) fn add_cable(&mut self, id: &str, ends: [&str; 2], has_room: impl Fn(Cell) -> bool) {
         let ends =

@@ -195,10 +195,14 @@ fn follow(grid: &mut Grid, cards: &Cards, conditions: Conditions, old: Option<&S
             });
         }
     }
-    for cable in &cards.cables {
+    let ends = |cable: &CableCard| {
+        [cable.from, cable.to.unwrap_or(cable.from)].map(|end| cards.boards[end].id.as_str())
+    };
+    // The cell between two neighbours belongs to their own cable, so short cables choose first.
+    let mut cables: Vec<_> = cards.cables.iter().collect();
+    cables.sort_by_key(|cable| grid.distance(ends(cable)));
+    for cable in cables {
         if !grid.cables.contains_key(cable.id.as_str()) {
-            let ends = [cable.from, cable.to.unwrap_or(cable.from)]
-                .map(|end| cards.boards[end].id.as_str());
             let taken = grid.cables.clone();
             let needed = |cell: Cell, look: Look| {
                 let above =
@@ -206,7 +210,7 @@ fn follow(grid: &mut Grid, cards: &Cards, conditions: Conditions, old: Option<&S
                 above.map(|own| own.height(look, width) + space::S).sum::<f32>()
                     + cable.height(look, width)
             };
-            grid.add_cable(cable.id.as_str(), ends, |cell| {
+            grid.add_cable(cable.id.as_str(), ends(cable), |cell| {
                 has_room(cell, &|look| needed(cell, look))
             });
         }

@@ -51,8 +51,7 @@ use super::widgets::theme;
 use super::widgets::tokens::{radius, space};
 use super::widgets::truth::Accuracies;
 use crate::cable::CableCommand;
-use crate::run::story::Scene;
-use crate::run::story::Tone;
+use crate::run::story::{Place, Scene, Tone};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::system::{CableName, HostName, NodeName};
@@ -128,6 +127,8 @@ pub(crate) struct Map {
     pub unplaced: Option<Callout>,
     /// The id of a part that is scrolled into view in the next frame.
     pub scrolls_to: Option<String>,
+    /// The place of the scene that played in the last frame.
+    scene_place: Option<Place>,
     held: Held,
     pub is_of_lesson: bool,
     /// Whether the user can add bridges.
@@ -214,8 +215,9 @@ impl Map {
         let height = height - cluster::height(ui, snapshot);
         cluster::show(ui, snapshot, outbox);
         let view = ui.available_size();
-        let area =
-            ScrollArea::vertical().id_salt("map").auto_shrink(false).min_scrolled_height(0.0);
+        // egui saves the position, and a browser has one storage for all systems.
+        let area = ScrollArea::vertical().id_salt(("map", &snapshot.system.name));
+        let area = area.auto_shrink(false).min_scrolled_height(0.0);
         let shown = area.show(ui, |ui| {
             let (id, all) = ui.allocate_space(vec2(view.x, height.max(view.y - 1.0)));
             // A lesson gets no more boards, so it can stand in the middle.
@@ -229,9 +231,12 @@ impl Map {
             if let Some(new) = places.boards.get(before).filter(|_| before > 0) {
                 ui.scroll_to_rect(new.expand(space::S), None);
             }
-            if let Some(place) =
-                self.scrolls_to.take().and_then(|id| callout::find(&cards, &places, &id))
-            {
+            let wanted = self
+                .scrolls_to
+                .take()
+                .map_or_else(|| self.new_scene_parts(snapshot), |id| vec![id]);
+            let wanted = wanted.iter().filter_map(|id| callout::find(&cards, &places, id));
+            if let Some(place) = wanted.reduce(Rect::union) {
                 ui.scroll_to_rect(place.expand(space::S), None);
             }
             let mut canvas = Canvas {
@@ -261,6 +266,22 @@ impl Map {
             canvas.request
         });
         shown.inner
+    }
+
+    /// The ids of the parts that a lesson's scene is about, in the first frame of that scene.
+    fn new_scene_parts(&mut self, snapshot: &Snapshot) -> Vec<String> {
+        let playing = self.scenes.iter().find(|(_, done)| done.is_some());
+        let place = playing.map(|(scene, _)| scene.caption.place.clone());
+        let is_new = std::mem::replace(&mut self.scene_place, place.clone()) != place;
+        match place.filter(|_| is_new) {
+            Some(Place::Way(name, ..)) => {
+                let cable = snapshot.cables.iter().filter(|cable| cable.name == name);
+                let ends = cable.flat_map(|cable| cable.dialer.iter().chain([&cable.target]));
+                ends.map(|end| end.name().to_owned()).collect()
+            }
+            Some(Place::At(id)) => vec![id],
+            None => Vec::new(),
+        }
     }
 
     /// Carries out a request about packets and cables. Returns any other one.

@@ -459,7 +459,7 @@ impl NodeCard {
                 );
                 if is_target
                     && response
-                        .on_hover_text(format!("Received {}. Click to see its way.", texts[0]))
+                        .on_hover_text(format!("Received {}. Click to see its path.", texts[0]))
                         .clicked()
                 {
                     canvas.followed = Some(CableName::new(self.id.as_str()));

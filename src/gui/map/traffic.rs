@@ -535,7 +535,7 @@ fn hop_label(event: &PacketEvent) -> Option<String> {
     Some(format!("{}, {}", message_text(event.topic()?, &publish.payload), publish.qos))
 }
 
-/// "garden/door open reached Ben, QoS 2".
+/// `garden/door "open" reached Ben with QoS 2`.
 fn hop_text(snapshot: &Snapshot, event: &PacketEvent) -> String {
     let (Some(publish), Some(topic)) = (event.message(), event.topic()) else {
         return String::new();
@@ -545,7 +545,9 @@ fn hop_text(snapshot: &Snapshot, event: &PacketEvent) -> String {
         Some(board) => names::part(&snapshot.system, board.as_str()),
         None => names::endpoint(&snapshot.system, event.receiver()),
     };
-    format!("{} reached {receiver}, {}", message_text(topic, &publish.payload), publish.qos)
+    let payload = payload_text(&publish.payload);
+    let payload = if payload.is_empty() { payload } else { format!(" \"{payload}\"") };
+    format!("{topic}{payload} reached {receiver} with {}", publish.qos)
 }
 
 /// The entry of the last click on a sensor, or of the last message; none if its packets are not known any more.

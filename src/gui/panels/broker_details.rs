@@ -115,7 +115,8 @@ fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
     let state = if session.connected { "connected" } else { "not connected" };
     let level = if session.connected { Level::Good } else { Level::Warn };
     let waits_for = session.waits_for.iter();
-    let waits_for = waits_for.map(|subscriber| format!(", waits for the queue of {subscriber}"));
+    let waits_for =
+        waits_for.map(|subscriber| format!(", paused until the queue of {subscriber} has room"));
     let queued = queued_text(session.queued);
     let text = format!(
         "{}: {state}{queued}{}",

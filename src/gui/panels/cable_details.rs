@@ -81,8 +81,10 @@ pub(super) fn show_bridge(
     }
     show_end_states(ui, palette, snapshot, host, bridge);
     let (sent, received) = bridge.crossed;
-    let blocked_by =
-        bridge.waits_for.iter().map(|subscriber| format!(" · waits for the queue of {subscriber}"));
+    let blocked_by = bridge
+        .waits_for
+        .iter()
+        .map(|subscriber| format!(" · paused until the queue of {subscriber} has room"));
     let blocked_by: String = blocked_by.collect();
     let text =
         format!("{sent} out · {received} in · {} queued{blocked_by}", snapshot.waiting_at(bridge));
@@ -118,7 +120,7 @@ pub(crate) fn faults(
         CableState::Silent => (Level::Bad, "cut silently"),
     };
     let is_public = cable.is_some_and(|cable| cable.dialer.is_none());
-    let cable_text = if is_public { "Cable of other clients" } else { "Cable" };
+    let cable_text = if is_public { "Cable for clients from outside" } else { "Cable" };
     controls::status(ui, level, &format!("{cable_text} {text}"));
     let faults = cable.map_or(&[][..], |cable| &cable.faults);
     let held = cable.map_or(&[][..], |cable| &cable.held);

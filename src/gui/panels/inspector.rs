@@ -184,7 +184,10 @@ fn content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 
 fn broker_part(ui: &mut Ui, board: &HostView, broker: &BrokerView) {
     controls::part_state(ui, board.power, &broker.run);
-    controls::remark(ui, format!("Port {} on 127.0.0.1, engine: {}", broker.port, broker.engine));
+    controls::remark(
+        ui,
+        format!("Port {} on 127.0.0.1, broker software: {}", broker.port, broker.engine),
+    );
     if let Some(text) = holdings_text(board.power, broker) {
         controls::remark(ui, text);
     }
@@ -227,7 +230,7 @@ fn waiting_text(session: &SessionView) -> String {
     let queued = queued_text(session.queued);
     match &session.waits_for {
         None => queued,
-        Some(subscriber) => format!("{queued}, waits for the queue of {subscriber}"),
+        Some(subscriber) => format!("{queued}, paused until the queue of {subscriber} has room"),
     }
 }
 

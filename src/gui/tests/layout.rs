@@ -207,7 +207,7 @@ fn all_dialogs_and_menus() {
         &["Save as…"],
         &["Save as…", "TLS, my certificates"],
         &["Real machines…"],
-        &["Why does it restore?"],
+        &["What restores the state?"],
         &["Help and keys"],
         &["What if"],
         &["Save run"],

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use egui::Rect;
 
 use super::*;
+use crate::edit::Template;
+use crate::folder::Folder;
 use crate::gui::fixtures::MemoryStorage;
 use crate::world::sim::World;
 use crate::world::snapshot::SessionView;
@@ -59,6 +61,38 @@ fn a_ring_is_built_with_the_mouse_and_nothing_moves() {
             ((Greater, Equal), (Equal, Greater), (Less, Equal), (Equal, Less));
         assert_eq!(steps, [right, right, down, left, left, up], "{all:?}");
     }
+}
+
+#[test]
+fn on_a_phone_the_bridge_between_neighbours_has_the_place_between_them() {
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    folder.add_board(Template::Sensors, "Garden").expect("a board");
+    folder.add_bridge("board1", "garden", None).expect("a bridge");
+    let app = TestApp::playing_files(folder, PHONE, None);
+    let parts = ["Board 1", "bridge_to_broker1", "Board 2", "board1_to_garden", "Garden"];
+    let all = corners(&app, &parts);
+    assert!(parts.map(|part| all[part].top()).is_sorted(), "{all:?}");
+}
+
+#[test]
+fn a_new_board_has_names_of_its_own() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    app.choose("Add board");
+    app.click("Sensor board");
+    app.expect(&["Added Board 3.", "Select Board 3 sensors"]);
+    assert!(app.painted().contains(&"Sensor 7"), "{:?}", app.painted());
+    add_board(&mut app, "Теплица");
+    app.expect(&["Select Теплица sensors"]);
+}
+
+#[test]
+fn with_a_plus_a_laptop_shows_all_tiles() {
+    let mut app = TestApp::playing("dual-board", LAPTOP);
+    app.press(Key::F5);
+    app.harness.set_size(LAPTOP / 1.5);
+    app.frames(4);
+    let (display, time) = (app.place("Select Global display: *"), app.place("Time of the run"));
+    assert!(app.find("Map").is_some() && display.bottom() < time.top(), "{display} {time}");
 }
 
 #[test]

@@ -32,6 +32,21 @@ fn errors_are_shown_until_they_are_dismissed() {
 }
 
 #[test]
+fn what_was_not_possible_is_shown_until_the_next_action() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    for _ in 0..2 {
+        app.press(Key::R);
+        app.frames(20);
+        app.expect(&["Not possible:"]);
+    }
+    app.choose("Arrange the map");
+    assert!(app.shows_part("Arranged the map.") && !app.shows_part("Not possible:"));
+    app.press(Key::R);
+    app.click("Dismiss Not possible");
+    assert!(!app.shows_part("Not possible:"));
+}
+
+#[test]
 fn hints_go_away_when_they_are_followed() {
     let mut snapshot = fixtures::dual_board();
     for name in ["card1_monitor", "card2_monitor"] {

@@ -268,6 +268,21 @@ fn each_program_has_a_window_until_f9_closes_them() {
 }
 
 #[test]
+fn a_plus_closes_the_other_windows_only_while_they_have_no_room() {
+    let title = "Board 2 - Global display";
+    for (size, has_room) in [(LAPTOP, false), (DESKTOP, true)] {
+        let mut app = TestApp::on(Screen::plain(size), &fixtures::dual_board());
+        assert!(app.shows(title), "{size}");
+        app.set_screen(Screen { size, ..Screen::plain(size / 1.5) });
+        app.press(Key::F5);
+        assert_eq!(app.shows(title), has_room, "{size}");
+        app.set_screen(Screen::plain(size));
+        app.press(Key::F5);
+        assert!(app.shows(title), "{size}");
+    }
+}
+
+#[test]
 fn where_windows_cannot_be_placed_the_lab_starts_alone_and_says_so() {
     let (title, note) = ("Board 2 - Global display", "F9 opens them anyway");
     let app = TestApp::on(Screen::plain(DESKTOP), &fixtures::dual_board());

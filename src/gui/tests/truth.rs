@@ -184,7 +184,7 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
     app.click("Hold this packet");
     wait(&mut app, 3);
     app.expect(&[
-        "PUBLISH sensors/card1 \"KO: 2\", QoS 2",
+        "PUBLISH sensors/card1 \"sensor 2 KO\", QoS 2",
         "\"sensor_2\": false",
         "It is held until you release it.",
     ]);
@@ -273,9 +273,9 @@ fn the_timeline_shows_the_gap_explains_a_mark_and_goes_back() {
     app.target("Timeline of Bridge *").click_accesskit();
     app.frames(2);
     app.expect(&[
-        "cable cut",
+        "its cable is cut",
         "A persistent session queues messages",
-        "sensors/card1 \"KO: 2\": queued at Board 1's broker",
+        "sensors/card1 \"sensor 2 KO\": queued at Board 1's broker",
     ]);
     app.click("Show its packets");
     app.expect(&["Close details"]);
@@ -312,7 +312,7 @@ fn why_says_that_retained_messages_and_the_session_each_suffice() {
     app.click("Why?");
     app.expect(&[
         "came from the queue of its session",
-        "Retained messages and persistent sessions each suffice here.",
+        "Retained messages and persistent sessions can each restore the state alone.",
     ]);
 }
 

@@ -394,14 +394,18 @@ mod tests {
         let cable = CableName::new("up");
         let slow = CableCommand::Set(Fault::both(Delay { ms: 5, ..Delay::default() }));
         for (command, expected, level) in [
-            (CableCommand::cut(), "up: cable cut; both ends notice", Level::Bad),
+            (
+                CableCommand::cut(),
+                "up: its cable is cut, and both ends notice that at once",
+                Level::Bad,
+            ),
             (
                 CableCommand::cut_silently(),
-                "up: cable cut silently; neither end notices",
+                "up: its cable is cut silently, so neither end notices",
                 Level::Bad,
             ),
             (slow, "up: cable set to delay packets by 5 ms", Level::Bad),
-            (CableCommand::Mend, "up: cable mended", Level::Good),
+            (CableCommand::Mend, "up: its cable is mended", Level::Good),
         ] {
             check(&Event::Cable { cable: cable.clone(), command }, expected, level);
         }

@@ -1,6 +1,7 @@
 //! The findings of the linter, as texts in the colour of their severity.
 
-use egui::{Color32, Label, RichText, Ui};
+use egui::text::LayoutJob;
+use egui::{Color32, Label, TextFormat, Ui};
 use lucide_icons::Icon;
 
 use super::button::Button;
@@ -32,8 +33,19 @@ pub(crate) fn show_findings<'a>(ui: &mut Ui, findings: impl Iterator<Item = &'a 
     for finding in findings {
         let line = finding.line.map_or_else(String::new, |line| format!(":{line}"));
         let text = format!("{}{line} {}", finding.file, finding_text(finding));
-        ui.add(Label::new(RichText::new(text).color(colour(palette, finding.severity))).wrap());
+        ui.add(Label::new(with_code(ui, &text, colour(palette, finding.severity))).wrap());
     }
+}
+
+/// A message in which the parts in backticks have the font of code instead.
+pub(crate) fn with_code(ui: &Ui, text: &str, colour: Color32) -> LayoutJob {
+    let (sizes, mut job) = (theme::sizes(ui), LayoutJob::default());
+    for (piece, is_code) in text.split('`').zip([false, true].into_iter().cycle()) {
+        let font = if is_code { sizes.code_font() } else { sizes.font() };
+        let background = if is_code { theme::palette(ui).button } else { Color32::TRANSPARENT };
+        job.append(piece, 0.0, TextFormat { background, ..TextFormat::simple(font, colour) });
+    }
+    job
 }
 
 /// Shows a finding with the button that applies its fix. Returns whether that was clicked.
@@ -49,7 +61,7 @@ pub(crate) fn show_with_fix(ui: &mut Ui, finding: &Finding) -> bool {
 pub(crate) fn show_mistake(ui: &mut Ui, snapshot: &Snapshot, mistake: &Diagnosis) {
     controls::status(ui, Level::Warn, &mistake_text(snapshot, mistake));
     if let Some(fix) = mistake.fix {
-        ui.add(Label::new(format!("Fix: {fix}.")).wrap());
+        ui.add(Label::new(with_code(ui, &format!("Fix: {fix}."), theme::palette(ui).text)).wrap());
     }
 }
 

@@ -106,7 +106,9 @@ impl Outbox {
         match self.commands.send_timeout(Command::Quit, QUIT_TIMEOUT) {
             Ok(()) => {}
             Err(SendTimeoutError::Timeout(_)) => {
-                tracing::error!("the world took no command for 5 s, so it was not told to end");
+                tracing::error!(
+                    "the system accepted no command for 5 s, so it could not be stopped"
+                );
             }
             Err(SendTimeoutError::Disconnected(_)) => {
                 tracing::debug!("the world has ended already");

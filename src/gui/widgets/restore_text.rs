@@ -104,7 +104,7 @@ impl Restore {
             ),
             (
                 has(|own| *own == Source::Session),
-                "a persistent session queues the messages that come while its client is offline",
+                "a persistent session queues the messages that arrive while its client is offline",
             ),
             (
                 has(|own| *own == Source::Default),

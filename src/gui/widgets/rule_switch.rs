@@ -31,7 +31,7 @@ impl Switch {
     }
 
     fn width(self, sizes: Sizes) -> f32 {
-        (sizes.code_width(self.word().len()) + radius::S).ceil().max(sizes.target)
+        (sizes.code_width(self.word().len()) + space::S).ceil().max(sizes.target)
     }
 
     /// The rule after the click.

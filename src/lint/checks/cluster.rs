@@ -24,12 +24,17 @@ fn find(system: &System, found: &mut Findings) {
         };
         let others = &nodes[..at];
         if let Some((other, _)) = others.iter().find(|(_, other)| other.node == cluster.node) {
-            let what = format!("the node of {} has the same name: {}", other.file, cluster.node);
+            let what =
+                format!("the cluster node in {} has the same name: {}", other.file, cluster.node);
             add("cluster_node", what, "give each node its own `cluster_node`");
         }
         if let Some((other, _)) = others.first().filter(|(_, other)| other.secret != cluster.secret)
         {
-            let what = format!("the node of {} has another secret", other.file);
+            let what = format!(
+                "the cluster node in {} has a different `cluster_secret`, so the two nodes ignore \
+                 each other",
+                other.file
+            );
             add("cluster_secret", what, "write the same `cluster_secret` in all files");
         }
     }
@@ -59,8 +64,13 @@ mod tests {
         check(
             one,
             "cluster_secret s\ncluster_node a\n",
-            &["b.conf:2 error: the node of a.conf has the same name: a"],
+            &["b.conf:2 error: the cluster node in a.conf has the same name: a"],
         );
-        check(one, "cluster_node b\n", &["b.conf:1 error: the node of a.conf has another secret"]);
+        check(
+            one,
+            "cluster_node b\n",
+            &["b.conf:1 error: the cluster node in a.conf has a different \
+             `cluster_secret`, so the two nodes ignore each other"],
+        );
     }
 }

@@ -39,9 +39,10 @@ fn find(system: &System, found: &mut Findings) {
             continue;
         }
         let filter = link.settings.rules[at].remote_filter();
+        let most = system.remote_limits(link).map_or(QoS::ExactlyOnce, |limits| limits.max_qos);
         let (why, fix) = if is_out && filter.levels().next() == Some("$SYS") {
             (
-                format!("`{filter}` belongs to the broker"),
+                format!("only the broker itself may publish on `{filter}`"),
                 "give the rule another remote prefix: `topic # out 0 $SYS/ boards/here/`"
                     .to_owned(),
             )
@@ -56,9 +57,9 @@ fn find(system: &System, found: &mut Findings) {
             (
                 why.clone(),
                 format!(
-                    "at the remote broker, let {who} {} `{filter}` with {}",
+                    "at the remote broker, let {who} {} `{filter}`{}",
                     if is_out { "write" } else { "read" },
-                    hop.qos
+                    if hop.qos > most { format!(" with {}", hop.qos) } else { String::new() }
                 ),
             )
         };
@@ -67,7 +68,6 @@ fn find(system: &System, found: &mut Findings) {
             if is_out { "sends" } else { "asks for" }
         );
         found.add(Severity::Warning, link.rule_at(at), what, fix);
-        let most = system.remote_limits(link).map_or(QoS::ExactlyOnce, |limits| limits.max_qos);
         if hop.qos > most {
             found.propose([Change::qos(link, at, most)]);
         }
@@ -84,8 +84,8 @@ mod tests {
         let check = |rule: &str, expected: Option<&str>| {
             let what = expected.map(|filter| {
                 format!(
-                    "a.conf:3 warning: the remote broker refuses what this rule sends: `{filter}` \
-                     belongs to the broker"
+                    "a.conf:3 warning: the remote broker refuses what this rule sends: only the broker itself may \
+                     publish on `{filter}`"
                 )
             });
             expect_bridge(&CHECK, &format!("topic {rule}"), what);

@@ -10,12 +10,11 @@ use crate::mqtt::Direction;
 pub(super) static CHECK: Check = Check {
     id: "echo",
     about: "a bridge that receives its own messages back",
-    why: "With `try_private true` a bridge tells the remote broker that it is a bridge, by the bridge \
-          bit of MQTT 3.1.1 or by MQTT 5's no-local, and does not get back what it published. With \
-          `try_private false` it is an ordinary client: it subscribes to what it publishes, so \
-          every message that goes out comes in again. It does not go out a second time, but every \
-          subscriber here gets it twice, and the second copy may replace a newer state by an old \
-          one.",
+    why: "With `try_private true` a bridge tells the remote broker that it is a bridge, by the bridge bit of MQTT \
+         3.1.1 or by MQTT 5's no-local, and does not get back what it published. With `try_private false` it is an \
+         ordinary client: it subscribes to what it publishes, so every message that goes out comes in again. The \
+         bridge does not forward it a second time, but every subscriber of this broker gets it twice, and the \
+         second copy may replace a newer state by an old one.",
     find,
 };
 
@@ -38,7 +37,7 @@ fn find(system: &System, found: &mut Findings) {
         let rule = if out.rule == back.rule {
             "the rule is `both`".to_owned()
         } else {
-            format!("line {} brings them in", link.rule_at(back.rule).1)
+            format!("the rule in line {} subscribes to them", link.rule_at(back.rule).1)
         };
         let what = format!(
             "messages that this rule sends come back as an echo, for example `{}`: {cause}, and {rule}",
@@ -48,7 +47,7 @@ fn find(system: &System, found: &mut Findings) {
             Severity::Warning,
             link.rule_at(out.rule),
             what,
-            "let each topic go in one direction only",
+            "forward each topic in one direction only",
         );
         if link.service().is_none() {
             found.propose([Change::Bridge(link.number, "try_private true", |bridge| {
@@ -77,7 +76,7 @@ mod tests {
         check(
             "topic # out 2 \"\" far/\ntopic far/y in 2\ntry_private false",
             &["a.conf:3 warning: messages that this rule sends come back as an echo, for example \
-               `far/y`: `try_private` is false, and line 4 brings them in"],
+               `far/y`: `try_private` is false, and the rule in line 4 subscribes to them"],
         );
         check("topic a out 2\ntopic b in 2\ntry_private false", &[]);
     }

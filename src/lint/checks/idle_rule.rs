@@ -47,12 +47,12 @@ fn find(system: &System, found: &mut Findings) {
         let elsewhere = published().any(|walk| filter.matches(&walk.topic));
         let (severity, what, fix) = if elsewhere {
             let what = format!(
-                "`{filter}` matches nothing that is published on the side from which this rule forwards"
+                "no program publishes a topic that matches `{filter}` at the broker from which this rule forwards"
             );
             let fix = "change the direction of the rule: `in` brings messages into this broker";
             (Severity::Warning, what, fix.to_owned())
         } else if let Some(topic) = similar {
-            let what = format!("{what}, but one publishes to `{topic}`");
+            let what = format!("{what}, but a program publishes on `{topic}`");
             (Severity::Warning, what, format!("did you mean `{topic}`?"))
         } else {
             let fix = "remove the rule, unless clients from outside publish there";
@@ -93,14 +93,14 @@ mod tests {
         check(
             "sensors/card1 out 2",
             &[
-                "b.conf:4 warning: `sensors/card1` matches nothing that is published on the side from which this \
-                 rule forwards",
+                "b.conf:4 warning: no program publishes a topic that matches `sensors/card1` at the broker from \
+                 which this rule forwards",
             ],
         );
         check(
             "sensor/card1 in 2",
             &["b.conf:4 warning: no program of the scenario publishes anything that \
-               `sensor/card1` matches, but one publishes to `sensors/card1`"],
+               `sensor/card1` matches, but a program publishes on `sensors/card1`"],
         );
         check(
             "alarms/# out 2",

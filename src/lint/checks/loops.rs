@@ -71,6 +71,10 @@ fn find(system: &System, found: &mut Findings) {
         if !bridges.is_subset(&named) {
             named.extend(bridges);
             add(found, &walks.names, &links, &round, both_ways);
+            // Its address is wrong, and no simulation can tell the right one.
+            if leads_to_itself(&round) {
+                continue;
+            }
             for hop in round.iter().rev().take(if is_single { 3 } else { 1 }) {
                 let link = &links[hop.link];
                 found.propose([if both_ways {
@@ -114,19 +118,35 @@ fn add(
         "circulates forever".to_owned()
     } else {
         format!(
-            "comes back as `{returned}`, and gets longer in each round until it is too long for a topic"
+            "comes back as `{returned}`, and its topic gets longer in each round until the topic is too long"
         )
     };
     let other_way =
-        if both_ways { ", and another message circulates in the opposite direction" } else { "" };
-    let what = format!("`{topic}` {what}: {path}. This rule closes the loop{other_way}");
-    let fix =
-        "remove one bridge of the loop, or use a different prefix for the topics of each broker";
+        if both_ways { "; messages also circulate in the opposite direction" } else { "" };
+    let what = format!(
+        "a message on a topic such as `{topic}` {what}: {path}. The rule in this line closes the \
+         loop{other_way}"
+    );
+    let fix = match (leads_to_itself(round), links[last.link].conf.container()) {
+        (true, Some(_)) => {
+            "the bridge connects to its own broker, because `localhost` in a container is that container: write the \
+             name of the other service in `address`"
+        }
+        (true, None) => "the bridge connects to its own broker: correct its `address`",
+        (false, _) => {
+            "remove one bridge of the loop, or use a different prefix for the topics of each broker"
+        }
+    };
     found.add(Severity::Error, links[last.link].rule_at(last.rule), what, fix);
 }
 
-/// The bridges between brokers that earlier bridges have joined already.
+fn leads_to_itself(round: &[&Hop]) -> bool {
+    round.iter().all(|hop| hop.from == hop.to)
+}
+
+/// The bridges between two brokers that earlier bridges have joined already.
 fn spare_bridges<'a>(hops: impl Iterator<Item = &'a Hop>) -> Vec<usize> {
+    let hops = hops.filter(|hop| hop.from != hop.to);
     let mut joined = BTreeMap::new();
     let bridges: BTreeMap<_, _> = hops.map(|hop| (hop.link, [hop.from, hop.to])).collect();
     let spare = bridges.into_iter().filter(|(_, ends)| {
@@ -165,17 +185,20 @@ mod tests {
         let (ab, bc, ca) = (bridge("ab", 2, rule), bridge("bc", 3, rule), bridge("ca", 1, rule));
         check(
             &[&ab, &bc, &ca],
-            &["c.conf:4 error: `x` circulates forever: a -> b (a.conf:4, bridge ab, out) -> c \
-               (b.conf:4, bridge bc, out) -> a (c.conf:4, bridge ca, out). This rule closes the \
-               loop, and another message circulates in the opposite direction"],
+            &[
+                "c.conf:4 error: a message on a topic such as `x` circulates forever: a -> b (a.conf:4, bridge ab, out) -> c (b.conf:4, bridge bc, \
+                 out) -> a (c.conf:4, bridge ca, out). The rule in this line closes the loop; messages also \
+                 circulate in the opposite direction",
+            ],
         );
         // Every topic goes in one direction only.
         let out = |name, port| bridge(name, port, "topic # out 2");
         check(
             &[&out("ab", 2), &out("bc", 3), &out("ca", 1)],
-            &["c.conf:4 error: `x` circulates forever: a -> b (a.conf:4, bridge ab, out) -> c \
-               (b.conf:4, bridge bc, out) -> a (c.conf:4, bridge ca, out). This rule closes the \
-               loop"],
+            &[
+                "c.conf:4 error: a message on a topic such as `x` circulates forever: a -> b (a.conf:4, bridge ab, out) -> c \
+               (b.conf:4, bridge bc, out) -> a (c.conf:4, bridge ca, out). The rule in this line closes the loop",
+            ],
         );
         check(&[&out("ab", 2), &out("bc", 3), &bridge("ca", 1, "topic # in 2")], &[]);
         // A chain has no loop.
@@ -190,9 +213,10 @@ mod tests {
         check(&[&ab, &bc, &out("ca", 1, "b/+")], &[]);
         check(
             &[&ab, &bc, &out("ca", 1, "a/+")],
-            &["c.conf:4 error: `a/b` circulates forever: a -> b (a.conf:4, bridge ab, out) -> c \
-               (b.conf:4, bridge bc, out) -> a (c.conf:4, bridge ca, out). This rule closes the \
-               loop"],
+            &[
+                "c.conf:4 error: a message on a topic such as `a/b` circulates forever: a -> b (a.conf:4, bridge ab, out) -> c \
+               (b.conf:4, bridge bc, out) -> a (c.conf:4, bridge ca, out). The rule in this line closes the loop",
+            ],
         );
     }
 
@@ -201,20 +225,20 @@ mod tests {
         let rule = "topic t/# both 1";
         let (out, back) = (bridge("one", 2, rule), bridge("two", 1, rule));
         check(&[&out, ""], &[]);
-        let message = "`t/x` circulates forever: a -> b (a.conf:4, bridge one, out) -> a (";
+        let message = "a message on a topic such as `t/x` circulates forever: a -> b (a.conf:4, bridge one, out) -> a (";
         check(
             &[&out, &back],
             &[&format!(
-                "b.conf:4 error: {message}b.conf:4, bridge two, out). This rule closes the loop, \
-                 and another message circulates in the opposite direction"
+                "b.conf:4 error: {message}b.conf:4, bridge two, out). The rule in this line closes the loop; \
+                 messages also circulate in the opposite direction"
             )],
         );
         let twice = format!("{out}{}", bridge("more", 2, rule));
         check(
             &[&twice, ""],
             &[&format!(
-                "a.conf:7 error: {message}a.conf:7, bridge more, in). This rule closes the loop, \
-                 and another message circulates in the opposite direction"
+                "a.conf:7 error: {message}a.conf:7, bridge more, in). The rule in this line closes the loop; \
+                 messages also circulate in the opposite direction"
             )],
         );
         // One bridge sends the topic, the other brings it back.
@@ -222,8 +246,10 @@ mod tests {
             format!("{}{}", bridge("one", 2, "topic a out 1"), bridge("two", 2, "topic + in 1"));
         check(
             &[&both, ""],
-            &["a.conf:7 error: `a` circulates forever: a -> b (a.conf:4, bridge one, out) -> a \
-               (a.conf:7, bridge two, in). This rule closes the loop"],
+            &[
+                "a.conf:7 error: a message on a topic such as `a` circulates forever: a -> b (a.conf:4, bridge one, out) -> a \
+               (a.conf:7, bridge two, in). The rule in this line closes the loop",
+            ],
         );
         // An echo comes back once, and is not sent again.
         check(&[&bridge("one", 2, "topic # both 2\ntry_private false"), ""], &[]);
@@ -233,8 +259,10 @@ mod tests {
     fn a_bridge_to_its_own_broker() {
         check(
             &[&bridge("me", 1, "topic # out 0")],
-            &["a.conf:4 error: `x` circulates forever: a -> a (a.conf:4, bridge me, out). This \
-               rule closes the loop"],
+            &[
+                "a.conf:4 error: a message on a topic such as `x` circulates forever: a -> a (a.conf:4, bridge me, out). The rule in this line \
+                 closes the loop",
+            ],
         );
         check(&[&bridge("me", 1, "topic a/# out 0 \"\" b/")], &[]);
     }
@@ -244,15 +272,20 @@ mod tests {
         let there = bridge("there", 2, "topic # out 0 \"\" a/");
         let (same, other) = ("topic # out 0 a/ \"\"", "topic # out 0 b/ \"\"");
         let message = "circulates forever: a -> b (a.conf:4, bridge there, out) -> a (b.conf:4, \
-                       bridge back, out). This rule closes the loop";
-        check(&[&there, &bridge("back", 1, same)], &[&format!("b.conf:4 error: `x` {message}")]);
+                       bridge back, out). The rule in this line closes the loop";
+        check(
+            &[&there, &bridge("back", 1, same)],
+            &[&format!("b.conf:4 error: a message on a topic such as `x` {message}")],
+        );
         check(&[&there, &bridge("back", 1, other)], &[]);
         // The topic gets one more prefix in each round.
         check(
             &[&there, &bridge("back", 1, "topic # out 0")],
-            &["b.conf:4 error: `x` comes back as `a/x`, and gets longer in each round until \
-               it is too long for a topic: a -> b (a.conf:4, bridge there, out) -> a \
-               (b.conf:4, bridge back, out). This rule closes the loop"],
+            &[
+                "b.conf:4 error: a message on a topic such as `x` comes back as `a/x`, and its topic gets longer in each round until \
+               the topic is too long: a -> b (a.conf:4, bridge there, out) -> a \
+               (b.conf:4, bridge back, out). The rule in this line closes the loop",
+            ],
         );
         // The longer topic does not match the first rule.
         let narrow = bridge("there", 2, "topic + out 0 \"\" a/");
@@ -263,15 +296,17 @@ mod tests {
         // `a` matches `a/#`, and has no prefix to lose.
         check(
             &[&shorter("#"), &bridge("back", 1, "topic # out 0")],
-            &[&format!("b.conf:4 error: `a` {message}")],
+            &[&format!("b.conf:4 error: a message on a topic such as `a` {message}")],
         );
         // The topic is the same again after two rounds.
         let swap = bridge("swap", 1, "topic # out 0 a/ b/\ntopic # out 0 b/ a/");
         check(
             &[&bridge("there", 2, "topic # out 0"), &swap],
-            &["b.conf:5 error: `a/x` circulates forever: a -> b (a.conf:4, bridge there, \
+            &[
+                "b.conf:5 error: a message on a topic such as `a/x` circulates forever: a -> b (a.conf:4, bridge there, \
                out) -> a (b.conf:4, bridge swap, out) -> b (a.conf:4, bridge there, out) -> \
-               a (b.conf:5, bridge swap, out). This rule closes the loop"],
+               a (b.conf:5, bridge swap, out). The rule in this line closes the loop",
+            ],
         );
     }
 
@@ -284,8 +319,10 @@ mod tests {
         let wider = bridge("out", 2, "topic a/# out 0");
         check(
             &[&format!("{wider}{}", bridge("in", 2, back)), ""],
-            &["a.conf:8 error: `a/x/x` circulates forever: a -> b (a.conf:4, bridge out, \
-               out) -> a (a.conf:8, bridge in, in). This rule closes the loop"],
+            &[
+                "a.conf:8 error: a message on a topic such as `a/x/x` circulates forever: a -> b (a.conf:4, bridge out, \
+               out) -> a (a.conf:8, bridge in, in). The rule in this line closes the loop",
+            ],
         );
     }
 }

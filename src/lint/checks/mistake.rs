@@ -103,7 +103,7 @@ fn of_kind<'a>(
                 let is_likely = site.is_some_and(|site| site.container.is_none())
                     && is_about_unreadable(&mistake.message);
                 let severity = if is_likely { Severity::Warning } else { Severity::Note };
-                (severity, format!("{}; this is not a problem if {doubt}", mistake.message))
+                (severity, format!("{}; you can ignore this if {doubt}", mistake.message))
             }
             None => (severity, mistake.message.clone()),
         };

@@ -2,8 +2,9 @@
 
 use crate::broker::is_loopback;
 use crate::conf::remote::short_name;
-use crate::lint::system::Link;
+use crate::lint::system::{Link, Node};
 use crate::lint::{Check, Findings, Severity, System};
+use crate::text::joined;
 
 pub(super) static CHECK: Check = Check {
     id: "nobody-there",
@@ -21,33 +22,41 @@ fn find(system: &System, found: &mut Findings) {
             similar_name(system, &link, found);
             continue;
         };
-        let what = format!("none of these files, or more than one, has a listener at {address}");
+        let what = format!(
+            "it is not clear which broker {address} is: no file has a listener there, or several do"
+        );
         let fix = "correct the port, or check the remote broker's file together with this one";
         let at = link.at(link.lines.line_or_start("address"));
         found.add(Severity::Note, at, what, fix);
     }
 }
 
-/// Says that a host whose name contains that of a broker was not taken for it.
+/// Says that a host whose name is or contains that of a broker was not taken for it.
 fn similar_name(system: &System, link: &Link<'_>, found: &mut Findings) {
     let Some(address) = link.settings.addresses.first().filter(|_| link.conf.site().is_some())
     else {
         return;
     };
     let host = short_name(&address.host);
-    let mut others = system
-        .nodes
-        .iter()
-        .enumerate()
-        .filter(|(at, _)| *at != link.local_node)
-        .map(|(_, node)| &node.name);
-    if let Some(name) = others.find(|name| name.len() > 2 && host != *name && host.contains(*name))
+    let others = system.nodes.iter().enumerate().filter(|(at, _)| *at != link.local_node);
+    let mut others = others.map(|(_, node)| node);
+    let at = link.at(link.lines.line_or_start("address"));
+    let has_other_port = |node: &&Node| node.name == host && !node.conf.listens_on(address.port);
+    if let Some(Node { name, conf, .. }) = others.clone().find(has_other_port) {
+        let what = format!(
+            "`{name}` does not listen on port {}, so {address} is assumed to be a broker outside these files",
+            address.port
+        );
+        let ports = joined(conf.ports(), "or");
+        found.add(Severity::Note, at, what, format!("if you mean `{name}`, use its port {ports}"));
+    } else if let Some(Node { name, .. }) =
+        others.find(|Node { name, .. }| name.len() > 2 && host != *name && host.contains(name))
     {
         let what = format!(
             "{address} is assumed to be a broker outside these files, so loops and duplicates through it are not found"
         );
         let fix = format!("if it is {name}, add `--address {address}={name}`");
-        found.add(Severity::Note, link.at(link.lines.line_or_start("address")), what, fix);
+        found.add(Severity::Note, at, what, fix);
     }
 }
 
@@ -67,8 +76,9 @@ mod tests {
         check("localhost:1884", &[]);
         check(
             "localhost:1885",
-            &["a.conf:3 note: none of these files, or more than one, has a listener at \
-               localhost:1885"],
+            &[
+                "a.conf:3 note: it is not clear which broker localhost:1885 is: no file has a listener there, or several do",
+            ],
         );
     }
 }

@@ -32,7 +32,7 @@ fn find(system: &System, found: &mut Findings) {
         };
         let verb = if hop.direction == Direction::Out { "sends" } else { "brings in" };
         let what = format!(
-            "`{twice}` is in the prefix and in the pattern: this rule {verb} `{}` as `{}`",
+            "`{twice}` is in both the prefix and the pattern, so this rule {verb} a topic such as `{}` as `{}`",
             hop.sent.0, hop.topic
         );
         found.add(

@@ -22,7 +22,10 @@ fn find(system: &System, found: &mut Findings) {
         let (here, Some(there)) = (link.local_node, link.remote_node) else { continue };
         let at = link.at(link.lines.line_or_start("peer"));
         if !connected(there, here) {
-            let what = format!("{} has no bridge back: it gets no messages from here", name(there));
+            let what = format!(
+                "the peer {} has no bridge to this broker, so it gets no messages from this broker",
+                name(there)
+            );
             let fix =
                 format!("add a bridge with `peer true` to the config file of {}", name(there));
             found.add(Severity::Error, at, what, fix);
@@ -33,7 +36,11 @@ fn find(system: &System, found: &mut Findings) {
         if let Some(other) = missing {
             let what =
                 format!("{} is a peer of {}, but not of this broker", name(other), name(there));
-            let fix = format!("add a bridge with `peer true` to {}, and one back", name(other));
+            let fix = format!(
+                "add a bridge with `peer true` from this broker to {}, and another one in the \
+                 opposite direction",
+                name(other)
+            );
             found.add(Severity::Error, at, what, fix);
         }
     }
@@ -66,7 +73,7 @@ mod tests {
     fn each_peer_needs_a_bridge_to_every_other() {
         check([&[2, 3], &[1, 3], &[1, 2]], &[]);
         check([&[2], &[1], &[]], &[]);
-        let back = "a.conf:4 error: b has no bridge back: it gets no messages from here";
+        let back = "a.conf:4 error: the peer b has no bridge to this broker, so it gets no messages from this broker";
         check([&[2], &[], &[]], &[back]);
         check(
             [&[2], &[1, 3], &[2]],

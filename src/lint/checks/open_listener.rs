@@ -36,7 +36,7 @@ fn find(system: &System, found: &mut Findings) {
                 .map(|line| node.conf.at(*line))
             {
                 Some((file, line)) if has_users => {
-                    format!("write `false` in {file}:{line}, which lets them in")
+                    format!("change {file}:{line}, which allows anonymous clients, to `false`")
                 }
                 _ => "write `allow_anonymous false` and add a `password_file`".to_owned(),
             };
@@ -52,7 +52,7 @@ fn find(system: &System, found: &mut Findings) {
                     "{passwords}; add `remote_username` and `remote_password` to each bridge that connects there"
                 ),
                 Some(ports) => format!(
-                    "{passwords}; or, if only this machine needs it, begin the port in {}:{} with `127.0.0.1:`",
+                    "{passwords}; or, if only this machine needs it, put `127.0.0.1:` before the published port in {}:{}",
                     ports.place.0, ports.place.1
                 ),
                 None if node
@@ -64,7 +64,8 @@ fn find(system: &System, found: &mut Findings) {
                     passwords
                 }
                 None => format!(
-                    "{passwords}; or, if it runs in no container and only its machine needs it: `listener {port} 127.0.0.1`"
+                    "{passwords}; or, if only clients on the same machine need it and it does not run in a \
+                     container, write `listener {port} 127.0.0.1`"
                 ),
             };
             found.add(

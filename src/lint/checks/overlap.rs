@@ -30,7 +30,8 @@ fn find(system: &System, found: &mut Findings) {
             format!(" as `{}`", second.topic)
         };
         let what = format!(
-            "`{example}` matches this rule and line {}, and {verb} twice{renamed}",
+            "a message on a topic such as `{example}` matches both this rule and the rule in line {}, and {verb} \
+             twice{renamed}",
             link.rule_at(first.rule).1
         );
         found.add(
@@ -95,16 +96,22 @@ mod tests {
         check("topic # in 2\ntopic a in 2", &[]);
         check(
             "topic a in 2\ntopic # in 2",
-            &["a.conf:4 warning: `a` matches this rule and line 3, and comes in twice"],
+            &[
+                "a.conf:4 warning: a message on a topic such as `a` matches both this rule and the rule in line 3, and comes in twice",
+            ],
         );
         check(
             "topic a/+ out 2\ntopic +/b both 2",
-            &["a.conf:4 warning: `a/b` matches this rule and line 3, and goes out twice"],
+            &[
+                "a.conf:4 warning: a message on a topic such as `a/b` matches both this rule and the rule in line 3, and goes out twice",
+            ],
         );
         check("topic a out 2\ntopic # out 2\nallow_duplicate_messages false", &[]);
         check(
             "topic a out 2\ntopic # out 2 \"\" far/",
-            &["a.conf:4 warning: `a` matches this rule and line 3, and goes out twice as `far/a`"],
+            &[
+                "a.conf:4 warning: a message on a topic such as `a` matches both this rule and the rule in line 3, and goes out twice as `far/a`",
+            ],
         );
     }
 }

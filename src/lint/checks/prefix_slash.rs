@@ -24,9 +24,14 @@ fn find(system: &System, found: &mut Findings) {
                 (!prefix.is_empty() && ends == begins).then_some((prefix, joined, ends))
             });
             let Some((prefix, joined, has_both)) = joined else { continue };
-            let problem =
-                if has_both { "with an empty level between" } else { "without a slash between" };
-            let what = format!("`{prefix}` and `{pattern}` join to `{joined}`, {problem}");
+            let problem = if has_both {
+                "with an empty topic level between them"
+            } else {
+                "without a slash between them"
+            };
+            let what = format!(
+                "the prefix `{prefix}` and the pattern `{pattern}` are joined to `{joined}`, {problem}"
+            );
             let fix = if has_both {
                 format!("write `{}` for the pattern", pattern.trim_start_matches('/'))
             } else {
@@ -52,10 +57,17 @@ mod tests {
         check("/a out 0 l r", None);
         check("\"\" out 0 l r", None);
         check("a out 0", None);
-        check("a out 0 \"\" r", Some("`r` and `a` join to `ra`, without a slash between"));
+        check(
+            "a out 0 \"\" r",
+            Some(
+                "the prefix `r` and the pattern `a` are joined to `ra`, without a slash between them",
+            ),
+        );
         check(
             "/a out 0 l/ \"\"",
-            Some("`l/` and `/a` join to `l//a`, with an empty level between"),
+            Some(
+                "the prefix `l/` and the pattern `/a` are joined to `l//a`, with an empty topic level between them",
+            ),
         );
     }
 }

@@ -37,7 +37,8 @@ fn find(system: &System, found: &mut Findings) {
             }
             Some(Refusal::Login | Refusal::ServiceLogin) => (
                 "remote_username",
-                "give it a `remote_username` and a `remote_password` from the remote broker's `password_file`",
+                "give it a `remote_username` and a `remote_password`, and put that user into the remote broker's \
+                 `password_file`",
             ),
             Some(
                 Refusal::WillMemory
@@ -45,9 +46,10 @@ fn find(system: &System, found: &mut Findings) {
                 | Refusal::WillSize
                 | Refusal::ServiceWillTopic,
             ) => ("notifications", "write `notifications false`"),
-            _ => {
-                ("address", "change this limit of the remote broker, or the bridge's option for it")
-            }
+            _ => (
+                "address",
+                "change this setting of the remote broker, or change the bridge so that the setting allows it",
+            ),
         };
         found.add(
             Severity::Warning,
@@ -79,7 +81,7 @@ mod tests {
             ("allow_anonymous false\nlistener 3", "`remote_username`"),
             ("max_qos 0", "`notifications false`"),
             ("retain_available false", "`bridge_outgoing_retain false`"),
-            ("clientid_prefixes own-", "change this limit"),
+            ("clientid_prefixes own-", "change this setting"),
         ] {
             for name in ["spruce", "willow", "password", "retained", "start_type"] {
                 let hub = (format!("{name}.conf"), format!("listener 1\n{limit}"));

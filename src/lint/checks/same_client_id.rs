@@ -48,7 +48,7 @@ fn find(system: &System, found: &mut Findings) {
                  the other",
                 owner.name, first.name
             );
-            let fix = "give each bridge a `remote_clientid` of its own";
+            let fix = "give each bridge its own `remote_clientid`";
             found.add(Severity::Error, at, what, fix);
         }
     }

@@ -52,7 +52,7 @@ fn check(found: &mut Findings, link: &Link<'_>) {
         service.reaction_to(&state, client_id(link)).filter(|_| publishes_state)
     {
         let what = format!(
-            "the bridge publishes its state on `{state}`, and {reaction}{}",
+            "it does not allow the topic `{state}`, on which the bridge publishes its state, so {reaction}{}",
             service.certainty(key)
         );
         add("notifications", what, "write `notifications false`");
@@ -91,7 +91,7 @@ fn missing(
     let has_certificate = settings.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
     match login {
         Login::Certificate if !has_certificate => Some((
-            "it knows its clients by certificates",
+            "it requires a client certificate",
             "bridge_certfile",
             "add `bridge_cafile`, `bridge_certfile` and `bridge_keyfile`",
         )),
@@ -136,7 +136,10 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
             let reaction = if only_subscribes { Reaction::Lowers } else { reaction };
             let severity =
                 if reaction == Reaction::Lowers { Severity::Note } else { Severity::Error };
-            let what = format!("its highest QoS is {}. Above that, {reaction}", max_qos.level());
+            let what = format!(
+                "its highest QoS is {}. If a message has a higher QoS, {reaction}",
+                max_qos.level()
+            );
             add(severity, what, format!("give this rule the QoS {}", max_qos.level()));
         }
         if service.is_too_deep(rule.remote_filter().as_str()) {
@@ -149,7 +152,7 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
         if !service.shares && rule.goes(Direction::In) && rule.remote_filter().group().is_some() {
             add(
                 Severity::Error,
-                "it has no shared subscriptions".to_owned(),
+                "it does not support shared subscriptions".to_owned(),
                 "remove `$share/GROUP/` from the topic".to_owned(),
             );
         }
@@ -158,7 +161,8 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
             link.settings.try_private && link.settings.level != ProtocolLevel::V5;
         if rule.direction() == Direction::Both && relies_on_the_bit && service.bridge_bit.is_none()
         {
-            let what = "it does not recognize a bridge, so with `both` it sends each message back"
+            let what = "it cannot tell a bridge from a client, so with a `both` rule it sends each of the bridge's \
+                 messages back"
                 .to_owned();
             add(
                 Severity::Warning,
@@ -185,7 +189,7 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
                     severity,
                     what,
                     format!(
-                        "give the rule a remote prefix: `{}` is its remote topic now",
+                        "give the rule a remote prefix; at present, its topic at the service is `{}`",
                         rule.remote_filter()
                     ),
                 );
@@ -227,10 +231,11 @@ mod tests {
             "x.iot.eu-west-1.amazonaws.com",
             "bridge_cafile a\nbridge_certfile b\nbridge_keyfile c\ntopic # out 2",
             &[
-                "a.conf:1 error: AWS IoT Core: the bridge publishes its state on \
-                 `$SYS/broker/connection/host.a/state`, and it closes the connection (this is not certain: it is known \
-                 from reports)",
-                "a.conf:6 error: AWS IoT Core: its highest QoS is 1. Above that, it never completes the message",
+                "a.conf:1 error: AWS IoT Core: it does not allow the topic `$SYS/broker/connection/host.a/state`, \
+                 on which the bridge publishes its state, so it closes the connection (this is not certain: it is \
+                 known from reports)",
+                "a.conf:6 error: AWS IoT Core: its highest QoS is 1. If a message has a higher QoS, it never \
+                 acknowledges the message",
             ],
         );
         check(

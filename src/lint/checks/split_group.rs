@@ -7,8 +7,9 @@ use crate::lint::{Check, Findings, Severity, System};
 pub(super) static CHECK: Check = Check {
     id: "split-group",
     about: "a shared subscription with members on both sides of a bridge",
-    why: "Each broker chooses a member of its own. A bridge copies the message, so each job is done once at \
-          each broker.",
+    why: "A shared subscription gives each message to one member of its group, but only within one broker. If a \
+         bridge forwards the message, the other broker also gives it to one of its members, so the work is done \
+         twice.",
     find,
 };
 
@@ -28,7 +29,8 @@ fn find(system: &System, found: &mut Findings) {
                 && seen.insert(group)
             {
                 let what = format!(
-                    "the group `{group}` gets each message twice: {first} at {}, and {} at {}",
+                    "the shared subscription group `{group}` gets each message twice: once for the member {first} \
+                     at {}, and once for the member {} at {}",
                     walks.names[first_site], client.id, walks.names[*site]
                 );
                 found.add(

@@ -10,7 +10,7 @@ pub(super) static CHECK: Check = Check {
     id: "two-ways",
     about: "two bridges that bring the same message to a broker",
     why: "A broker cannot see that two bridges bring the same message, so its subscribers receive it twice, also \
-          with QoS 2. One bridge carries both directions: the other broker needs none of its own.",
+          with QoS 2. One bridge can forward in both directions, so the other broker does not need a bridge of its own.",
     find,
 };
 
@@ -43,7 +43,8 @@ fn find(system: &System, found: &mut Findings) {
         let (file, number) = links[first.link].rule_at(first.rule);
         let more = if is_whole { "; the same applies to each rule of this bridge" } else { "" };
         let what = format!(
-            "a message on `{}` from `{}` arrives twice at `{}`: by this rule, and by {file}:{number}{more}",
+            "a message on a topic such as `{}`, published at `{}`, arrives twice at `{}`: through this rule, and \
+             through the rule in {file}:{number}{more}",
             walk.topic, names[walk.site], names[second.to]
         );
         let fix = "change the rules so that only one of them matches this topic";

@@ -24,7 +24,7 @@ fn find(system: &System, found: &mut Findings) {
         for (at, earlier) in link.settings.rules.skipped() {
             let (rule, other) = (&link.settings.rules[*at], &link.settings.rules[*earlier]);
             let what = format!(
-                "this rule is skipped: it counts as the same as line {} (`{other}`)",
+                "this rule is ignored, because mosquitto takes it for a repetition of line {} (`{other}`)",
                 link.lines.rules[*earlier].line
             );
             let (severity, fix) = if rule == other {
@@ -59,7 +59,10 @@ fn without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direct
             continue;
         }
         let (other, what, fix) = if let Some(other) = other {
-            let what = format!("has the same pattern, and its {} counts", rules[*other].qos());
+            let what = format!(
+                "has the same pattern, so its {} is used instead of this rule's",
+                rules[*other].qos()
+            );
             (*other, what, "write one rule for this pattern")
         } else {
             let ends = |(other, rule): &(usize, &BridgeRule)| {
@@ -103,19 +106,22 @@ mod tests {
         check(
             "topic a out 2\ntopic a out 0",
             &[
-                "a.conf:3 warning: line 4 (`topic a out 0`) has the same pattern, and its QoS 0 counts",
+                "a.conf:3 warning: line 4 (`topic a out 0`) has the same pattern, so its QoS 0 is used instead of \
+                 this rule's",
             ],
         );
         check(
             "topic a out 1\ntopic a out 1",
             &[
-                "a.conf:4 note: this rule is skipped: it counts as the same as line 3 (`topic a out 1`)",
+                "a.conf:4 note: this rule is ignored, because mosquitto takes it for a repetition of line 3 (`topic \
+                 a out 1`)",
             ],
         );
         check(
             "topic a out 1\ntopic a out 1 \"\" far/",
             &[
-                "a.conf:4 warning: this rule is skipped: it counts as the same as line 3 (`topic a out 1`)",
+                "a.conf:4 warning: this rule is ignored, because mosquitto takes it for a repetition of line 3 \
+                 (`topic a out 1`)",
             ],
         );
     }

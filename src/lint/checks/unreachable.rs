@@ -14,7 +14,7 @@ use crate::project::compose::CONF;
 pub(super) static CHECK: Check = Check {
     id: "unreachable",
     about: "a port that its clients or a bridge cannot reach, or not with their protocol",
-    why: "Without a `listener` line, or on 127.0.0.1, mosquitto accepts only programs of its own machine. In a \
+    why: "Without a `listener` line, or on 127.0.0.1, mosquitto accepts only clients on its own machine. In a \
          container, these are the programs of that container: also a port that Docker publishes answers \
          \"connection refused\". Containers connect to each other at their own ports, not at the published ones. A \
          bridge uses TLS only with `bridge_cafile`, `bridge_capath` or `bridge_tls_use_os_certs`, whatever its port \
@@ -63,7 +63,7 @@ fn of_broker(conf: &Config, found: &mut Findings) {
     let Some(container) = conf.container() else {
         if conf.listeners.is_empty() {
             let what =
-                "without a `listener` line, only programs of the broker's own machine can connect";
+                "without a `listener` line, only clients on the broker's own machine can connect";
             found.add(
                 Severity::Note,
                 (&conf.file, None),
@@ -86,9 +86,10 @@ fn of_broker(conf: &Config, found: &mut Findings) {
             ),
             0 => ("there is no `listener` line", format!("add {open}")),
             _ if port.published.is_none() && conf.listeners.len() > 1 => continue,
-            _ => {
-                ("it listens on the container's own loopback", format!("write `listener {number}`"))
-            }
+            _ => (
+                "the listener's address is the container's own loopback address",
+                format!("write `listener {number}`"),
+            ),
         };
         let what = format!(
             "port {number} refuses all clients outside the container `{}`: {why}",
@@ -98,7 +99,7 @@ fn of_broker(conf: &Config, found: &mut Findings) {
             Some(doubt) => found.add(
                 Severity::Note,
                 conf.at(line.max(1)),
-                format!("{what}; this is not a problem if {doubt}"),
+                format!("{what}; you can ignore this if {doubt}"),
                 fix,
             ),
             None => found.add(Severity::Warning, conf.at(line.max(1)), what, fix),
@@ -115,7 +116,7 @@ fn of_broker(conf: &Config, found: &mut Findings) {
     };
     for ports in container.ports.iter().filter(|ports| !is_used(&ports.inside)) {
         let what = format!(
-            "`{}` leads to a port on which `{}` does not listen",
+            "the port mapping `{}` leads to a port on which `{}` does not listen",
             ports.text, container.service
         );
         found.add(
@@ -139,7 +140,7 @@ fn of_addresses(conf: &Config, container: &Container, found: &mut Findings) {
                 container.service
             );
             let fix = format!(
-                "write `listener {}`, and name the machine's address in `ports`",
+                "write `listener {}`, and put the machine's address into `ports` in the compose file",
                 listener.port
             );
             found.add(Severity::Warning, conf.at(listener.line), what, fix);
@@ -156,11 +157,14 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
     let lead = link.conf.site().and_then(|site| site.leads.get(address));
     if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
         let fix = "write the name of the other service, or `host.docker.internal` for the machine";
-        return Some((format!("`{}` is its own container", address.host), fix.to_owned()));
+        return Some((
+            format!("inside a container, `{}` means that container itself", address.host),
+            fix.to_owned(),
+        ));
     }
     if lead == Some(&Lead::UnknownName) {
         let what = format!(
-            "a container on the network of its machine does not know the service `{}`",
+            "a container with `network_mode: host` cannot resolve the service name `{}`",
             address.host
         );
         return Some((
@@ -173,7 +177,7 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
     else {
         let lacks_tls = address.port == TLS_PORT && !has_tls && link.remote_node.is_none();
         return lacks_tls
-            .then(|| (format!("port {TLS_PORT} is for TLS, and no option turns TLS on"), add_tls));
+            .then(|| (format!("port {TLS_PORT} is the port for TLS, but the bridge has no option that turns TLS on"), add_tls));
     };
     let (name, ports) = (&remote.name, remote.conf.reach());
     let Some(reach) =
@@ -187,7 +191,7 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
         (&reach.listener.transport, remote.conf.lines.options.contains_key("psk_hint"));
     if !(reach.from_containers || (address.is_loopback() && reach.from_machine)) {
         Some((
-            format!("{name} accepts only programs of its own machine"),
+            format!("{name} accepts only clients on its own machine"),
             format!("in {}, write `listener {port}` without an address", remote.conf.file),
         ))
     } else if transport.protocol != Protocol::Mqtt || reach.is_text {

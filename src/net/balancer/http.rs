@@ -45,7 +45,7 @@ async fn health(State(state): State<Arc<BalancerState>>) -> (StatusCode, &'stati
     if state.selection.lock().health().iter().any(Health::is_well) {
         (StatusCode::OK, "ok\n")
     } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "no broker is well\n")
+        (StatusCode::SERVICE_UNAVAILABLE, "no broker is healthy\n")
     }
 }
 

@@ -411,7 +411,7 @@ impl Facts {
     fn message(&self, publication: Publication) -> Result<Message, Error> {
         let Publication { topic, payload, qos, retain, broker } = publication;
         let qos = QoS::from_level(qos);
-        let qos = qos.ok_or_else(|| Error::bad_request("`qos` is 0, 1 or 2"))?;
+        let qos = qos.ok_or_else(|| Error::bad_request("`qos` must be 0, 1 or 2"))?;
         let parse = |topic: &str| Topic::parse(topic).map_err(Error::bad_request);
         let mut topic = parse(&topic)?;
         if let Some(name) = broker.filter(|name| !matches!(name.as_str(), "" | "internal")) {

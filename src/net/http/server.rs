@@ -171,7 +171,7 @@ impl Drop for Api {
 
 async fn unknown(method: Method, uri: Uri) -> Error {
     if method == Method::GET {
-        let text = format!("there is no {}: GET /openapi.json lists what can be asked", uri.path());
+        let text = format!("there is no {}: GET /openapi.json lists all routes", uri.path());
         Error::new(StatusCode::NOT_FOUND, text)
     } else {
         Error::new(StatusCode::METHOD_NOT_ALLOWED, "")

@@ -104,7 +104,8 @@ async fn a_wrong_request_is_told_what_to_do() {
     let plain = ask(http, "POST /publish HTTP/1.1", "{}").await;
     check(plain, 415, "curl --json").await;
     check(post(http, &json!({ "topic": "a/#" })).await, 400, "must not contain + or #").await;
-    check(post(http, &json!({ "topic": "a", "qos": 3 })).await, 400, "`qos` is 0, 1 or 2").await;
+    check(post(http, &json!({ "topic": "a", "qos": 3 })).await, 400, "`qos` must be 0, 1 or 2")
+        .await;
     check(post(http, &json!({ "topic": "a", "Payload": 1 })).await, 422, "Payload").await;
     let bridge = json!({ "topic": "a", "broker": "cloud" });
     check(post(http, &bridge).await, 404, "no bridge named cloud: this broker has none").await;

@@ -234,7 +234,7 @@ async fn clients_need_a_certificate_if_the_listener_says_so() {
         params.not_after = rcgen::date_time_ymd(2020, 1, 1);
     };
     for (certificate, expected) in [
-        (None, "shows no certificate"),
+        (None, "sent no certificate"),
         (Some(other.sign("sensor", |_| {})), "was not signed by an authority in `cafile`"),
         (Some(authority.sign("old", expired)), "has expired: it needs a new one"),
     ] {

@@ -77,8 +77,8 @@ async fn look_up(address: &Address, deadline: Instant) -> Result<Vec<SocketAddr>
 fn error_text(error: &io::Error, target: SocketAddr) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => ConnectFailure::Refused.at(target),
-        io::ErrorKind::HostUnreachable => format!("no way to the host of {target}"),
-        io::ErrorKind::NetworkUnreachable => format!("no way to the network of {target}"),
+        io::ErrorKind::HostUnreachable => format!("no route to the host of {target}"),
+        io::ErrorKind::NetworkUnreachable => format!("no route to the network of {target}"),
         _ => format!("{target}: {error}"),
     }
 }

@@ -170,7 +170,7 @@ pub(in crate::net) fn explain(error: &io::Error) -> String {
         None => error.to_string(),
         Some(Error::InvalidCertificate(error)) => explain_certificate(error),
         Some(Error::NoCertificatesPresented) => {
-            "the client shows no certificate: give it one, or remove `require_certificate`"
+            "the client sent no certificate: give it one, or remove `require_certificate`"
                 .to_owned()
         }
         Some(Error::InvalidMessage(_)) => "the other side does not speak TLS".to_owned(),
@@ -219,12 +219,12 @@ fn explain_certificate(error: &CertificateError) -> String {
 fn explain_alert(alert: AlertDescription) -> String {
     match alert {
         AlertDescription::UnknownCA | AlertDescription::BadCertificate => {
-            "the other side does not trust the certificate of this one: give it the certificate of \
-             the authority"
+            "the other side does not trust this broker's certificate: give it the certificate of the authority that \
+             signed it"
                 .to_owned()
         }
         AlertDescription::CertificateExpired => {
-            "the other side says that the certificate of this one has expired: replace it"
+            "the other side says that this broker's certificate has expired: replace it"
                 .to_owned()
         }
         AlertDescription::CertificateRequired => {

@@ -32,12 +32,12 @@ flags! {
     "-n" "--null-message" "" Some(Pub), "an empty payload";
     "-r" "--retain" "" Some(Pub), "the broker retains the message";
     "-q" "--qos" "0|1|2" None, "the QoS; default: 0";
-    "-p" "--port" "PORT" None, "the port of a broker; default: 1883";
+    "-p" "--port" "PORT" None, "the port of one of the lab's brokers; default: 1883";
     "-h" "--host" "HOST" None, "localhost, or the name of a board";
     "-L" "--url" "URL" None, "mqtt://[user[:password]@]host[:port]/topic";
     "-v" "--verbose" "" Some(Sub), "prints the topic before the payload";
     "-F" "" "FORMAT" Some(Sub), "prints %t topic, %p payload, %q QoS, %r retain flag, %l length, %x hex";
-    "-C" "" "COUNT" Some(Sub), "ends after so many messages";
+    "-C" "" "COUNT" Some(Sub), "ends after this many messages";
     "-W" "" "SECONDS" Some(Sub), "ends after this time";
     "-E" "" "" Some(Sub), "ends when it has subscribed";
     "-R" "" "" Some(Sub), "does not print retained messages";
@@ -56,7 +56,7 @@ flags! {
     "" "--will-payload" "TEXT" None, "its payload";
     "" "--will-qos" "0|1|2" None, "its QoS";
     "" "--will-retain" "" None, "the broker retains it";
-    "" "--repeat" "COUNT" Some(Pub), "publishes so many times";
+    "" "--repeat" "COUNT" Some(Pub), "publishes this many times";
     "" "--repeat-delay" "SECONDS" Some(Pub), "the time between two messages";
     "-D" "--property" "publish message-expiry-interval SECONDS" Some(Pub), "the message expires; MQTT 5";
     "-d" "--debug" "" None, "prints all packets";
@@ -208,9 +208,9 @@ fn find(tool: Tool, word: &str) -> Result<&'static Flag, String> {
         _ if word.starts_with('-') => {
             Err(format!("Unknown flag {shown}. `{name} --help` lists the flags."))
         }
-        _ => {
-            Err(format!("`{shown}` belongs to no flag. Put quotes around a value that has spaces."))
-        }
+        _ => Err(format!(
+            "`{shown}` is not the value of any flag. Put quotes around a value that has spaces."
+        )),
     }
 }
 

@@ -209,7 +209,7 @@ fn publish(flags: &Flags, topic: Topic, qos: QoS) -> Result<Work, String> {
     for property in flags.all("-D") {
         if !property[..2].join(" ").eq_ignore_ascii_case("publish message-expiry-interval") {
             return Err(
-                "The only property of the console is -D publish message-expiry-interval SECONDS."
+                "The only property that the console supports is -D publish message-expiry-interval SECONDS."
                     .to_owned(),
             );
         }

@@ -65,7 +65,7 @@ fn a_wrong_line_says_what_to_type() {
         ("mosquitto_sub -t #", "write '#'"),
         ("mosquitto_sub -t 'a/#/b'", "not a valid topic filter"),
         ("mosquitto_pub -t a/+ -m x", "cannot be published on `a/+`"),
-        ("mosquitto_pub -t a -m hello world", "`world` belongs to no flag"),
+        ("mosquitto_pub -t a -m hello world", "`world` is not the value of any flag"),
         ("mosquitto_pub -t a -m 'x", "not closed"),
         ("mosquitto_pub -t a", "A payload is missing"),
         ("mosquitto_pub -m a", "A topic is missing"),

@@ -173,7 +173,11 @@ impl Counter {
                 ..Count::new("waiting", *waiting)
             },
         ];
-        shown.foot = Some((format!("Run {run}"), "A new run begins with each start."));
+        shown.foot = Some((
+            format!("Run {run}"),
+            "Each time the program starts, it counts from 1 again, under a new \
+             run id.",
+        ));
         shown.unsent = open + *waiting;
         // With `resend_last`, it gives up on numbers.
         let counts_answers = self.qos > QoS::AtMostOnce && self.resend_last.is_none();
@@ -262,7 +266,7 @@ impl Counter {
             );
         }
         if !self.can_count() {
-            return "With QoS 0, nothing is counted without a connection.".to_owned();
+            return "With QoS 0, the program does not count while it is offline.".to_owned();
         }
         match (self.limit, self.waiting) {
             (Some(limit), 0) if self.is_at_limit() => format!("The limit of {limit} is reached."),

@@ -223,7 +223,7 @@ impl Tally {
         shown.lines = lines;
         shown.about = match self.waiting.len() {
             0 => about.into(),
-            more => format!("{about} · {more} more arrived, not worked on yet").into(),
+            more => format!("{about} · {more} more have arrived and are not processed yet").into(),
         };
         let meaning = "Retained messages that the broker sent again when this program subscribed. They are not \
              duplicates.";

@@ -135,7 +135,7 @@ fn with_qos_0_counting_needs_a_connection() {
     assert_eq!(bench.0.deadline(), None);
     assert_eq!(bench.numbers(160, Input::PublishNumbers(2)), NO_NUMBERS);
     assert_eq!(bench.counts(), (2, 2, 2));
-    assert!(bench.0.state().note.contains("without a connection"));
+    assert!(bench.0.state().note.contains("does not count while it is offline"));
     assert_eq!(bench.numbers(900, connected(true)), NO_NUMBERS);
     assert_eq!(bench.numbers(900, Input::Time), [3, 4, 5]);
     assert_eq!(bench.0.deadline(), Some(ms(1_000)));

@@ -444,7 +444,7 @@ impl Sensors {
             let topic = topics.find(waits).map_or_else(String::new, |(topic, _)| source(topic));
             let unknown = list(own.iter());
             return format!(
-                "No broker kept a state of {unknown}: waiting for {topic}, or for a click."
+                "Nothing to restore for {unknown}: waiting for a message on {topic}, or for a click."
             );
         }
         let is_assumed =
@@ -454,8 +454,8 @@ impl Sensors {
         if !assumed.is_empty() {
             let mut sensors = self.settings.sensors.iter();
             let has_only_switches = sensors.all(|sensor| sensor.values == Values::Switch);
-            let as_what = if has_only_switches { "OK" } else { "configured" };
-            notes.push(format!("No broker kept a state of {assumed}: started as {as_what}."));
+            let default = if has_only_switches { "OK" } else { "the start values" };
+            notes.push(format!("Nothing to restore, so {assumed} started with {default}."));
         }
         if let Some(first) = remote.first()
             && let Some((topic, _)) = topics.find(|(topic, _)| topic.has(first.place))

@@ -210,9 +210,12 @@ fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remot
     let remote = Remote::read(keys, commands?, (&sensors, &topics))?;
     for (place, sensor) in sensors.iter().enumerate() {
         if !topics.iter().any(|topic| topic.has(place)) {
-            let what = format!("no topic has the sensor `{}`", sensor.name);
-            let help = "add a topic with `publish = true`, or one from its board";
-            keys.refuse("topics", what, Some(help));
+            let what = format!("the sensor `{}` is not in any of the `topics`", sensor.name);
+            let key = sensor
+                .of
+                .as_ref()
+                .map_or("publish = true".to_owned(), |of| format!("from = \"{of}\""));
+            keys.refuse("topics", what, Some(&format!("add a topic with `{key}`")));
         }
     }
     let window = window(keys, &sensors)?;
@@ -323,8 +326,10 @@ fn topics(
         vec![(raw.topic.clone(), found)]
     };
     if is_plain && each.iter().any(|(_, keys)| keys.len() != 1) {
-        let what =
-            format!("a plain payload has one value, and `{}` has several sensors", raw.topic);
+        let what = format!(
+            "a plain payload can hold only one value, but the topic `{}` has several sensors",
+            raw.topic
+        );
         keys.refuse("topics", what, Some("write `{sensor}` in the topic"));
     }
     let qos = keys.ok_or_mistake("topics", parse_qos(raw.qos))?;
@@ -378,7 +383,7 @@ pub(super) mod tests {
             assert!(mistakes.iter().any(|one| one.what.contains(expected)), "{text}: {mistakes:?}");
         };
         check("", "this board has no sensors");
-        check("sensors = [{ name = 'a' }]", "no topic has the sensor `a`");
+        check("sensors = [{ name = 'a' }]", "the sensor `a` is not in any of the `topics`");
         check("sensors = [{ name = 'a' }, { name = 'a' }]", "two sensors `a`");
         check("sensors = [{ name = 'a', range = [3, 1] }]", "`a` needs `range");
         check("sensors = [{ name = 'a', range = [0, 1], step = 2 }]", "does not fit");
@@ -394,12 +399,12 @@ pub(super) mod tests {
         check(&topic("set = true"), "cannot have `publish` or `from`");
         let state = "sensors = [{ name = 'a' }, { name = 'b', of = 'far' }]
             topics = [{ topic = 't', publish = true }, { topic = 'u', from = 'far' }";
-        check(&format!("{state}, {{ topic = 't', set = true }}]"), "carries the state");
+        check(&format!("{state}, {{ topic = 't', set = true }}]"), "is already used for the state");
         check(
             &format!("{state}, {{ topic = 's', set = true, sensors = ['b'] }}]"),
             "another board",
         );
         check(&format!("{state}]\nwill = {{ topic = 'a/#' }}"), "#");
-        check(&format!("{state}]\nwill = {{ topic = 't' }}"), "carries the state");
+        check(&format!("{state}]\nwill = {{ topic = 't' }}"), "is already used for the state");
     }
 }

@@ -41,8 +41,8 @@ impl Remote {
     ) -> Option<Self> {
         let check_topic = |keys: &mut Keys, key: &str, topic: &Topic| {
             if topics.iter().any(|own| own.topic == *topic) {
-                let what = format!("the topic `{topic}` carries the state of sensors already");
-                keys.refuse(key, what, Some("choose a topic of its own"));
+                let what = format!("the topic `{topic}` is already used for the state of sensors");
+                keys.refuse(key, what, Some("choose another topic"));
             }
         };
         for command in &commands {

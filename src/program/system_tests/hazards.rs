@@ -94,13 +94,17 @@ fn at_the_first_start_sensors_are_ok_with_a_note() {
     world.run();
     assert_eq!(states(&world.state(0).own_sensors), [None; 3]);
     assert!(!world.state(0).restored);
-    assert!(world.state(0).note.contains("waiting for sensors/all"), "{}", world.state(0).note);
+    assert!(
+        world.state(0).note.contains("waiting for a message on sensors/all"),
+        "{}",
+        world.state(0).note
+    );
     assert_eq!(world.kept(0, CARD1_TOPIC)(1), None);
     start(&mut world, &PARTS);
     world.run();
     world.check();
     assert!(matches!(world.state(0).own_sensors[0].origin, Some((Origin::Assumed, _))));
-    assert!(world.state(0).note.contains("started as OK"), "{}", world.state(0).note);
+    assert!(world.state(0).note.contains("started with OK"), "{}", world.state(0).note);
 }
 
 #[test]
@@ -162,7 +166,7 @@ fn a_note_names_states_that_cannot_be_restored() {
     start(&mut world, &[Part::Broker2, Part::Card2]);
     world.run();
     let note = &world.state(1).note;
-    assert!(note.contains("No broker kept a state of sensors 4, 5, 6: started as OK"), "{note}");
+    assert!(note.contains("Nothing to restore, so sensors 4, 5, 6 started with OK"), "{note}");
     assert!(note.contains("Waiting for sensors/card1 from board 1"), "{note}");
 }
 

@@ -97,9 +97,9 @@ impl Page {
         let if_any = [
             (counts.waiting, "waiting", ""),
             (counts.dropped, "dropped", ""),
-            (counts.repeats, "repeats of QoS 1", ""),
-            (counts.sent_as_retained, "sent as retained", ""),
-            (counts.lost_on_the_way, "QoS 0 lost on the way", ""),
+            (counts.repeats, "duplicates with QoS 1", ""),
+            (counts.sent_as_retained, "retained messages sent again", ""),
+            (counts.lost_on_the_way, "lost with QoS 0", ""),
         ];
         self.text += "<ul class=\"tiles\">\n";
         let if_any = if_any.into_iter().filter(|(count, ..)| *count > 0);
@@ -147,7 +147,7 @@ impl Page {
             Ruling::Broken => Some(format!("{count} described above{expected}")),
             Ruling::Incomplete => Some("not every packet was seen".to_owned()),
         };
-        self.verdict_row(verdict.ruling, "every promise of QoS and sessions", why.as_deref());
+        self.verdict_row(verdict.ruling, "every guarantee of QoS and sessions", why.as_deref());
         self.text += "</tbody>\n</table>\n";
     }
 
@@ -169,7 +169,7 @@ impl Page {
         self.section("What happened when");
         self.figure(&timeline::svg(report, detail));
         if detail.timeline.is_empty() {
-            self.text += "<p class=\"quiet\">Nothing was broken.</p>\n";
+            self.text += "<p class=\"quiet\">No faults were caused.</p>\n";
             return;
         }
         self.text += "<table class=\"marks\">\n<tbody>\n";

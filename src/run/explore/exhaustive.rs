@@ -159,7 +159,8 @@ impl State {
 fn world_after_first_step(system: &Arc<System>, seed: u64) -> Result<World, String> {
     let Some(first) = system.steps.iter().position(|step| !step.action.is_wait()) else {
         return Err(
-            "the script sends no command, but the search starts after the first one".to_owned()
+            "the script has no click or other action, but `--explore` begins after the first one"
+                .to_owned(),
         );
     };
     let mut world = World::with_fixed_latency(Arc::clone(system), seed)?;

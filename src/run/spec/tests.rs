@@ -107,11 +107,14 @@ fn errors_say_what_is_wrong() {
     check("run = 1\nscenario = 'dual-bord'", "there is no built-in scenario `dual-bord`");
     check("run = 1\nscenario = 'dual-board'\nsteps = []", "unknown field `steps`");
     let step = |step: &str| format!("run = 1\nscenario = 'dual-board'\n{step}");
-    check(&step("[[step]]\ncut = 'x'"), "step 1: there is no cable `x` (help: there is ");
+    check(
+        &step("[[step]]\ncut = 'x'"),
+        "step 1: there is no cable `x` (help: the known names are ",
+    );
     check(&step("[[by_hand]]\ncut = 'board1'"), "step 1 by hand: `at` is missing");
     check(
         &step("[[by_hand]]\nat = 1\nwait = 1"),
-        "step 1 by hand: a step by hand cannot be a wait",
+        "step 1 by hand: a step that was done by hand cannot be a `wait`",
     );
     let files = "run = 1\nscenario = 'mine'\n[files]\n'scenario.toml' = 'title = 1'";
     check(files, "scenario.toml:1: this must be");

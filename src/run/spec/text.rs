@@ -176,7 +176,7 @@ impl RunSpec {
         for password in lines.filter_map(|line| line.link.password) {
             let key = format!("password = {}", quoted(&password));
             if !self.scenario.folder()?.files.values().any(|text| text.contains(&key)) {
-                let why = "a line of the console has a password, and a saved run must not have one";
+                let why = "a command in the console has a password, and passwords must not be saved in a run";
                 return Err(RunSpecError::System(why.to_owned()));
             }
         }
@@ -211,6 +211,10 @@ fn body(text: &str) -> Result<RunSpec, RunSpecError> {
         let line = before.matches('\n').count() + 1;
         RunSpecError::Invalid(format!("line {line}: {}", brief(toml_error::cause(text, why))))
     };
+    if text.trim_start().starts_with('{') {
+        let why = "it is JSON; if it is a trace, show it with `twinboard trace FILE`";
+        return Err(RunSpecError::Invalid(why.to_owned()));
+    }
     let table: Table = toml::from_str(text).map_err(|why| invalid(&why))?;
     match table.get("run") {
         Some(toml::Value::Integer(version)) if u64::try_from(*version) == Ok(VERSION) => {}
@@ -275,7 +279,9 @@ fn parse_manual_step(
         return Err(to_error("`at` is missing: add the time in seconds"));
     };
     if step.action.is_wait() {
-        return Err(to_error("a step by hand cannot be a wait: give the next step a later `at`"));
+        return Err(to_error(
+            "a step that was done by hand cannot be a `wait`: give the next step a later `at` instead",
+        ));
     }
     Ok(ManualStep { at, after_turn: after, action: step.action })
 }

@@ -113,7 +113,7 @@ impl Reader {
         } else {
             let filters: Vec<_> = self.filters.iter().map(Filter::as_str).collect();
             Caption::at(&self.broker, Tone::Ends, format!(": not sent to {name}")).because(format!(
-                "The topic does not match its subscription to {}.",
+                "The topic does not match that client's subscription to {}.",
                 filters.join(", ")
             ))
         };

@@ -190,7 +190,7 @@ impl Scene {
     }
 }
 
-/// A payload in a few words. Of a counter, that is the number, and of sensors, those that are not OK: "KO: 2".
+/// A payload in a few words. Of a counter, that is the number, and of sensors, those that are not OK: "sensor 2 KO".
 pub(crate) fn payload_text(payload: &[u8]) -> String {
     match CountMessage::parse(payload) {
         Ok(message) => message.n.to_string(),
@@ -198,7 +198,7 @@ pub(crate) fn payload_text(payload: &[u8]) -> String {
     }
 }
 
-/// The states of sensors, which differ only after the first characters: "KO: sensor_2".
+/// The states of sensors, which differ only after the first characters: "sensors 2, 3 KO".
 fn states_text(payload: &[u8]) -> Option<String> {
     let states: BTreeMap<String, Option<bool>> =
         serde_json::from_slice(payload).ok().filter(|_| payload.starts_with(b"{\"sensor_"))?;
@@ -208,7 +208,8 @@ fn states_text(payload: &[u8]) -> Option<String> {
             .filter(|(_, own)| **own == state)
             .map(|(key, _)| key.trim_start_matches("sensor_"))
             .collect();
-        (!keys.is_empty()).then(|| format!("{word}: {}", keys.join(", ")))
+        let noun = if keys.len() == 1 { "sensor" } else { "sensors" };
+        (!keys.is_empty()).then(|| format!("{noun} {} {word}", keys.join(", ")))
     });
     Some(parts.reduce(|one, other| format!("{one}; {other}")).unwrap_or("all OK".to_owned()))
 }

@@ -141,12 +141,12 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
         played.push(once(hop));
         if let Some(last) = played.last_mut().filter(|_| is_back) {
             last.caption.tone = Tone::Waits;
-            "The message is back. The broker cannot tell that, and forwards it as a new one."
+            "The message has come back. The broker does not recognize it, and forwards it like a new message."
                 .clone_into(&mut last.caption.why);
         }
         if let Some(mut delivered) = delivery.filter(|_| leads_to_reader(hop)).map(once) {
             if is_again {
-                "The same message is delivered again, as it is in every round."
+                "The same message is delivered again in every round of the loop."
                     .clone_into(&mut delivered.caption.why);
             }
             played.push(delivered);

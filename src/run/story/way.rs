@@ -282,7 +282,7 @@ impl<'a> Way<'a> {
             return Caption::at(place, Tone::Lost, ": not delivered").because(why);
         } else if snapshot.entries.iter().next().is_some_and(|first| first.at > self.began) {
             return Caption::at(place, Tone::Waits, ": not delivered yet")
-                .because("Its packets are no longer kept.");
+                .because("Its packets are too old: the Lab has discarded them.");
         } else if self.messages.is_empty() {
             let why = match (self.owner.run.is_alive(), self.owner.is_online()) {
                 (false, _) => format!("`{owner}` has ended before it could publish the state."),
@@ -315,7 +315,7 @@ impl<'a> Way<'a> {
                 let part =
                     if is_broker { broker_title(snapshot, &board) } else { title(snapshot, name) };
                 Caption::at(name, Tone::Waits, ": not delivered yet")
-                    .because(format!("It may wait because {part} {what}."))
+                    .because(format!("It may be delayed because {part} {what}."))
             }
             None => Caption::at(place, Tone::Waits, ": not delivered yet")
                 .because("No subscriber has received it so far."),

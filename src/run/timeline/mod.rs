@@ -115,8 +115,7 @@ impl Timeline {
                 if differs.is_some() { "is" } else { "may be" }
             )),
             (false, Some(true)) => Some(
-                "this run is not the same here as where it was saved, because that was another version of \
-                 Twinboard"
+                "this replay differs from the original run, because that run was saved by another version of Twinboard"
                     .to_owned(),
             ),
         }

@@ -66,7 +66,9 @@ impl ProtocolRule {
             Self::ConnectOnce => "sent CONNECT twice",
             Self::ConnackFirst => "sent something before CONNACK",
             Self::ConnackOnce => "sent CONNACK twice",
-            Self::FalseSessionPresent => "sent the session present flag, but no session can exist",
+            Self::FalseSessionPresent => {
+                "set the Session Present flag, although it cannot have a session for this client"
+            }
             Self::DupMissing => "sent a message again without DUP",
             Self::DupUnexpected => "sent a message for the first time with DUP",
             Self::IdInUse => "used a packet id that is in use for another message",

@@ -2,7 +2,8 @@
 
 use super::Printed;
 use crate::folder::Folder;
-use crate::system::{Action, Command, System};
+use crate::mqtt::{Message, QoS, Topic};
+use crate::system::{Action, Command, NodeName, System};
 use crate::world::fixtures::SimLab;
 
 fn lab(lines: &[&str]) -> SimLab {
@@ -138,6 +139,16 @@ fn a_payload_that_a_board_ignores_is_named_but_an_extra_key_is_no_reason() {
     run(&mut lab, &publish("sensor 2 is broken"));
     let mistakes = lab.snapshot().lab.mistakes;
     assert!(mistakes.iter().any(|own| own.what.contains("ignored")), "{mistakes:?}");
+}
+
+#[test]
+fn a_payload_of_a_built_in_program_is_no_mistake_of_the_user() {
+    let topic = Topic::parse("sensors/card1").expect("a topic");
+    let message = Message::new(topic, "an old format", QoS::AtLeastOnce, false);
+    let command = Command::Message { program: NodeName::new("card1_monitor"), message };
+    let snapshot = lab(&[]).execute(command).snapshot();
+    assert!(snapshot.programs().any(|(_, program)| program.state.ignored.is_some()));
+    assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
 }
 
 #[test]

@@ -201,7 +201,7 @@ impl WorldBackend for World {
     }
 
     fn restore_state(&mut self, _aside: &Path) -> Result<String, String> {
-        Err("a simulated world has no archived states: go back in time instead".to_owned())
+        Err("a simulated run has no archived data: go back in time instead".to_owned())
     }
 }
 

@@ -130,10 +130,10 @@ impl Console {
         let buttons = vec![
             Button::new("Run").of("the line"),
             Button::symbol(Icon::History, "Earlier line")
-                .hint("The line before, from the history (Up)")
+                .hint("Recall the previous command (Up)")
                 .enabled(!self.history.is_empty()),
             Button::symbol(Icon::Pin, "Keep as a button")
-                .hint("Keep this line, or the last one, as a button")
+                .hint("Save this command as a button, or the last command if the field is empty")
                 .enabled(to_keep.is_some()),
         ];
         let place = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::S);

@@ -60,7 +60,8 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
                         .map(|(_, name, meaning)| (*name, "1".to_owned(), *meaning)),
                 );
                 let handling = options.retain_handling as u8;
-                let meaning = "1: retained messages only for a new subscription. 2: none.";
+                let meaning = "With 1, retained messages are sent only if the subscription is new. With 2, they are \
+                     never sent.";
                 fields.extend(
                     (handling > 0).then(|| ("Retain handling", handling.to_string(), meaning)),
                 );
@@ -80,7 +81,11 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
         Packet::SubAck(answers) | Packet::UnsubAck(answers) => {
             fields.push(("Packet id", answers.id.to_string(), ID));
             fields.extend(answers.reasons.iter().map(|code| {
-                ("Reason", code.to_string(), "The answer for one filter, in their order.")
+                (
+                    "Reason",
+                    code.to_string(),
+                    "The broker's answer for one filter, in the order of the filters.",
+                )
             }));
             &answers.properties
         }
@@ -144,14 +149,14 @@ fn of_connect(connect: &Connect) -> Vec<Field> {
         (
             "Keep-alive",
             format!("{} s", connect.keep_alive_s),
-            "After 1.5 times as long without a packet, the broker disconnects. 0: never.",
+            "If the client sends nothing for 1.5 times this long, the broker disconnects it. 0 means never.",
         ),
     ];
     fields.extend(connect.bridge.then(|| {
         (
             "Bridge",
             "1".to_owned(),
-            "It gets no echo of its messages, and they keep their retain flag.",
+            "The client is a bridge: it does not get its own messages back, and messages keep their retain flag.",
         )
     }));
     fields.extend(connect.will.iter().map(|will| {
@@ -182,9 +187,17 @@ fn of_publish(publish: &Publish, topic: &Topic) -> Vec<Field> {
     let retained =
         "To a broker: keep it for later subscribers. To a subscriber: this is a retained message.";
     let mut fields = vec![
-        ("Topic", topic.to_string(), "Subscriptions are matched with it."),
+        (
+            "Topic",
+            topic.to_string(),
+            "The broker compares it with the filters of all subscriptions.",
+        ),
         ("QoS", publish.qos.level().to_string(), qos),
-        flag("Retain", publish.retain, ["It goes to existing subscriptions only.", retained]),
+        flag(
+            "Retain",
+            publish.retain,
+            ["The message is not retained: only present subscribers receive it.", retained],
+        ),
         flag(
             "DUP",
             publish.dup,
@@ -193,8 +206,12 @@ fn of_publish(publish: &Publish, topic: &Topic) -> Vec<Field> {
     ];
     fields.extend(publish.packet_id.map(|id| ("Packet id", id.to_string(), ID)));
     let deletes = publish.retain && publish.payload.is_empty();
-    let meaning =
-        if deletes { "Empty: it deletes the retained message." } else { "Brokers do not read it." };
+    let meaning = if deletes {
+        "Empty: it deletes the retained message."
+    } else {
+        "The content of the message. Brokers pass \
+             it on unchanged."
+    };
     fields.push(("Payload", payload(&publish.payload), meaning));
     fields
 }
@@ -204,23 +221,44 @@ fn property(property: Property<'_>) -> Field {
     let field = |name, value: &dyn ToString, meaning| (name, value.to_string(), meaning);
     let offered = "Whether the broker offers this.";
     match property {
-        P::PayloadFormatIndicator(value) => field("Payload format", &value, "1: text. 0: bytes."),
-        P::MessageExpiryInterval(value) => {
-            field("Message expiry", &value, "Seconds until it is dropped.")
-        }
+        P::PayloadFormatIndicator(value) => field(
+            "Payload format",
+            &value,
+            "1 means that the payload is UTF-8 \
+             text, and 0 that it is any bytes.",
+        ),
+        P::MessageExpiryInterval(value) => field(
+            "Message expiry",
+            &value,
+            "How many seconds the message may stay queued before it is dropped.",
+        ),
         P::ContentType(value) => field("Content type", &value, "The format of the payload."),
-        P::ResponseTopic(value) => field("Response topic", &value, "Where the answer goes."),
-        P::CorrelationData(value) => {
-            field("Correlation", &payload(value), "Comes back with the answer.")
+        P::ResponseTopic(value) => {
+            field("Response topic", &value, "The topic on which the receiver should answer.")
         }
+        P::CorrelationData(value) => field(
+            "Correlation",
+            &payload(value),
+            "The answer carries this data, so that it can be matched with the \
+                 request.",
+        ),
         P::SubscriptionIdentifier(value) => {
             field("Subscription id", &value, "Names a subscription.")
         }
-        P::SessionExpiryInterval(value) => {
-            field("Session expiry", &value, "Seconds that the session outlives the connection.")
+        P::SessionExpiryInterval(value) => field(
+            "Session expiry",
+            &value,
+            "How many seconds the broker keeps the session after the connection ends.",
+        ),
+        P::AssignedClientIdentifier(value) => field(
+            "Client id",
+            &value,
+            "The client sent no id, so the broker \
+             chose this one.",
+        ),
+        P::ServerKeepAlive(value) => {
+            field("Keep-alive", &value, "The client must use this keep-alive instead of its own.")
         }
-        P::AssignedClientIdentifier(value) => field("Client id", &value, "The broker chose it."),
-        P::ServerKeepAlive(value) => field("Keep-alive", &value, "Replaces the client's value."),
         P::AuthenticationMethod(value) => field("Login method", &value, "The kind of login."),
         P::AuthenticationData(_) => field("Login data", &"(hidden)", "For the login method."),
         P::RequestProblemInformation(value) => {
@@ -237,13 +275,18 @@ fn property(property: Property<'_>) -> Field {
         }
         P::ServerReference(value) => field("Server reference", &value, "Another broker to use."),
         P::ReasonString(value) => field("Reason string", &value, "The reason, for people."),
-        P::ReceiveMaximum(value) => {
-            field("Receive maximum", &value, "So many messages may be in flight to this sender.")
-        }
+        P::ReceiveMaximum(value) => field(
+            "Receive maximum",
+            &value,
+            "At most this many unacknowledged messages may be sent to the sender \
+                 of this packet.",
+        ),
         P::TopicAliasMaximum(value) => {
             field("Topic alias maximum", &value, "The highest alias that it accepts.")
         }
-        P::TopicAlias(value) => field("Topic alias", &value, "Stands for the topic."),
+        P::TopicAlias(value) => {
+            field("Topic alias", &value, "A number that replaces the topic on this connection.")
+        }
         P::MaximumQos(value) => {
             field("Maximum QoS", &value, "The highest that the broker accepts.")
         }

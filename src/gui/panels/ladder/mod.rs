@@ -148,15 +148,15 @@ impl LadderView {
 
     fn show_controls(&mut self, ui: &mut Ui) {
         ui.horizontal_wrapped(|ui| {
-            let hint = "Hold the rows in view. Otherwise, the diagram follows the newest row.\n\
-                        Scrolling up holds them, too; scrolling to the end follows again.";
+            let hint = "Stop scrolling. Otherwise, the diagram scrolls to each new row.\n\
+                        Scrolling up also stops it, and scrolling to the end resumes it.";
             self.is_held ^= Button::choice("Hold", self.is_held).hint(hint).clicked(ui);
             let RowFilter { acknowledgements, commits, pings, .. } = &mut self.filter;
             for (shown, text, hint) in [
                 (acknowledgements, "Acknowledgements", "Show PUBACK, PUBREC, PUBREL and PUBCOMP"),
                 (
                     commits,
-                    "Commits",
+                    "Disk writes",
                     "Mark with a square when a broker has saved its state on its disk",
                 ),
                 (pings, "Pings", "Show PINGREQ and PINGRESP"),

@@ -130,7 +130,7 @@ impl Explanation {
                 );
             }
             if !is_kept && self.scenes.is_empty() {
-                controls::remark(ui, "Its packets are no longer kept.");
+                controls::remark(ui, "Its packets are too old: the Lab has discarded them.");
             }
         });
         choice
@@ -178,7 +178,7 @@ fn meaning(snapshot: &Snapshot, event: &Event) -> Option<&'static str> {
             "With persistence, the broker restores its retained messages and sessions from its disk."
         }
         Event::Node { action: Action::Start | Action::Restart, .. } => {
-            "The program knows nothing from before. It receives retained messages, and what is queued in its session."
+            "The program has forgotten its state. It receives retained messages, and what is queued in its session."
         }
         Event::Node { action: Action::Kill, .. } | Event::Power { on: false, .. } => {
             "Everything in memory is lost, and no connection is closed cleanly. Only what is on the disk remains."

@@ -107,7 +107,7 @@ impl<'a> Source<'a> {
                 (names::part(&snapshot.system, node.name().as_str()), String::new())
             }
             Self::Bridge(bridge) => ("Bridge".to_owned(), bridge.to_owned()),
-            Self::Numbers(program) => ("Numbers".to_owned(), format!("at {}", name(program))),
+            Self::Numbers(program) => ("Numbers".to_owned(), name(program)),
         }
     }
 

@@ -26,15 +26,15 @@ fn find(system: &System, found: &mut Findings) {
                 ""
             };
             let what = format!(
-                "of {QUEUED} messages that are queued for bridge {} during a cut, {} are acknowledged and \
-                 lost{unless}: {reason}",
+                "if {QUEUED} messages are queued for bridge {} while it is disconnected, {} of them are lost \
+                 although they were acknowledged{unless}: {reason}",
                 link.settings.name, way.outcome.lost
             );
             found.add(
                 Severity::Warning,
                 link.rule_at(way.rules[0]),
                 what,
-                "use QoS 1, with a queue that is long enough",
+                "give the rule QoS 1, and make `max_queued_messages` large enough",
             );
             for changes in fixes::for_bridge(&link, &[way], cause) {
                 found.propose(changes);

@@ -33,7 +33,7 @@ fn find(system: &System, found: &mut Findings) {
                 Severity::Note,
                 at,
                 what,
-                "remove this line for seconds, or write `autosave_interval 1`",
+                "if you meant seconds, remove this line; to save after each change, write `autosave_interval 1`",
             );
         }
     }
@@ -66,7 +66,7 @@ fn find(system: &System, found: &mut Findings) {
                 Severity::Note,
                 conf.at(line.copied().unwrap_or(1)),
                 what,
-                "write `persistence true`, and let it save after each change",
+                "write `persistence true`, `autosave_on_changes true` and `autosave_interval 1`",
             );
             for changes in fixes::for_broker(system, node, Ending::Kill, cause) {
                 found.propose(changes);

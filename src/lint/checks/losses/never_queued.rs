@@ -39,7 +39,7 @@ fn find(system: &System, found: &mut Findings) {
     let Some((link, at)) = lossy.next() else { return };
     let more = match lossy.count() {
         0 => String::new(),
-        count => format!("; the same applies to {count} more"),
+        count => format!("; the same applies to {}", crate::text::counted(count, "other bridge")),
     };
     let what = format!(
         "messages that are published with QoS 0 are lost while bridge {} is disconnected, although this rule has {}{more}",

@@ -34,7 +34,11 @@ fn find(system: &System, found: &mut Findings) {
         let cures = fixes::for_bridge(&link, &ways, Cause::CleanSession);
         let Some(Change::Bridge(_, first, _)) = cures[0].first() else { continue };
         let line = link.lines.line_or_start(first.split(' ').next().unwrap_or(first));
-        let why = if lacks_expiry { ", since with MQTT 5 it needs an expiry" } else { "" };
+        let why = if lacks_expiry {
+            ", because with MQTT 5 that needs `bridge_session_expiry_interval`"
+        } else {
+            ""
+        };
         let what =
             format!("bridge {} has no persistent session{why}: {what} is lost", settings.name);
         found.add(Severity::Warning, link.at(line), what, format!("write `{first}`"));

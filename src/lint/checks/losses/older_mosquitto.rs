@@ -10,11 +10,12 @@ use crate::mqtt::{Direction, QoS};
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "old-mosquitto",
     about: "what mosquitto 2.0 does differently from mosquitto 2.1",
-    why: "Twinboard does what mosquitto 2.1 does. Debian 12 and Ubuntu 22.04 have mosquitto 2.0.11. It does not start \
-          with options that are new in 2.1. After a cut, its bridges deliver the first 20 queued messages of QoS 2, and \
-          then no more until the next connection. Before 2.0.15, a bridge with `cleansession true` is never saved. From \
-          2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. A fault of the version \
-          that a compose file names is a warning. Runs do not have these faults.",
+    why: "Twinboard does what mosquitto 2.1 does. Debian 12 and Ubuntu 22.04 have mosquitto 2.0.11. It does not \
+         start with options that are new in 2.1. After a cut, its bridges deliver the first 20 queued messages of \
+         QoS 2, and then no more until the next connection. Before 2.0.15, a bridge with `cleansession true` is \
+         never saved. From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
+         If a compose file names a version with one of these bugs, the finding is a warning. Twinboard does not \
+         simulate these bugs.",
     find,
 };
 
@@ -42,7 +43,7 @@ fn find(system: &System, found: &mut Findings) {
             add(
                 link.at(line.line),
                 what,
-                "write `+` for that level, choose a name without a space, or install mosquitto 2.1",
+                "write `+` in place of that topic level, choose a topic without a space, or install mosquitto 2.1",
             );
         }
     }
@@ -78,7 +79,8 @@ fn find_faults(system: &System, found: &mut Findings) {
         let (conf, bridge, name) = (link.conf, link.settings, &link.settings.name);
         if let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce) {
             let what = format!(
-                "after a cut, bridge {name} of mosquitto 2.0.11 delivers 20 queued messages of QoS 2 and stalls"
+                "after a cut, bridge {name} of mosquitto 2.0.11 delivers only 20 of its queued QoS 2 messages, and \
+                 then stalls until it reconnects"
             );
             add(conf, line.line, 11..=11, what, "use QoS 1");
         }
@@ -112,7 +114,8 @@ mod tests {
         let expected = [
             "a.conf:1 note: mosquitto 2.0 does not know `accept_protocol_versions`, and does not start",
             "a.conf:5 note: mosquitto 2.0 does not know `bridge_receive_maximum`, and does not start",
-            "a.conf:4 note: after a cut, bridge a of mosquitto 2.0.11 delivers 20 queued messages of QoS 2 and stalls",
+            "a.conf:4 note: after a cut, bridge a of mosquitto 2.0.11 delivers only 20 of its queued QoS 2 \
+             messages, and then stalls until it reconnects",
         ];
         expect(&CHECK, text, expected);
         expect(&CHECK, "persistence true\nconnection a\naddress h\ntopic # in 1\n", [""; 0]);

@@ -38,7 +38,7 @@ fn find(system: &System, found: &mut Findings) {
             (None, None) => continue,
         };
         seen.insert((hop.link, hop.rule));
-        let what = format!("{what} here with {qos}, but this rule has {}", hop.qos);
+        let what = format!("{what} here with {qos}, but this rule lowers that to {}", hop.qos);
         found.add(
             Severity::Warning,
             link.rule_at(hop.rule),
@@ -81,23 +81,25 @@ mod tests {
             &[],
             "# out 2",
             "a/# out 1",
-            &["b.conf:4 warning: messages from a.conf:4 arrive here with QoS 2, but this \
-               rule has QoS 1"],
+            &[
+                "b.conf:4 warning: messages from a.conf:4 arrive here with QoS 2, but this rule lowers that to QoS 1",
+            ],
         );
         check(&[], "b/# out 2", "a/# out 1", &[]);
         check(
             &[],
             "b/# out 2 \"\" a/",
             "a/# out 1",
-            &["b.conf:4 warning: messages from a.conf:4 arrive here with QoS 2, but this \
-               rule has QoS 1"],
+            &[
+                "b.conf:4 warning: messages from a.conf:4 arrive here with QoS 2, but this rule lowers that to QoS 1",
+            ],
         );
         check(
             &card,
             "sensors/# out 1",
             "# out 1",
             &["a.conf:4 warning: `card` publishes `sensors/all`, which arrives here with QoS 2, \
-               but this rule has QoS 1"],
+               but this rule lowers that to QoS 1"],
         );
         check(&card, "other out 1", "# out 1", &[]);
         check(&card, "sensors/# out", "# out 0", &[]);

@@ -25,14 +25,13 @@ fn find(system: &System, found: &mut Findings) {
         let name = &link.settings.name;
         if !link.is_known_as_bridge() && loses(Direction::In) {
             let what = format!(
-                "bridge {name} brings in retained messages when it connects, but later changes and \
-                 deletions without the retain flag: messages retained here become old and are \
-                 never deleted"
+                "bridge {name} receives later changes and deletions of retained messages without the retain flag, \
+                 so this broker keeps the old values that the bridge got when it connected"
             );
             let at = link.at(link.lines.line_or_start("try_private"));
             let fix = match link.service() {
                 Some((service, _)) if !service.accepts(ProtocolLevel::V5) => {
-                    format!("{} accepts no other bridge: do not rely on what is retained here", service.name)
+                    format!("{} needs these settings, so do not rely on the retained messages of this broker", service.name)
                 }
                 _ if link.remote_node.is_some() => "remove `try_private false`".to_owned(),
                 _ => "write `bridge_protocol_version mqttv50`, which keeps the flag. For a persistent session, add \
@@ -47,9 +46,8 @@ fn find(system: &System, found: &mut Findings) {
         }
         if !link.settings.outgoing_retain && loses(Direction::Out) {
             let what = format!(
-                "bridge {name} sends messages without the retain flag: clients that subscribe at \
-                 the remote broker later get no state, and retained messages there are not deleted \
-                 from here"
+                "bridge {name} sends messages without the retain flag: the remote broker does not retain them for \
+                 later subscribers, and deleting a retained message here does not delete it there"
             );
             let at = link.at(link.lines.line_or_start("bridge_outgoing_retain"));
             if system.remote_limits(&link).is_some_and(|limits| !limits.retain_available) {
@@ -79,15 +77,17 @@ mod tests {
         check("topic # out 2\ntry_private false", &[]);
         check(
             "topic # in 2\ntry_private false",
-            &["a.conf:4 warning: bridge a brings in retained messages when it connects, but \
-               later changes and deletions without the retain flag: messages retained here \
-               become old and are never deleted"],
+            &[
+                "a.conf:4 warning: bridge a receives later changes and deletions of retained messages without the \
+                 retain flag, so this broker keeps the old values that the bridge got when it connected",
+            ],
         );
         check(
             "bridge_outgoing_retain false\ntopic # out 2",
-            &["a.conf:3 note: bridge a sends messages without the retain flag: clients that \
-               subscribe at the remote broker later get no state, and retained messages there are not \
-               deleted from here"],
+            &[
+                "a.conf:3 note: bridge a sends messages without the retain flag: the remote broker does not retain \
+                 them for later subscribers, and deleting a retained message here does not delete it there",
+            ],
         );
     }
 }

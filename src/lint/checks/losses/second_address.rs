@@ -6,7 +6,7 @@ use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "second-address",
-    about: "a bridge that leaves its second address again and again",
+    about: "a bridge that keeps dropping the connection to its second address",
     why: "With `round_robin false`, which is the default, mosquitto tests the first address every five seconds while \
           it uses another one. Unless that test is refused, it gives up the working connection. A machine without \
           power does not refuse: it is silent.",
@@ -21,7 +21,8 @@ fn find(system: &System, found: &mut Findings) {
             && !settings.round_robin
         {
             let what = format!(
-                "while {first} has no power, bridge {} leaves its next address again and again",
+                "while the machine {first} is switched off, bridge {} keeps dropping its connection to the next \
+                 address in order to try the first one",
                 settings.name
             );
             let at = link.at(link.lines.line_or_start("address"));

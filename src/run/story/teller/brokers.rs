@@ -255,7 +255,9 @@ fn drop_reason(reason: DropReason, reader: &str) -> String {
             format!("A broker does not queue QoS 0 messages, and {reader} is offline.")
         }
         DropReason::QueueFull => format!("The queue of {reader} is full."),
-        DropReason::SlowReader => format!("It has QoS 0, and {reader} does not read."),
+        DropReason::SlowReader => {
+            format!("It has QoS 0, and {reader} is not reading from its connection.")
+        }
         DropReason::NotAllowed => format!("The ACL does not allow this topic for {reader}."),
         DropReason::Expired => format!("It has expired in the queue of {reader}."),
         other => format!("The reason: {other}."),
