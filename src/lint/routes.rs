@@ -317,7 +317,11 @@ fn end_at(
             };
             Some(format!("no `{direction}` rule matches `{topic}`{more}"))
         }
-        (true, true) => Some("a bridge does not send a message back to the broker from which it has just received it".to_owned()),
+        (true, true) => Some(
+            "this is about a copy that has arrived over this same bridge, and a bridge does not \
+             send such a copy back"
+                .to_owned(),
+        ),
         _ if rules.rename(direction, topic).is_none() => {
             Some(format!("the new name of `{topic}` would not be a valid topic"))
         }

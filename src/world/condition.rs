@@ -124,8 +124,9 @@ fn unpublished(name: &str, count: u64, views: &Views<'_>) -> Option<String> {
     let program = program(name, views);
     let acknowledged = program.and_then(|program| program.state.shown.number("acknowledged"));
     let acknowledged = acknowledged.unwrap_or_default();
-    (acknowledged < count)
-        .then(|| format!("the broker has acknowledged only {acknowledged} from {name}"))
+    (acknowledged < count).then(|| {
+        format!("{name} has published only {acknowledged} (counting acknowledged numbers)")
+    })
 }
 
 fn not_received(
@@ -337,13 +338,17 @@ mod tests {
         check(
             &published(1_001),
             |_| {},
-            Some("the broker has acknowledged only 1000 from counter"),
+            Some("counter has published only 1000 (counting acknowledged numbers)"),
         );
         let short: Change = |snapshot| {
             set_count(snapshot, "counter", "acknowledged", 3);
             program_mut(snapshot, "counter").state.shown.unsent = 997;
         };
-        check(&published(4), short, Some("the broker has acknowledged only 3 from counter"));
+        check(
+            &published(4),
+            short,
+            Some("counter has published only 3 (counting acknowledged numbers)"),
+        );
         check(&Condition::Quiet, |_| {}, None);
         check(&Condition::Quiet, short, Some("997 numbers of counter are not sent yet"));
         let asked: Change = |snapshot| program_mut(snapshot, "counter").state.shown.unsent = 7;

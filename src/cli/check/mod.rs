@@ -149,7 +149,7 @@ fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
             }
             if !obstacles.is_empty() {
                 errln!(
-                    "The mistakes above can stop the message. Once they are corrected, it takes this path:"
+                    "The mistakes above can stop the message. This path does not show the effect of all of them:"
                 );
             }
             output::out_lines(report::routes::text(&routes));

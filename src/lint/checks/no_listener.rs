@@ -22,9 +22,7 @@ fn find(system: &System, found: &mut Findings) {
             similar_name(system, &link, found);
             continue;
         };
-        let what = format!(
-            "it is not clear which broker {address} is: no file has a listener there, or several do"
-        );
+        let what = format!("no config file has a listener at {address}, or more than one has");
         let fix = "correct the port, or check the remote broker's file together with this one";
         let at = link.at(link.lines.line_or_start("address"));
         found.add(Severity::Note, at, what, fix);
@@ -77,7 +75,7 @@ mod tests {
         check(
             "localhost:1885",
             &[
-                "a.conf:3 note: it is not clear which broker localhost:1885 is: no file has a listener there, or several do",
+                "a.conf:3 note: no config file has a listener at localhost:1885, or more than one has",
             ],
         );
     }

@@ -35,10 +35,14 @@ fn find(system: &System, found: &mut Findings) {
             _ if ending == Some(Ending::StartTypeOnce) => {
                 ("start_type", "write `start_type automatic`")
             }
+            Some(Refusal::Login) if link.settings.remote_username.is_some() => (
+                "remote_username",
+                "its `remote_username` and `remote_password` must match a user in the remote broker's `password_file`",
+            ),
             Some(Refusal::Login | Refusal::ServiceLogin) => (
                 "remote_username",
-                "give it a `remote_username` and a `remote_password`, and put that user into the remote broker's \
-                 `password_file`",
+                "the bridge needs a login: give it a `remote_username` and a `remote_password`, and put that user \
+                 into the remote broker's `password_file`",
             ),
             Some(
                 Refusal::WillMemory

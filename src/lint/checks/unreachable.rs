@@ -156,7 +156,8 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
             .to_owned();
     let lead = link.conf.site().and_then(|site| site.leads.get(address));
     if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
-        let fix = "write the name of the other service, or `host.docker.internal` for the machine";
+        let fix = "write the name of the other service with the port of its `listener`, or `host.docker.internal` \
+             for the machine";
         return Some((
             format!("inside a container, `{}` means that container itself", address.host),
             fix.to_owned(),
