@@ -106,7 +106,7 @@ fn states(program: &ProgramState) -> Vec<Option<bool>> {
 async fn states_arrive_and_survive_restarts() {
     let broker = Mosquitto::start();
     let card1 = broker.run(&CARD1, 1);
-    until(&card1, |program| program.note.contains("waiting for sensors/all")).await;
+    until(&card1, |program| program.note.contains("waiting for a message on sensors/all")).await;
     let card2 = broker.run(&CARD2, 2);
     let display = broker.run(&DISPLAY, 3);
     let mut expected = vec![Some(true); 6];
