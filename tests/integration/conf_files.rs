@@ -176,6 +176,7 @@ fn mosquitto_reads_the_same_lines() {
     const ABOVE: &str = "listener 1999 127.0.0.1\nconnection c\naddress 127.0.0.1:1998\ntopic t\n";
     let rows = include_str!("../../assets/manual/options.md")
         .lines()
+        .skip_while(|line| !line.starts_with("## "))
         .filter(|row| !row.contains("only in Twinboard"));
     let options = rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next());
     // With these, mosquitto looks up hosts and folders, or counts its memory.
