@@ -63,6 +63,10 @@ pub(crate) fn broker(args: &Broker, offset: UtcOffset) -> anyhow::Result<ExitCod
         conf
     };
     conf.notes.iter().for_each(output::mistake);
+    // On standard error, because the log may go to a file or nowhere.
+    if let Some(why) = conf.fail_closed() {
+        errln!("warning: {why}");
+    }
     let log = Log::open(conf.log.clone(), args.verbose, offset);
     conf.settings.trace = log.is_enabled(LogType::Debug);
     // The broker has one thread, and its store another. With more threads, each packet would have
@@ -223,6 +227,14 @@ fn reload(args: &Broker, started: &Config, first_port: u16, handle: &BrokerHandl
             log.line(LogType::Error, &format!("SIGHUP: the settings stay as they are\n{error}"));
         }
         Some(Ok(mut conf)) => {
+            let is_on_network = started.reach().iter().any(|port| port.from_network);
+            if let Some(why) = conf.unenforced_security().filter(|_| is_on_network) {
+                let text = format!(
+                    "SIGHUP: the settings stay as they are, because a port is open to the network\n{why}"
+                );
+                return log.line(LogType::Error, &text);
+            }
+            conf.fail_closed();
             for option in needs_restart(started, &conf) {
                 let text = format!("SIGHUP: the change of `{option}` needs a restart");
                 log.line(LogType::Warning, &text);

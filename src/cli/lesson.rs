@@ -18,6 +18,7 @@ use crate::conf::{EngineOverride, Mistake, builtin};
 use crate::folder::Folder;
 use crate::run::lesson;
 use crate::system::System;
+use crate::system::consent::Code;
 use crate::text::visible;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
@@ -117,6 +118,11 @@ fn check(folder: &Folder, offset: UtcOffset) -> anyhow::Result<Vec<Mistake>> {
         let engines = [EngineOverride { board: None, engine: engine.clone() }];
         let opened = folder.open_with(&open::host_name(), &engines)?;
         let system = System::new(&folder.name, opened).map_err(|why| anyhow!(why))?;
+        if let Some((board, code)) =
+            system.code().find(|(_, code)| matches!(code, Code::Libraries(_)))
+        {
+            bail!("`{board}` would run {code}, and a lesson never executes code from its folder");
+        }
         let state = tempfile::tempdir()?;
         let data = Data::new(Some(state.path()), &system.name).map_err(|why| anyhow!(why))?;
         let (program_path, changed) = (open::program_path()?, Box::new(|| {}));

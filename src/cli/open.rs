@@ -67,7 +67,7 @@ pub(crate) fn system(
 pub(crate) fn introduce(folder: &Folder, system: &system::System) {
     if let Some(project) = &folder.project {
         let real = lint::System::of_project(project);
-        let losses = report::losses::text(&Losses::of(&real), false);
+        let losses = report::losses::text(&Losses::of(&real), None);
         output::err_lines(format_args!("{}\n{losses}", system.description));
         for line in lint::limits(&real) {
             errln!("{line}");

@@ -25,7 +25,6 @@ use crate::conf::mosquitto::without_passwords;
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
 use crate::engine::{free_ports, mosquitto};
 use crate::folder::Folder;
-use crate::program::command;
 use crate::report::Report;
 use crate::system::System;
 use crate::text::visible;
@@ -116,15 +115,13 @@ fn play_script(
 
 impl Run {
     fn check_consent(&self, system: &System) -> anyhow::Result<()> {
-        if self.allow_commands || system.commands().next().is_none() {
+        if self.allow_commands || system.code().next().is_none() {
             return Ok(());
         }
-        for (name, words) in system.commands() {
-            errln!("  {name}: {}", command::text(words));
+        for (name, code) in system.code() {
+            errln!("  {name}: {code}");
         }
-        bail!(
-            "this scenario executes the commands above; if you trust them, add `--allow-commands`"
-        )
+        bail!("this scenario executes the code above; if you trust it, add `--allow-commands`")
     }
 
     fn by_hand(&self, folder: &Folder) -> anyhow::Result<StepInput> {

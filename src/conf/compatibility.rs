@@ -63,6 +63,7 @@ const SUPPORTED: &[&str] = &[
     "autosave_on_changes",
     "bind_address",
     "connection_messages",
+    "like_mosquitto",
     "listener",
     "log_dest",
     "log_timestamp",

@@ -17,6 +17,7 @@ use crate::text::{SCREEN_LINE, brief, shortened, visible};
 const UNREADABLE: &str = "cannot be read: ";
 /// How a note begins whose line only Twinboard's broker accepts.
 const STOPS_MOSQUITTO: &str = "mosquitto 2.1 does not start: ";
+const STOPS_MOSQUITTO_2_0: &str = "mosquitto 2.0 does not start: ";
 
 /// The message about a file or a folder that cannot be read. `what` names it, with any path in backticks.
 pub(crate) fn unreadable(what: impl fmt::Display, why: impl fmt::Display) -> String {
@@ -94,7 +95,14 @@ impl Mistake {
 
     /// What is wrong, without the words that mosquitto does not start.
     pub(crate) fn cause(&self) -> &str {
-        self.message.trim_start_matches(STOPS_MOSQUITTO)
+        self.message.trim_start_matches(STOPS_MOSQUITTO).trim_start_matches(STOPS_MOSQUITTO_2_0)
+    }
+
+    /// Names that version as the one that does not start.
+    pub(crate) fn name_mosquitto_2_0(&mut self) {
+        if self.kind == MistakeKind::Refused {
+            self.message = format!("{STOPS_MOSQUITTO_2_0}{}", self.cause());
+        }
     }
 
     /// Whether mosquitto does not start because of it. It must be no hint of `Config::notes`.

@@ -3,7 +3,7 @@
 use crate::text::SCREEN_LINE;
 
 /// The name with the smallest edit distance to `typed`; none if more than a third of the letters
-/// differ.
+/// differ. Two swapped letters count as one.
 pub(crate) fn nearest<'a>(
     typed: &str,
     known: impl IntoIterator<Item = &'a str>,
@@ -17,7 +17,7 @@ pub(crate) fn nearest<'a>(
     known
         .into_iter()
         .filter(|name| name.chars().count().abs_diff(length) <= allowed)
-        .map(|name| (strsim::levenshtein(typed, name), name))
+        .map(|name| (strsim::osa_distance(typed, name), name))
         .filter(|(changes, _)| *changes <= allowed)
         .min_by_key(|(changes, _)| *changes)
         .map(|(_, name)| name)
@@ -36,6 +36,7 @@ mod tests {
         check("listner", Some("listener"));
         check("adress", Some("address"));
         check("topics", Some("topic"));
+        check("tpoci", Some("topic"));
         check("colour", None);
         check("", None);
     }

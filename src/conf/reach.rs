@@ -34,6 +34,8 @@ pub(crate) enum Login {
     CertificateAndPassword,
     Plugin,
     Impossible,
+    /// The listener lacks its certificate or its key, so it does not open.
+    BrokenTls,
 }
 
 impl Config {
@@ -65,11 +67,11 @@ impl Config {
             .min_by_key(|ports| ports.is_local)
             .cloned();
         let access = self.settings.access.at(Some(listener.port));
-        let has_plugin = ["plugin", "global_plugin", "plugin_use", "psk_file"]
-            .iter()
-            .any(|option| self.lines.options.contains_key(option));
+        let has_plugin = self.has_security_plugin() || self.lines.options.contains_key("psk_file");
         let clients = listener.transport.tls.as_ref().and_then(|tls| tls.clients.as_ref());
+        let half_certificate = self.origins.half_certificates.get(&listener.line);
         let login = match &access.users {
+            _ if half_certificate.is_some() => Login::BrokenTls,
             _ if clients.is_some_and(|own| own.authorities == Authorities::default()) => {
                 Login::Impossible
             }
@@ -93,10 +95,11 @@ impl Config {
             None if has_plugin => Login::Plugin,
             None => Login::Impossible,
         };
-        let lines = [Some(&listener.line), self.origins.logins.get(&listener.line)]
-            .into_iter()
-            .flatten()
-            .filter(|line| **line > 0);
+        let lines =
+            [Some(&listener.line), half_certificate.or(self.origins.logins.get(&listener.line))]
+                .into_iter()
+                .flatten()
+                .filter(|line| **line > 0);
         let mut places: Vec<_> = lines
             .map(|line| self.at(*line))
             .chain(published.iter().map(|ports| (&*ports.place.0, ports.place.1)))
@@ -151,6 +154,7 @@ impl Reach {
             Login::CertificateAndPassword => "certificate and password",
             Login::Plugin => "a plugin or a key",
             Login::Impossible => "refuses all",
+            Login::BrokenTls => "none: its TLS is incomplete",
         };
         let word = |can: bool| if can { "yes" } else { "no" };
         [

@@ -12,7 +12,7 @@ use super::paths::clean;
 use crate::broker::Address;
 
 /// Where the main conf file of a broker comes from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
     File,
     VerneMq,
@@ -35,8 +35,10 @@ pub(crate) struct Site {
     pub store: Store,
     /// Also for a broker without persistence.
     pub store_fault: Option<StoreFault>,
-    /// Whether its store belongs in `/mosquitto/data/`, and no line says so.
-    pub needs_location: bool,
+    pub location: Location,
+    /// Whether its file may be one for `conf.d`, and not the main file of a broker.
+    pub may_be_included: bool,
+    pub store_rival: Option<StoreRival>,
     /// The folder of its config file; empty if that is on no disk.
     pub folder: PathBuf,
 }
@@ -104,25 +106,51 @@ pub(crate) enum Store {
     Lost,
 }
 
-/// Why a container cannot keep a store. The paths are the folders of the store.
+/// The folder in which a broker saves its state, or would with `persistence true`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Location {
+    /// Its config file or its compose file names it.
+    Named,
+    /// The folder in which somebody starts it.
+    WorkingFolder,
+    /// It is a service or a container, and lacks a `persistence_location` with this folder.
+    Missing(&'static str),
+    /// The same, but the files do not show which folder, or whether another file names one.
+    Unknown,
+}
+
+/// Something else has the file in which a broker saves its state, or would with `persistence true`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum StoreRival {
+    /// The broker has no persistence, and the file is another broker's or an old one. This `persistence_file` is free.
+    NeedsOwnFile(String),
+    /// This other broker has persistence, too, and can run on the same machine.
+    SharedWith(String),
+}
+
+/// Why a service or a container cannot keep a store. The paths are the folders of the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum StoreFault {
-    NoLocation,
+    /// With the folder that it should have.
+    NoLocation(&'static str),
     NoFolder(PathBuf),
     ReadOnly(PathBuf),
     InMemory(PathBuf),
 }
 
 impl StoreFault {
-    pub(crate) fn advice(&self, container: &Container) -> String {
-        let (file, line) = &container.place;
+    pub(crate) fn advice(&self, container: Option<&Container>) -> String {
+        let place =
+            container.map(|own| format!(" in {}:{}", own.place.0, own.place.1)).unwrap_or_default();
         match self {
-            Self::NoLocation => "add `persistence_location /mosquitto/data/`".to_owned(),
-            Self::NoFolder(_) => format!(
-                "write `persistence_location /mosquitto/data/`, or mount a volume there in {file}:{line}"
-            ),
-            Self::ReadOnly(_) => format!("make that volume writable in {file}:{line}"),
-            Self::InMemory(_) => format!("mount a named volume there in {file}:{line}"),
+            Self::NoLocation(folder) => format!("add `persistence_location {folder}`"),
+            Self::NoFolder(_) => {
+                format!(
+                    "write `persistence_location /mosquitto/data/`, or mount a volume there{place}"
+                )
+            }
+            Self::ReadOnly(_) => format!("make that volume writable{place}"),
+            Self::InMemory(_) => format!("mount a named volume there{place}"),
         }
     }
 }
@@ -130,8 +158,9 @@ impl StoreFault {
 impl fmt::Display for StoreFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoLocation => f.write_str(
-                "without a `persistence_location`, mosquitto tries to save its data in `/`, where it may not write",
+            Self::NoLocation(_) => f.write_str(
+                "without a `persistence_location`, a service or a container tries to save its data in `/`, where \
+                 mosquitto may not write",
             ),
             Self::NoFolder(folder) => {
                 write!(f, "the container has no writable folder `{}` in which mosquitto could save its data", folder.display())

@@ -114,11 +114,17 @@ pub(crate) fn plain(message: &str) -> String {
     format!("{before}{subject} must be {expected}, not {found}{brackets}")
 }
 
-/// The key that was meant, from the error "unknown field `x`, expected one of `a`, `b`".
+/// The key that was typed and those that are known, from the error "unknown field `x`, expected one of `a`, `b`".
+pub(super) fn unknown_key(error: &str) -> Option<(&str, impl Iterator<Item = &str>)> {
+    let rest = error.strip_prefix("unknown field").or(error.strip_prefix("unknown variant"))?;
+    let mut names = rest.split('`').skip(1).step_by(2);
+    Some((names.next()?, names))
+}
+
+/// The key that was meant in such an error.
 pub(super) fn known_key(error: &str) -> Option<String> {
-    let mut names = error.strip_prefix("unknown field")?.split('`').skip(1).step_by(2);
-    let typed = names.next()?;
-    nearest(typed, names).map(|near| format!("did you mean `{near}`?"))
+    let (typed, known) = unknown_key(error)?;
+    nearest(typed, known).map(|near| format!("did you mean `{near}`?"))
 }
 
 #[cfg(test)]

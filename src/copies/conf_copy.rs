@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::conf::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
-use crate::conf::mosquitto::access_files::{acl_text, parse_acl, usable_users};
+use crate::conf::mosquitto::access::files::{acl_text, parse_acl, usable_users};
 use crate::conf::mosquitto::include::ScenarioFiles;
 use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{
@@ -89,6 +89,10 @@ impl ConfCopy {
     fn find_files(&mut self, broker: &Found, by_certificates: bool) {
         let (paths, mut missing) = (&broker.paths, BTreeSet::new());
         let cannot_save = broker.store() == Store::Lost;
+        let plugin = broker.conf.persistence_plugin().filter(|_| broker.is_mosquitto());
+        let plugin = plugin.and_then(|plugin| {
+            Some(self.document.lines().position(|(_, origin)| origin == Some(plugin.line))? + 1)
+        });
         self.document.edit(|entry| {
             let (option, path) = (entry.option?, entry.text());
             let mut keep = |end: &str, text: String| {
@@ -104,7 +108,10 @@ impl ConfCopy {
                     return Some(comment(entry));
                 }
                 ("persistence", _) if cannot_save && entry.is_on() => {
-                    Err("its container cannot keep the saved data".to_owned())
+                    Err("the real broker cannot keep the saved data".to_owned())
+                }
+                _ if plugin == Some(entry.line.number) && !cannot_save => {
+                    return Some(vec!["persistence true".to_owned()]);
                 }
                 ("acl_file", _) if by_certificates => {
                     Err("its users log in with certificates, which the lab's clients do not have"

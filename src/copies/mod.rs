@@ -34,7 +34,6 @@ use crate::conf::reach::Login;
 use crate::conf::scenario::Condition;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::builder::{NewBoard, ScenarioBuilder};
-use crate::conf::site::Source;
 use crate::text::counted;
 
 /// The last sentence of the description.
@@ -71,12 +70,10 @@ pub(crate) fn with_scenario(
     for (copy, address) in others.iter_mut().zip(outside.keys()) {
         copy.document.append(service_limits(address, project, own));
     }
-    for (copy, broker) in own
-        .iter_mut()
-        .zip(&project.brokers)
-        .filter(|(_, broker)| !matches!(broker.source, Source::VerneMq | Source::Toml))
+    for (copy, broker) in
+        own.iter_mut().zip(&project.brokers).filter(|(_, broker)| broker.is_mosquitto())
     {
-        copy.document.append([if broker.is_before_2_1() {
+        copy.document.append([if broker.conf.is_before_2_1() {
             "like_mosquitto 2.0"
         } else {
             "like_mosquitto true"

@@ -121,6 +121,15 @@ struct Change {
 }
 
 impl Original {
+    /// For each line of the copy, the user's file and line. A line of the lab counts as the one above it.
+    pub(crate) fn users_lines(&self) -> impl Iterator<Item = (String, usize)> {
+        self.lines.iter().scan((0, 1), |last, line| {
+            *last = line.unwrap_or(*last);
+            let File { name, path, .. } = self.files.get(last.0)?;
+            Some((path.as_ref().map_or(name.clone(), |path| path.display().to_string()), last.1))
+        })
+    }
+
     fn new(broker: &Found, copy: &ConfCopy) -> Self {
         let paths = &broker.paths;
         let file = |path: &Path, text: &str| {

@@ -9,7 +9,7 @@ use super::conf_copy::ConfCopy;
 use crate::broker::acl::{Acl, Action, Permission, Rule};
 use crate::broker::password::PasswordHash;
 use crate::conf::mosquitto::Config;
-use crate::conf::mosquitto::access_files::acl_text;
+use crate::conf::mosquitto::access::files::acl_text;
 use crate::conf::scenario::builder::NewProgram;
 use crate::conf::scenario::{Condition, Counts, StepAction};
 use crate::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};

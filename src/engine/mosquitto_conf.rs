@@ -6,12 +6,19 @@
 //!                                listener 40001 127.0.0.1
 //! ```
 //!
+//! The derived file opens ports only on the loopback, writes only into the state's folder, and reads no further config
+//! file. Lines that load a library stay: the world starts such a broker only with the user's consent.
+//!
 //! This module handles text only: it starts no process and chooses no ports.
 
 use std::net::SocketAddr;
 use std::path::Path;
 
-use crate::conf::mosquitto::{Document, is_own_option};
+use crate::conf::mosquitto::options::Section;
+use crate::conf::mosquitto::{Document, Entry, is_own_option};
+
+/// Without this line, mosquitto 2.0 opens a WebSocket listener on all IPv6 addresses, whatever address it has.
+const ONLY_IPV4: &str = "socket_domain ipv4";
 
 /// The values that replace those of the board's conf.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +38,21 @@ pub struct Replacements<'a> {
 pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     let mut document =
         Document::without_marks(&text.lines().flat_map(|line| [line, "\n"]).collect::<String>());
-    let (folder, has_port) = (replacements.folder.display(), document.has("port"));
+    let folder = replacements.folder.display();
+    let (has_port, has_address) = (document.has("port"), document.has("bind_address"));
+    // Some options above the first listener would open port 1883 to the network.
+    let begins = |entry: &Entry<'_>| matches!(entry.name(), "listener" | "port" | "bind_address");
+    let first_listener = document.entries().find(begins).filter(|_| !has_port && !has_address);
+    let first_listener = first_listener.map_or(0, |entry| entry.line.number);
+    let per_listener = document.all("per_listener_settings").any(|entry| entry.is_on());
+    let is_early = |entry: &Entry<'_>| {
+        let is_of_listener = entry.option.is_some_and(|option| match option.section {
+            Section::NamedListener | Section::Listener | Section::AnyListener => true,
+            Section::Security | Section::Plugin => per_listener,
+            Section::Broker | Section::Bridge => false,
+        });
+        is_of_listener && entry.line.number < first_listener
+    };
     let (mut ports, mut bridges) = (replacements.ports.iter(), replacements.bridges.iter());
     let mut next_port = || ports.next().copied().unwrap_or_default();
     let mut top = format!(
@@ -41,7 +62,9 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     if replacements.root {
         top.push_str("# Twinboard: root starts mosquitto and owns the folder.\nuser root\n");
     }
-    if !document.entries().any(|entry| entry.port().is_some() || entry.name() == "bind_address") {
+    let has_listener =
+        document.entries().any(|entry| entry.port().is_some() || entry.name() == "bind_address");
+    if !has_listener {
         top.push_str("# Twinboard: without a listener, only this machine can connect.\n");
         top.push_str(&format!("listener {} 127.0.0.1\n", next_port()));
         if !document.has("allow_anonymous") {
@@ -56,9 +79,9 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
                 vec![format!("listener 0 {folder}/{}.sock", line.number)]
             }
             "listener" => vec![format!("listener {} 127.0.0.1", next_port())],
-            "port" => vec![format!("port {}", next_port())],
+            "port" if has_address => vec![format!("port {}", next_port())],
             "bind_address" if has_port => vec!["bind_address 127.0.0.1".to_owned()],
-            "bind_address" => {
+            "port" | "bind_address" => {
                 vec![format!("port {}", next_port()), "bind_address 127.0.0.1".to_owned()]
             }
             "connection" => {
@@ -66,6 +89,14 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
                 return None;
             }
             "address" => vec![format!("{} {}", line.option, addresses.join(" "))],
+            _ if has_listener && is_early(entry) => Vec::new(),
+            "protocol" if entry.word() != "mqtt" => {
+                vec![line.text.to_owned(), ONLY_IPV4.to_owned()]
+            }
+            "persistence_file" if line.value.contains(['/', '\\']) => {
+                let name = line.value.rsplit(['/', '\\']).next().filter(|name| !name.is_empty());
+                name.map(|name| format!("persistence_file {name}")).into_iter().collect()
+            }
             "user" if !replacements.root => return None,
             // The broker continues to publish its log under $SYS/broker/log.
             "log_dest" if line.value == "topic" => return None,
@@ -73,6 +104,8 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
             | "log_dest"
             | "user"
             | "pid_file"
+            | "include_dir"
+            | "http_dir"
             | "bind_interface"
             | "socket_domain" => Vec::new(),
             own if is_own_option(own) => Vec::new(),
@@ -131,7 +164,7 @@ listener 61 127.0.0.1
 ",
         );
         let port = "# Twinboard: in place of `port 1883`\nport 61\n";
-        check("port 1883\nallow_anonymous true\n", &format!("{port}allow_anonymous true\n"));
+        check("port 1883\n", &format!("{port}bind_address 127.0.0.1\n"));
         let port_and_address =
             format!("{port}# Twinboard: in place of `bind_address ::1`\nbind_address 127.0.0.1\n");
         check("port 1883\nbind_address ::1\n", &port_and_address);
@@ -143,6 +176,27 @@ listener 61 127.0.0.1
                     listener 61 127.0.0.1\n";
         check("persistence true\n", &format!("{header}allow_anonymous true\npersistence true\n"));
         check("allow_anonymous false", &format!("{header}allow_anonymous false\n"));
+    }
+
+    #[test]
+    fn no_line_opens_a_port_to_the_network_or_reaches_out_of_the_state() {
+        check(
+            "per_listener_settings true\nmax_connections 5\npassword_file p\nlistener 1\nprotocol websockets\nhttp_dir /\n\
+             persistence_file ../../x.db\ninclude_dir more\n",
+            "per_listener_settings true
+# Twinboard: without `max_connections 5`
+# Twinboard: without `password_file p`
+# Twinboard: in place of `listener 1`
+listener 61 127.0.0.1
+# Twinboard: in place of `protocol websockets`
+protocol websockets
+socket_domain ipv4
+# Twinboard: without `http_dir /`
+# Twinboard: in place of `persistence_file ../../x.db`
+persistence_file x.db
+# Twinboard: without `include_dir more`
+",
+        );
     }
 
     #[test]

@@ -44,6 +44,8 @@ pub(crate) enum Cause {
     EmptyStore,
     /// Messages of QoS 0 are not queued.
     Qos0,
+    /// The remote broker is a service that has no other QoS.
+    ServiceQos0,
     CleanSession,
     Dropped(DropReason),
 }
@@ -101,6 +103,7 @@ impl fmt::Display for Cause {
             Self::NotSavedYet => "mosquitto loses what it has received since its last save",
             Self::EmptyStore => "the broker's data is not in a volume",
             Self::Qos0 => "QoS 0 messages are not queued",
+            Self::ServiceQos0 => "the service sends all messages with QoS 0, so no rule can have them queued",
             Self::CleanSession => "the bridge has no persistent session",
             Self::Dropped(DropReason::InFlight) => {
                 "after a cut, mosquitto's bridge sends more QoS 2 messages at once than the remote broker accepts"

@@ -2,11 +2,13 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::thread::LocalKey;
 
 use super::net::{Net, Target};
 use super::{Cause, InFlight, Outcome, QUEUED, Retained};
 use crate::broker::event::DropReason;
+use crate::broker::service::{AsService, Reaction, Service};
 use crate::broker::settings::StartType;
 use crate::broker::{Address, BridgeSettings, Event, Limits, Settings, service};
 use crate::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
@@ -55,7 +57,7 @@ pub(crate) struct Way {
 impl Way {
     /// Whether messages are queued during the cut at all. Some of them may be dropped later.
     pub(crate) fn queues(&self) -> bool {
-        !matches!(self.outcome.cause, Some(Cause::Qos0 | Cause::CleanSession))
+        !matches!(self.outcome.cause, Some(Cause::Qos0 | Cause::ServiceQos0 | Cause::CleanSession))
     }
 }
 
@@ -83,7 +85,11 @@ pub(crate) fn of_bridge(
     remote: Option<(&Settings, u16)>,
 ) -> Vec<Way> {
     let remote = remote.map_or_else(
-        || stand_in(local, bridge),
+        || {
+            let mut addresses = bridge.addresses.iter();
+            let service = addresses.find_map(|address| service::of_bridge(address, &bridge.rules));
+            Settings { service: service.map(for_probes), ..stand_in(local, bridge) }
+        },
         |(remote, port)| alone(remote, remote.limits_by_port.get(&port).unwrap_or(&remote.limits)),
     );
     let mut ways = Vec::new();
@@ -94,8 +100,18 @@ pub(crate) fn of_bridge(
         }
         for (qos, rules) in by_qos {
             let goes_back = rules.iter().any(|at| goes_back(&bridge.rules, *at, direction));
-            let bridge =
-                with_one_rule(bridge, if goes_back { Direction::Both } else { direction }, qos);
+            // Some services send retained messages only to a subscription without a wildcard.
+            let has_wildcard = remote.service.is_some()
+                && rules.iter().any(|at| bridge.rules[*at].pattern().contains(['#', '+']));
+            let pattern = if has_wildcard { "+" } else { TOPIC };
+            let rule = BridgeRule::new(
+                pattern,
+                if goes_back { Direction::Both } else { direction },
+                qos,
+                "",
+                "",
+            );
+            let bridge = with_one_rule(bridge, rule.expect("a rule"));
             let local = Settings { bridges: vec![bridge], ..alone(local, &local.limits) };
             let way = remembered(&BRIDGES, ([local, remote.clone()], direction), |(ends, _)| {
                 cut(ends, direction, qos)
@@ -120,20 +136,31 @@ pub(crate) fn stand_in(local: &Settings, bridge: &BridgeSettings) -> Settings {
 }
 
 /// Only the settings that decide what a broker keeps.
-fn alone(Settings { persistence, autosave, .. }: &Settings, limits: &Limits) -> Settings {
+fn alone(Settings { persistence, autosave, service, .. }: &Settings, limits: &Limits) -> Settings {
     let limits =
         Limits { client_id_prefix: String::new(), username_as_client_id: false, ..limits.clone() };
-    Settings { limits, persistence: *persistence, autosave: *autosave, ..Settings::default() }
+    let service = service.as_ref().map(|own| for_probes(own.service));
+    Settings {
+        limits,
+        persistence: *persistence,
+        autosave: *autosave,
+        service,
+        ..Settings::default()
+    }
+}
+
+/// The probes have neither the login nor the topics of the user's account.
+fn for_probes(service: &Service) -> Arc<AsService> {
+    Arc::new(AsService { service: service.open_to_all(), clients: BTreeMap::new() })
 }
 
 /// The bridge with one rule for the probes, and without its names, addresses and login.
-fn with_one_rule(bridge: &BridgeSettings, direction: Direction, qos: QoS) -> BridgeSettings {
+fn with_one_rule(bridge: &BridgeSettings, rule: BridgeRule) -> BridgeSettings {
     let plain = BridgeSettings::new("b", "h");
-    let rule = BridgeRule::new(TOPIC, direction, qos, "", "");
     BridgeSettings {
         name: plain.name,
         addresses: vec![Address { host: String::new(), port: 0 }],
-        rules: BridgeRules::new(rule.into_iter().collect(), true),
+        rules: BridgeRules::new(vec![rule], true),
         remote_clientid: plain.remote_clientid,
         local_clientid: plain.local_clientid,
         remote_username: None,
@@ -232,12 +259,17 @@ fn restart(settings: &Settings, ending: Ending) -> Outcome {
 fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Option<Way> {
     let (sender, receiver) = if direction == Direction::Out { (0, 1) } else { (1, 0) };
     // The remote broker would close the connection of a bridge that sends more.
-    let best = if sender == 0 { remote.limits.max_qos } else { QoS::ExactlyOnce };
+    let service = remote.service.as_ref().map(|own| own.service);
+    let refusing = service.filter(|own| own.above_max_qos != Some(Reaction::Lowers));
+    let accepted = refusing.map_or(remote.limits.max_qos, Service::max_qos);
+    let best = if sender == 0 { accepted } else { QoS::ExactlyOnce };
+    let retains = sender == 0 || service.is_none_or(|own| own.retains);
     let mut connected = Net::default();
     connected.add(local.clone(), vec![Target { number: 0, site: 1, port: 0, is_trusted: true }]);
     connected.add(remote.clone(), Vec::new());
     connected.mend();
-    let message = |payload: &'static str, qos, retain| Message::new(topic(), payload, qos, retain);
+    let message =
+        |payload: &'static str, qos, retain| Message::new(topic(), payload, qos, retain && retains);
     let arrived = |net: &Net| {
         let is_probe = |event: &Event| matches!(event, Event::Published { topic, .. } if topic.as_str() == TOPIC);
         net.events.iter().filter(|(site, event)| *site == receiver && is_probe(event)).count()
@@ -273,7 +305,13 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
 
     let queued = published_in_cut(&connected, vec![message("queued", best, false); QUEUED]);
     let lost = QUEUED.saturating_sub(arrived(&queued));
-    let unqueued = if qos.min(best) == QoS::AtMostOnce { Cause::Qos0 } else { Cause::CleanSession };
+    let unqueued = if sender == 1 && service.is_some_and(|own| own.max_qos() == QoS::AtMostOnce) {
+        Cause::ServiceQos0
+    } else if qos.min(best) == QoS::AtMostOnce {
+        Cause::Qos0
+    } else {
+        Cause::CleanSession
+    };
     let dropped = first_drop(&queued).filter(|cause| *cause != Cause::Qos0);
     let in_flight = match [false, true].map(arrivals_from_flight) {
         [0, _] | [_, 0] => InFlight::Lost,

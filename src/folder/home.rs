@@ -14,6 +14,8 @@ use crate::copies::originals::Originals;
 pub(crate) const HOME_FILE: &str = "machines.json";
 /// In a draft: the folder that it came from, and the texts of the files there.
 pub(crate) const ORIGIN_FILE: &str = "origin.json";
+/// The folder with a folder of files for each real machine.
+pub(crate) const MACHINES: &str = "machines";
 pub(crate) const LOGINS_FILE: &str = "machines/logins.txt";
 
 /// What the real machines have, and the lab has not. It gets into no link.

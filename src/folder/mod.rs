@@ -8,6 +8,7 @@ mod open;
 mod read;
 mod references;
 pub(crate) mod security;
+pub(crate) mod staged;
 pub(crate) mod transaction;
 
 use std::collections::BTreeMap;

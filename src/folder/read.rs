@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::home::{HOME_FILE, Home};
-use super::{Folder, transaction};
+use super::{Folder, staged, transaction};
 use crate::conf::error::{ConfError, Mistake, unreadable};
 use crate::conf::mosquitto::include::{self, ScenarioFiles};
 use crate::conf::mosquitto::value::Kind;
@@ -87,7 +87,7 @@ impl Folder {
         })?;
         for name in names
             .iter()
-            .map(|name| transaction::final_name(name))
+            .map(|name| staged::final_name(name))
             .filter(|name| is_part(name) && current(name).is_file())
         {
             files.insert(name.to_owned(), read_text(&current(name))?);

@@ -1,35 +1,69 @@
-//! Changes several files as one: after a kill or a full disk, the old ones are there, or the new ones.
+//! Changes several files as one: after an error or a kill, the old ones are there, or the new ones.
 //!
 //! ```text
-//! write each .NAME.twinboard-new ---> write the list of them ---> rename each ---> remove the list
+//! stage each new text ---> write the journal ---> replace each file ---> remove the journal
 //! ```
 //!
-//! While the list is there, the new files count, and the next change renames the rest.
+//! After an error, the files that were replaced get their old bytes back. After a kill, the journal stays: the staged
+//! texts then count, and the next change puts them in place. A file that somebody has edited since then keeps that edit.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use similar::{Algorithm, DiffTag, capture_diff_slices};
+use sha2::{Digest, Sha256};
 
-use super::home::has_secrets;
+use super::draft_time;
+use super::home::{MACHINES, has_secrets};
+use super::staged::{self, Mode};
 use crate::conf::paths::{name, parent};
 use crate::conf::text_file;
+use crate::text::hex;
 
-const LIST: &str = ".twinboard-saving";
-const NEW: &str = ".twinboard-new";
+/// A JSON object: the paths of the files, each with the digest of its old bytes, or null if the file is new.
+const JOURNAL: &str = ".twinboard-saving";
 
 /// Texts by their paths.
 pub(crate) type Contents = BTreeMap<PathBuf, String>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Transaction {
-    /// The folder for the list. Relative paths begin here.
+    /// The folder for the journal. Relative paths begin here.
     pub folder: PathBuf,
     /// What the disk is thought to have. Files that are only here are removed.
     pub old: Contents,
     pub new: Contents,
+}
+
+/// Why a file is left alone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Protection {
+    #[error("is read-only")]
+    ReadOnly,
+    #[error("is outside the folder")]
+    Outside,
+}
+
+impl Protection {
+    /// That of a file which is changed as a part of `folder`. Links are followed.
+    pub(crate) fn of(folder: &Path, file: &Path) -> Option<Self> {
+        let is_outside = !real(file).starts_with(real(folder));
+        is_outside.then_some(Self::Outside).or_else(|| is_read_only(file).then_some(Self::ReadOnly))
+    }
+}
+
+/// The mode counts also for root, who could write anyway.
+fn is_read_only(file: &Path) -> bool {
+    file.is_file()
+        && (file.metadata().is_ok_and(|own| own.permissions().readonly())
+            || fs::File::options().write(true).open(file).is_err())
+}
+
+/// A file that is going to be replaced.
+struct Step {
+    file: PathBuf,
+    /// None if the file is new.
+    old: Option<Vec<u8>>,
 }
 
 impl Transaction {
@@ -37,158 +71,177 @@ impl Transaction {
         self.new.iter().filter(|(path, text)| self.old.get(*path) != Some(text))
     }
 
-    /// The files to be written that another program has changed.
+    /// The files to be written that another program has changed. Line ends do not count, because saving adapts them.
     pub(crate) fn conflicts(&self) -> Vec<String> {
         let conflicts = self.changed().filter(|(path, new)| {
             let file = current(&self.folder, &self.folder.join(path));
+            let mut known = self.old.get(*path).into_iter().chain([*new]);
             file.exists()
                 && !text_file::read(&file)
-                    .is_ok_and(|now| Some(&now) == self.old.get(*path) || now == **new)
+                    .is_ok_and(|now| known.any(|text| text.lines().eq(now.lines())))
         });
         conflicts.map(|(path, _)| path.display().to_string()).collect()
     }
 
+    /// Refuses to change the folder if one of the files must be left alone.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.changed().map(|(path, _)| self.folder.join(path)).try_for_each(|file| {
+            Protection::of(&self.folder, &file)
+                .map_or(Ok(()), |why| Err(format!("{} {why}", file.display())))
+        })
+    }
+
     /// Writes the files, also those with conflicts.
     pub(crate) fn write(&self) -> Result<(), String> {
-        let failed =
-            |path: &Path, why: io::Error| format!("{} cannot be written: {why}", path.display());
-        let list = self.folder.join(LIST);
-        finish(&list).map_err(|why| failed(&list, why))?;
-        let mut files = Vec::new();
-        let written = self.changed().try_for_each(|(path, text)| {
-            let file = real(&self.folder.join(path));
-            files.push(file.clone());
-            stage(&file, text).map_err(|why| failed(&file, why))
+        finish(&self.folder)?;
+        let (journal, mut steps) = (self.folder.join(JOURNAL), Vec::new());
+        let written = self.stage(&mut steps).and_then(|()| {
+            let mut all = steps.iter().map(|step| &step.file).enumerate();
+            all.try_for_each(|(at, file)| {
+                staged::commit(file).map_err(|why| {
+                    let is_undone = undo(&steps[..=at]);
+                    let rest = if is_undone { "" } else { "; other files are changed already" };
+                    failed(file, &why) + rest
+                })
+            })
         });
-        let names: String = files.iter().map(|file| format!("{}\n", file.display())).collect();
-        let listed = written.and_then(|()| {
-            stage(&list, &names)
-                .and_then(|()| fs::rename(staged(&list), &list))
-                .map_err(|why| failed(&list, why))
-        });
-        if listed.is_err() {
-            // Some of them were never written.
-            files.iter().chain([&list]).for_each(|file| drop(fs::remove_file(staged(file))));
-            return listed;
-        }
-        finish(&list).map_err(|why| failed(&self.folder, why))?;
+        steps
+            .iter()
+            .map(|step| &step.file)
+            .chain([&journal])
+            .for_each(|file| staged::discard(file));
+        // A journal without staged files has no effect.
+        drop(fs::remove_file(journal));
+        written?;
         for (path, old) in self.old.iter().filter(|(path, _)| !self.new.contains_key(*path)) {
             let file = self.folder.join(path);
-            if text_file::read(&file).is_ok_and(|now| now == *old) {
+            if Protection::of(&self.folder, &file).is_none()
+                && text_file::read(&file).is_ok_and(|now| now == *old)
+            {
                 // A file that stays does no harm, and only an empty folder goes.
                 let _ = fs::remove_file(&file).and_then(|()| fs::remove_dir(parent(&file)));
             }
         }
         Ok(())
     }
+
+    /// Stages the new texts, and writes the journal. `steps` gets each file that may have a staged text.
+    fn stage(&self, steps: &mut Vec<Step>) -> Result<(), String> {
+        for (path, text) in self.changed() {
+            let file = real(&self.folder.join(path));
+            if is_read_only(&file) {
+                return Err(format!("{} {}", file.display(), Protection::ReadOnly));
+            }
+            let old = file.is_file().then(|| fs::read(&file)).transpose();
+            let old = old.map_err(|why| failed(&file, &why))?;
+            let bytes = staged::encode(old.as_deref().unwrap_or_default(), text);
+            let mode = self.mode(path, old.as_deref(), text);
+            steps.push(Step { file: file.clone(), old });
+            staged::write(&file, &bytes, mode).map_err(|why| failed(&file, &why))?;
+        }
+        let (journal, folder) = (self.folder.join(JOURNAL), real(&self.folder));
+        let entries = steps.iter().map(|Step { file, old }| {
+            (
+                file.strip_prefix(&folder).unwrap_or(file).to_string_lossy(),
+                old.as_deref().map(digest),
+            )
+        });
+        let text = serde_json::to_vec(&entries.collect::<BTreeMap<_, _>>()).expect("texts as keys");
+        staged::write(&journal, &text, Mode::Unchanged)
+            .and_then(|()| staged::commit(&journal))
+            .map_err(|why| failed(&journal, &why))
+    }
+
+    /// A file that Twinboard makes becomes private with its first secret. The user's own files keep their modes.
+    fn mode(&self, path: &Path, old: Option<&[u8]>, new: &str) -> Mode {
+        let is_users = old.is_some()
+            && self.old.contains_key(path)
+            && draft_time(&self.folder).is_none()
+            && name(parent(parent(&self.folder.join(path)))) != MACHINES;
+        let had_secrets =
+            old.is_some_and(|old| has_secrets(name(path), &String::from_utf8_lossy(old)));
+        if !is_users && !had_secrets && has_secrets(name(path), new) {
+            Mode::Private
+        } else {
+            Mode::Unchanged
+        }
+    }
+}
+
+/// Gives these files their old bytes back. Returns whether all have them.
+fn undo(steps: &[Step]) -> bool {
+    let failures = steps.iter().filter(|Step { file, old }| match old {
+        Some(old) => {
+            fs::read(file).ok().as_ref() != Some(old) && staged::overwrite(file, old).is_err()
+        }
+        None => file.is_file() && fs::remove_file(file).is_err(),
+    });
+    failures.count() == 0
+}
+
+/// Completes a change in this folder that was interrupted. Returns the files that get their new texts now.
+pub(crate) fn finish(folder: &Path) -> Result<Vec<PathBuf>, String> {
+    let mut finished = Vec::new();
+    for (file, is_pending) in interrupted(folder) {
+        if is_pending {
+            staged::commit(&file).map_err(|why| failed(&file, &why))?;
+            finished.push(file);
+        } else {
+            staged::discard(&file);
+        }
+    }
+    drop(fs::remove_file(folder.join(JOURNAL)));
+    Ok(finished)
 }
 
 /// Where the text of a file is, also if a change in `folder` was interrupted.
 pub(crate) fn current(folder: &Path, file: &Path) -> PathBuf {
-    let is_listed = |list: String| list.lines().any(|line| Path::new(line) == real(file));
-    let is_new =
-        folder.join(LIST).is_file() && text_file::read(&folder.join(LIST)).is_ok_and(is_listed);
-    is_new
-        .then(|| staged(&real(file)))
-        .filter(|new| new.is_file())
-        .unwrap_or_else(|| file.to_owned())
+    let is_pending = interrupted(folder).iter().any(|(own, waits)| *waits && *own == real(file));
+    if is_pending { staged::path(&real(file)) } else { file.to_owned() }
 }
 
-/// The name of a file when all changes are finished.
-pub(crate) fn final_name(name: &str) -> &str {
-    name.strip_suffix(NEW).and_then(|name| name.strip_prefix('.')).unwrap_or(name)
-}
-
-/// A link stays one: the file behind it is changed.
-fn real(file: &Path) -> PathBuf {
-    file.canonicalize().or_else(|_| std::path::absolute(file)).unwrap_or_else(|_| file.to_owned())
-}
-
-fn staged(file: &Path) -> PathBuf {
-    file.with_file_name(format!(".{}{NEW}", name(file)))
-}
-
-fn finish(list: &Path) -> io::Result<()> {
-    let Ok(files) = text_file::read(list) else { return Ok(()) };
-    let mut left = files.lines().map(Path::new).filter(|file| staged(file).exists());
-    left.try_for_each(|file| fs::rename(staged(file), file))?;
-    fs::remove_file(list)
-}
-
-/// Writes the new text beside a file. It gets the rights of that file, unless it has its first secret.
-fn stage(file: &Path, text: &str) -> io::Result<()> {
-    fs::create_dir_all(parent(file))?;
-    let (raw, old) =
-        (fs::read(file).unwrap_or_default(), text_file::read(file).unwrap_or_default());
-    let is_secret = has_secrets(name(file), text);
-    let mut options = File::options();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, if is_secret { 0o600 } else { 0o666 });
-    // It may be left from a kill.
-    let _ = fs::remove_file(staged(file));
-    let mut new = options.write(true).create_new(true).open(staged(file))?;
-    if let Ok(before) = file.metadata() {
-        #[cfg(unix)]
-        {
-            use std::os::unix::fs::{MetadataExt as _, fchown};
-            // Only root may give a file away.
-            let _ = fchown(&new, Some(before.uid()), Some(before.gid()))
-                .or_else(|_| fchown(&new, None, Some(before.gid())));
-        }
-        if !is_secret || has_secrets(name(file), &old) {
-            new.set_permissions(before.permissions())?;
-        }
+/// The files in the journal of a folder, each with whether its staged text is still to replace it.
+fn interrupted(folder: &Path) -> Vec<(PathBuf, bool)> {
+    let journal = folder.join(JOURNAL);
+    let Some(text) = journal.is_file().then(|| text_file::read(&journal).ok()).flatten() else {
+        return Vec::new();
+    };
+    let entry = |file: PathBuf, is_untouched: bool| {
+        let is_pending = is_untouched && staged::path(&file).is_file() && !is_read_only(&file);
+        (file, is_pending)
+    };
+    if let Ok(digests) = serde_json::from_str::<BTreeMap<PathBuf, Option<String>>>(&text) {
+        let all = digests.into_iter().map(|(path, old)| {
+            let file = real(&folder.join(path));
+            let now = file.is_file().then(|| fs::read(&file).ok()).flatten();
+            entry(file, now.as_deref().map(digest) == old)
+        });
+        return all.collect();
     }
-    new.write_all(&encode(&raw, &old, text))?;
-    crate::fsync::sync_all(&new)
+    // The first format has a path in each line, so only the times show a later edit.
+    let modified = |file: &Path| file.metadata().and_then(|own| own.modified()).ok();
+    let files = text.lines().map(Path::new);
+    files.map(|file| entry(file.to_owned(), modified(file) < modified(&journal))).collect()
 }
 
-/// The new text; lines that stay keep their bytes, because comments may be in Latin-1.
-fn encode(raw: &[u8], old: &str, new: &str) -> Vec<u8> {
-    if str::from_utf8(raw).is_ok() || old.is_empty() {
-        return new.into();
-    }
-    let raw: Vec<_> = raw.split_inclusive(|byte| *byte == b'\n').collect();
-    let (old, new): (Vec<_>, Vec<_>) =
-        (old.split_inclusive('\n').collect(), new.split_inclusive('\n').collect());
-    let hunks = capture_diff_slices(Algorithm::Patience, &old, &new).into_iter();
-    let parts = hunks.flat_map(|hunk| match hunk.tag() {
-        DiffTag::Equal => raw[hunk.old_range()].concat(),
-        _ => new[hunk.new_range()].concat().into_bytes(),
+/// The path with all links followed, also for a file that does not exist yet. A link stays one: the file behind it is changed.
+pub(crate) fn real(file: &Path) -> PathBuf {
+    let file = std::path::absolute(Path::new(".").join(file)).unwrap_or_else(|_| file.to_owned());
+    let found = file.ancestors().find_map(|above| {
+        let mut real = above.canonicalize().ok()?;
+        real.extend(file.strip_prefix(above).ok()?);
+        Some(real)
     });
-    parts.collect()
+    found.unwrap_or(file)
+}
+
+fn digest(bytes: &[u8]) -> String {
+    hex(&Sha256::digest(bytes))
+}
+
+fn failed(file: &Path, why: &io::Error) -> String {
+    format!("{} cannot be written: {why}", file.display())
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::folder::Folder;
-    use crate::saving::save::contents;
-
-    #[test]
-    fn after_a_failure_or_a_kill_all_files_are_old_or_all_are_new() {
-        let old = Folder::builtin("new").expect("a scenario").files;
-        let new: BTreeMap<_, _> = old
-            .keys()
-            .map(String::as_str)
-            .chain(["z.conf"])
-            .map(|name| (name.to_owned(), "# new".to_owned()))
-            .collect();
-        // A folder in the place of a file stops the work: before the list is there, and between two renames.
-        for (obstacle, expected) in [(".z.conf.twinboard-new", &old), ("z.conf", &new)] {
-            let root = tempfile::tempdir().expect("a folder");
-            Folder::of("", old.clone()).save_as(root.path()).expect("the old files");
-            fs::create_dir(root.path().join(obstacle)).expect("a folder");
-            let change = Transaction {
-                folder: root.path().to_owned(),
-                old: contents(old.clone()),
-                new: contents(new.clone()),
-            };
-            change.write().expect_err("it is stopped");
-            fs::remove_dir(root.path().join(obstacle)).expect("an empty folder");
-            assert_eq!(Folder::read(root.path()).expect("a scenario").files, *expected);
-            change.write().expect("the next time it works");
-            assert_eq!(fs::read_dir(root.path()).expect("a folder").count(), new.len());
-        }
-    }
-}
+mod tests;

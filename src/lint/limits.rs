@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use super::system::{Link, Node, System};
 use crate::broker::settings::StartType;
 use crate::conf::error::is_about_unreadable;
-use crate::conf::mosquitto::options;
-use crate::conf::site::{Image, Source};
-use crate::text::listed;
+use crate::conf::site::{Image, Location, Source};
+use crate::mqtt::QoS;
+use crate::text::{counted, listed};
 
 /// A line names so many brokers or places, and counts the others.
 const MAX_NAMES: usize = 3;
+/// The release of mosquitto 2.0 with which the broker's differences were compared.
+const SIMULATED_PATCH: u8 = 21;
+const UNREADABLE: &str = "a file cannot be read";
 
 /// Each fact with the brokers or places for which it holds.
 #[derive(Default)]
@@ -24,8 +27,10 @@ impl Facts {
         }
     }
 
-    fn add_at(&mut self, (file, line): (&str, usize), fact: impl Into<String>) {
-        self.add(format!("{file}:{line}"), fact);
+    fn add_gaps(&mut self, gaps: Vec<Gap>) {
+        for Gap { subject, fact } in gaps {
+            self.add(subject, fact);
+        }
     }
 
     fn lines(self, title: &str) -> impl Iterator<Item = String> {
@@ -35,12 +40,25 @@ impl Facts {
     }
 }
 
+/// Something whose effect `check` did not follow.
+pub(super) struct Gap {
+    /// A file and a line, or a broker.
+    pub subject: String,
+    fact: String,
+}
+
+impl Gap {
+    fn at((file, line): (&str, usize), fact: impl Into<String>) -> Self {
+        Self { subject: format!("{file}:{line}"), fact: fact.into() }
+    }
+}
+
 /// The lines that begin with `Assumed`, then those with `Not checked`.
 pub(crate) fn limits(system: &System) -> Vec<String> {
     let (mut assumed, mut unfollowed) = (Facts::default(), Facts::default());
     for node in &system.nodes {
         assume_broker(node, &mut assumed);
-        unfollowed_of_broker(node, &mut unfollowed);
+        unfollowed.add_gaps(gaps_of_broker(node));
     }
     let notes = system.nodes.iter().flat_map(|node| &node.conf.notes);
     for mistake in
@@ -49,18 +67,11 @@ pub(crate) fn limits(system: &System) -> Vec<String> {
         let place = mistake
             .line
             .map_or_else(|| mistake.file.clone(), |line| format!("{}:{line}", mistake.file));
-        unfollowed.add(place, "a file cannot be read");
+        unfollowed.add(place, UNREADABLE);
     }
     for link in system.links() {
         assume_remote(&link, &mut assumed);
-        if link.settings.start == StartType::Lazy {
-            let fact = format!(
-                "with `start_type lazy`, mosquitto connects only when {} messages are queued (`threshold`); \
-                 the simulated bridge connects at once",
-                link.settings.threshold
-            );
-            unfollowed.add_at(link.at(link.lines.line_or_start("start_type")), fact);
-        }
+        unfollowed.add_gaps(gaps_of_bridge(&link));
     }
     assumed.lines("Assumed").chain(unfollowed.lines("Not checked")).collect()
 }
@@ -70,10 +81,15 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
     let mut add = |fact: &str| assumed.add(format!("broker `{name}`"), fact);
     match site.container.as_ref().map(|container| (container.image, &container.image_name)) {
         Some((Some(Image::V1), image)) => add(&format!(
-            "the image `{image}` behaves like mosquitto 2.0, the oldest version that is simulated"
+            "the image `{image}` has mosquitto 1; the simulation is that of 2.0.{SIMULATED_PATCH}"
         )),
-        Some((Some(Image::V2_0(patch)), image)) => {
+        Some((Some(Image::V2_0(patch @ SIMULATED_PATCH)), image)) => {
             add(&format!("the image `{image}` has mosquitto 2.0.{patch}"));
+        }
+        Some((Some(Image::V2_0(patch)), image)) => {
+            add(&format!(
+                "the image `{image}` has mosquitto 2.0.{patch}; the simulation is that of 2.0.{SIMULATED_PATCH}"
+            ));
         }
         Some((Some(Image::V2_1), image)) => add(&format!("the image `{image}` has mosquitto 2.1")),
         Some((None, _)) | None => {
@@ -82,12 +98,10 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
     }
     if site.source == Source::Package {
         add("its main config file is that of Debian's package");
-    } else if site.container.as_ref().is_none_or(|own| own.image.is_none() || own.is_custom)
-        && conf.settings.persistence
-        && conf.persistence_location.is_none()
-    {
+    } else if conf.settings.persistence && site.location != Location::Named {
         add(
-            "it may write to its working folder, where it saves its data because there is no `persistence_location`",
+            "it may write to its working folder, where it saves its data because there is no `persistence_location`; \
+             a service may not",
         );
     }
     let has_files = ["password_file", "acl_file", "keyfile"]
@@ -106,42 +120,81 @@ fn assume_remote(link: &Link<'_>, assumed: &mut Facts) {
         return;
     };
     let fact = match link.service() {
-        Some((service, _)) => format!(
-            "it has the documented limits of {}, and your account allows the bridge's topics",
-            service.name
-        ),
+        Some((service, _)) => {
+            let session = service.session_s.map(|seconds| {
+                format!(
+                    "; a cut is shorter than {}, after which the session ends",
+                    counted(seconds / 3600, "hour")
+                )
+            });
+            format!(
+                "it has the documented limits of {}, and your account allows the bridge's topics{}",
+                service.name,
+                session.unwrap_or_default()
+            )
+        }
         None => "this broker is not in the files; it has default settings, and accepts the bridge"
             .to_owned(),
     };
     assumed.add(format!("`{address}`"), fact);
 }
 
-fn unfollowed_of_broker(Node { name, conf, .. }: &Node, unfollowed: &mut Facts) {
+pub(super) fn gaps_of_broker(Node { name, conf, .. }: &Node) -> Vec<Gap> {
     if let Some(other) = conf.origins.other_broker {
         let fact = format!(
             "{other} is not simulated; only the listeners and bridges are checked, as for mosquitto"
         );
-        unfollowed.add(format!("broker `{name}`"), fact);
-        return;
+        return vec![Gap { subject: format!("broker `{name}`"), fact }];
     }
-    for own in conf.site().iter().flat_map(|site| &site.container).flat_map(|own| &own.unfollowed) {
-        unfollowed.add_at((&own.place.0, own.place.1), &own.what);
-    }
-    let image = conf.site().and_then(|site| site.container.as_ref()?.image);
-    if let (Some(line), Some(Image::V2_0(12..))) = (conf.origins.per_listener, image) {
+    let of_container = conf
+        .site()
+        .iter()
+        .flat_map(|site| &site.container)
+        .flat_map(|own| &own.unfollowed)
+        .map(|own| Gap::at((&own.place.0, own.place.1), &own.what))
+        .collect::<Vec<_>>();
+    let includes =
+        conf.origins.unread_includes.iter().map(|line| Gap::at(conf.at(*line), UNREADABLE));
+    let plugins = conf.origins.plugins.iter().map(|plugin| {
+        let fact = if plugin.is_for_persistence() {
+            "this plugin counts as `persistence true`; its options are not followed"
+        } else {
+            "a plugin can change logins, the ACL and persistence"
+        };
+        Gap::at(conf.at(plugin.line), fact)
+    });
+    let mut gaps: Vec<_> = of_container.into_iter().chain(includes).chain(plugins).collect();
+    if let (Some(line), Some(Image::V2_0(12..))) = (conf.origins.per_listener, conf.image()) {
         let fact = "the table does not show the queued messages that this version drops with `per_listener_settings true`";
-        unfollowed.add_at(conf.at(line), fact);
+        gaps.push(Gap::at(conf.at(line), fact));
     }
-    for (option, line) in &conf.lines.options {
-        if options::find(option).is_some_and(options::ConfOption::loads_plugin) {
-            unfollowed
-                .add_at(conf.at(*line), "a plugin can change logins, the ACL and persistence");
-        }
-        let has_bridges = conf.settings.limits.like_mosquitto && !conf.settings.bridges.is_empty();
-        if *option == "persistent_client_expiration" && has_bridges {
-            let fact = "with `persistent_client_expiration`, mosquitto can drop all that is queued for a bridge when it \
-                        starts; this is not simulated";
-            unfollowed.add_at(conf.at(*line), fact);
-        }
+    if let Some(line) = conf.lines.options.get("persistent_client_expiration")
+        && conf.settings.limits.like_mosquitto
+        && !conf.settings.bridges.is_empty()
+    {
+        let fact = "with `persistent_client_expiration`, mosquitto can drop all that is queued for a bridge when it \
+                    starts; this is not simulated";
+        gaps.push(Gap::at(conf.at(*line), fact));
     }
+    gaps
+}
+
+pub(super) fn gaps_of_bridge(link: &Link<'_>) -> Vec<Gap> {
+    let lazy = (link.settings.start == StartType::Lazy).then(|| {
+        let fact = format!(
+            "with `start_type lazy`, mosquitto connects only when {} messages are queued (`threshold`); \
+             the simulated bridge connects at once",
+            link.settings.threshold
+        );
+        Gap::at(link.at(link.lines.line_or_start("start_type")), fact)
+    });
+    let with_qos_2 = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce);
+    let stalls =
+        with_qos_2.filter(|_| link.conf.image() == Some(Image::V2_0(11))).map(|(_, line)| {
+            Gap::at(
+                link.at(line.line),
+                "the table does not show that this version's bridge stalls after 20 QoS 2 messages",
+            )
+        });
+    lazy.into_iter().chain(stalls).collect()
 }

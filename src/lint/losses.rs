@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::cure::{Change, Fix};
-use super::fixes;
+use super::fix::{Advised, Change, Fix, proposals};
 use super::system::{Link, System};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
@@ -43,7 +42,7 @@ impl Row {
     pub(crate) fn check_id(&self) -> Option<&'static str> {
         Some(match self.outcome?.cause? {
             Cause::NoPersistence | Cause::NotSavedYet | Cause::EmptyStore => "memory-only",
-            Cause::Qos0 => "default-qos",
+            Cause::Qos0 | Cause::ServiceQos0 => "default-qos",
             Cause::CleanSession => "no-session",
             Cause::Dropped(_) => "burst",
         })
@@ -104,14 +103,26 @@ impl<'a> Losses<'a> {
         Self { system, links, rows }
     }
 
-    /// What to do about the losses of a row: one piece of advice for each cause.
-    pub(crate) fn advice(&self, row: &Row) -> Vec<Advice> {
+    /// How many rows have a loss.
+    #[cfg(feature = "live")]
+    pub(crate) fn count(&self) -> usize {
+        self.rows.iter().filter_map(|row| row.outcome).filter(Outcome::is_loss).count()
+    }
+
+    /// What to do about the losses of a row: one piece of advice for each cause. It contradicts nothing that is `advised`.
+    pub(crate) fn advice(&self, row: &Row, advised: &Advised) -> Vec<Advice> {
         let Some(outcome) = row.outcome else { return Vec::new() };
         let unverified = |words| Advice { words, fix: None };
         let mut all = Vec::new();
         if let Some(cause) = outcome.cause {
             let verified = || {
                 let fix = self.verified_fix(row, cause)?;
+                if let Some(words) = advised.instead_of(&fix) {
+                    return Some(Advice {
+                        words: format!("{cause}; fix: {words}"),
+                        fix: Some(fix),
+                    });
+                }
                 let words = match self.restart_fix(row).and_then(|first| fix.without(&first)) {
                     Some(more) => format!("fix: apply the fix above, and {}", more.words("")),
                     None if cause == Cause::CleanSession && fix.lowers_qos() => format!(
@@ -122,7 +133,10 @@ impl<'a> Losses<'a> {
                 };
                 Some(Advice { words, fix: Some(fix) })
             };
-            let volume = self.missing_volume(row, cause).map(unverified);
+            let volume = self
+                .missing_volume(row, cause)
+                .or_else(|| self.of_plugin(row, cause))
+                .map(unverified);
             all.push(volume.or_else(verified).unwrap_or_else(|| unverified(cause.to_string())));
         }
         if let (Some(Retained::Stale), Subject::Bridge(link, ways)) =
@@ -160,11 +174,11 @@ impl<'a> Losses<'a> {
         let container = site.container.as_ref()?;
         let (file, line) = &container.place;
         match (&site.store_fault, &conf.persistence_location) {
-            (Some(StoreFault::NoLocation), _) => None,
+            (Some(StoreFault::NoLocation(_)), _) => None,
             (Some(fault), _) => {
                 let first =
                     if site.store == Store::Lost { "" } else { "write `persistence true`, and " };
-                Some(format!("{fault}; fix: {first}{}", fault.advice(container)))
+                Some(format!("{fault}; fix: {first}{}", fault.advice(Some(container))))
             }
             (None, _) if cause != Cause::EmptyStore => None,
             (None, Some(folder)) => Some(format!(
@@ -177,25 +191,36 @@ impl<'a> Losses<'a> {
         }
     }
 
+    /// The cause of a loss at a broker that has a persistence plugin, whose options are not simulated.
+    fn of_plugin(&self, row: &Row, cause: Cause) -> Option<String> {
+        let Subject::Broker(node, _) = row.subject else { return None };
+        let conf = &self.system.nodes[node].conf;
+        let (file, line) = conf.at(conf.persistence_plugin_line()?);
+        match cause {
+            _ if !conf.settings.limits.like_mosquitto => None,
+            Cause::NotSavedYet => Some(format!(
+                "the plugin in {file}:{line} loses what it has not saved yet; its options set how often it saves"
+            )),
+            Cause::NoPersistence => {
+                Some(format!("the plugin in {file}:{line} has no place for its data"))
+            }
+            _ => None,
+        }
+    }
+
     /// The best of the changes after which the experiment loses no queued message.
     fn verified_fix(&self, row: &Row, cause: Cause) -> Option<Fix> {
         let proposals = match &row.subject {
-            Subject::Broker(node, ending) => fixes::for_broker(self.system, *node, *ending, cause),
-            Subject::Bridge(link, ways) => fixes::for_bridge(&self.links[*link], ways, cause),
+            Subject::Broker(node, ending) => {
+                proposals::for_broker(self.system, *node, *ending, cause)
+            }
+            Subject::Bridge(link, ways) => proposals::for_bridge(&self.links[*link], ways, cause),
         };
         let readable = proposals
             .iter()
             .filter(|changes| Change::are_readable(changes, self.system, &self.links));
         let verified = readable.filter_map(|changes| {
-            let mut changed = BTreeMap::new();
-            let edits = changes.iter().map(|change| {
-                let node = change.node(&self.links);
-                change.apply(
-                    &self.links,
-                    changed.entry(node).or_insert_with(|| self.system.nodes[node].conf.clone()),
-                )
-            });
-            let fix = Fix::new(edits.collect(), changes, &self.links, None);
+            let (fix, changed) = Fix::new(self.system, &self.links, changes);
             let conf = |node| changed.get(&node).unwrap_or(&self.system.nodes[node].conf);
             self.loses_nothing(row, conf).then_some(fix)
         });

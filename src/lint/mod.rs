@@ -1,22 +1,22 @@
 //! The linter: finds problems in the conf files of brokers that belong together.
 //!
 //! ```text
-//! System (conf files, their programs) ---> trials ---> each Check in turn ---> Findings (file, line, cure)
+//! System (conf files, their programs) ---> trials ---> each Check in turn ---> Findings (file, line, fix)
 //!                                            ^                                     |
-//!                                            '------- the same, with the cure -----'
+//!                                            '------- the same, with the fix ------'
 //! ```
 //!
 //! Each check has a file in `checks` and an entry in [`CHECKS`]. What it says about messages comes from a trial. The
 //! linter reads no files: its callers build the [`System`].
 
 mod checks;
-mod cure;
-mod fixes;
+mod fix;
 #[cfg(test)]
 pub(crate) mod fixtures;
 #[cfg(feature = "live")]
 mod limits;
 pub(crate) mod losses;
+mod missing_rule;
 mod routes;
 mod scenario;
 pub mod system;
@@ -27,17 +27,17 @@ mod trial;
 pub use crate::finding::{Finding, Severity};
 pub use checks::CHECKS;
 pub(crate) use checks::lines_text;
-pub(crate) use cure::{Edit, Fix};
+pub(crate) use fix::{Advised, Edit, Fix};
 pub use routes::{Arrival, Route, routes, routes_of};
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
-pub(crate) use {checks::Harm, limits::limits};
+pub(crate) use {checks::Harm, fix::safety, limits::limits};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use self::cure::Change;
+use self::fix::Change;
 use self::trial::Walks;
 use crate::conf::mosquitto::Config;
 
@@ -55,7 +55,7 @@ pub struct Check {
 /// The findings of one check.
 pub struct Findings {
     check: &'static Check,
-    /// Each with the changes that may cure it, the best first.
+    /// Each with the changes that may fix it, the best first.
     all: Vec<(Finding, Vec<Vec<Change>>)>,
     walks: Arc<Walks>,
 }
@@ -74,7 +74,7 @@ impl Findings {
         self.all.push((Finding { id, severity, file, line, message, why, fix }, Vec::new()));
     }
 
-    /// Adds changes that together may cure the last finding.
+    /// Adds changes that together may fix the last finding.
     fn propose(&mut self, changes: impl IntoIterator<Item = Change>) {
         if let Some((_, proposals)) = self.all.last_mut() {
             proposals.push(changes.into_iter().collect());
@@ -104,17 +104,17 @@ impl Check {
 
 /// The findings of all checks, the most serious first, then by file and line.
 pub fn check(system: &System) -> Vec<Finding> {
-    check_with_cures(system).into_iter().map(|(finding, _)| finding).collect()
+    check_with_fixes(system).into_iter().map(|(finding, _)| finding).collect()
 }
 
 /// The same, each with its fix, if simulation has verified one.
-pub(crate) fn check_with_cures(system: &System) -> Vec<(Finding, Option<Fix>)> {
+pub(crate) fn check_with_fixes(system: &System) -> Vec<(Finding, Option<Fix>)> {
     let walks = Arc::new(Walks::of(system, None));
     let mut found = find_all(system, &walks);
     found.sort_by_cached_key(|(finding, _)| {
         (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
     });
-    cure::try_all(system, &walks, found)
+    fix::verify::try_all(system, &walks, found)
 }
 
 /// The findings about single lines and about who can connect. They need no trial.

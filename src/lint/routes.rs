@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::missing_rule::{self, Missing};
 use super::scenario::system;
 use super::system::{Link, Node, System};
 use super::trial::{Hop, Walk, Walker};
@@ -18,6 +19,10 @@ use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic};
 /// Mosquitto does not unsubscribe from the topics of a rule that was removed.
 const OLD_SUBSCRIPTION: &str = ". If you have removed a rule that matched, the remote broker still has its \
      subscription: connect once with `cleansession true`";
+
+/// Each rule that is offered is simulated first, so only so many are.
+const MAX_OFFERS: usize = 8;
+const IN_A_CLUSTER: &str = "another node of the cluster gets it only if a client there subscribes to it, or if it is retained";
 
 /// The way of a message from the broker where it is published.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -41,7 +46,7 @@ pub struct Arrival {
     pub broker: String,
     pub topic: Topic,
     pub qos: QoS,
-    /// The `topic` line of the bridge.
+    /// The `topic` line of the bridge. Between the nodes of a cluster, it is the option that joins them.
     pub rule: String,
     pub file: String,
     pub line: usize,
@@ -67,18 +72,31 @@ pub struct End {
     /// Whether the bridge has no rule for this topic, and none for a similar one.
     #[serde(skip)]
     pub(crate) is_for_other_topics: bool,
+    /// Set if a rule would bring the message to a broker that does not get it yet.
+    #[serde(skip)]
+    missing: Option<Missing>,
+    /// Which rule to write for that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fix: Option<String>,
 }
 
 impl End {
     fn new(broker: String, bridge: &str, why: String) -> Self {
-        Self { broker, bridge: bridge.to_owned(), why, is_for_other_topics: false }
+        Self {
+            broker,
+            bridge: bridge.to_owned(),
+            why,
+            is_for_other_topics: false,
+            missing: None,
+            fix: None,
+        }
     }
 }
 
 /// The ways of all messages that the programs publish, and of a message on the topic `extra`, if
 /// it is published with QoS 2 at each board. Conf files are followed as far as they can be read.
 pub fn routes(partial: &PartialScenario, extra: Option<&Topic>) -> Vec<Route> {
-    let system = system(&partial.scenario, partial.confs.clone(), Vec::new());
+    let system = system(&partial.scenario, partial.confs.clone(), Vec::new()).with_cluster_links();
     let mut walker = Walker::with_services(&system);
     let titles: BTreeMap<_, _> =
         partial.scenario.boards.iter().map(|board| (&board.name, &board.title)).collect();
@@ -101,7 +119,8 @@ pub fn routes(partial: &PartialScenario, extra: Option<&Topic>) -> Vec<Route> {
 
 /// The ways of a message on this topic, if a client publishes it with QoS 2 at each of the brokers.
 pub fn routes_of(system: &System, topic: &Topic) -> Vec<Route> {
-    at_each_broker(system, &mut Walker::with_services(system), topic)
+    let system = system.with_cluster_links();
+    at_each_broker(&system, &mut Walker::with_services(&system), topic)
 }
 
 fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Vec<Route> {
@@ -123,6 +142,18 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
         if !walk.hops.is_empty() || stays && walker.links.iter().any(brings) {
             routes.push(route(system, walker, &walk));
         }
+    }
+    let mut ends: Vec<_> = routes
+        .iter_mut()
+        .flat_map(|route| &mut route.ends)
+        .filter(|end| end.missing.is_some())
+        .collect();
+    ends.sort_by_key(|end| end.is_for_other_topics);
+    for end in ends.into_iter().take(MAX_OFFERS) {
+        end.fix = end
+            .missing
+            .as_ref()
+            .and_then(|missing| missing_rule::advice(system, &walker.links, missing));
     }
     routes
 }
@@ -193,8 +224,12 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
             ends.push(End::new(name(hop.from), &link.settings.name, why));
             continue;
         }
-        let ((file, number), rule) =
-            (link.rule_at(hop.rule), link.settings.rules[hop.rule].to_string());
+        let (file, number) = link.rule_at(hop.rule);
+        let rule = if link.is_of_cluster() {
+            "cluster_secret".to_owned()
+        } else {
+            link.settings.rules[hop.rule].to_string()
+        };
         arrivals.push(Arrival {
             broker: name(hop.to),
             topic: hop.topic.clone(),
@@ -211,6 +246,7 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
             })
         };
         let remark = remark.map(|remark| format!("bridge {} {remark}", link.settings.name));
+        let remark = remark.or_else(|| link.is_of_cluster().then(|| IN_A_CLUSTER.to_owned()));
         ends.extend(remark.map(|why| End::new(name(hop.from), "", why)));
         ends.extend(
             kept_prefix(&link.settings.rules[hop.rule], hop)
@@ -218,7 +254,7 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
         );
         copies.insert(Some(at), (hop.to, &hop.topic, Some(hop.link)));
     }
-    let sites: BTreeSet<_> = copies.values().map(|(site, ..)| site).collect();
+    let sites: BTreeSet<_> = copies.values().map(|(site, ..)| *site).collect();
     for (site, at, topic, qos) in walk.readers.iter().filter(|(site, ..)| sites.contains(site)) {
         let all = &system.nodes[*site].clients;
         let client = all[*at].group_for(topic).map_or_else(
@@ -247,7 +283,19 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
         }) {
             let direction = if link.local_node == site { Direction::Out } else { Direction::In };
             let has_brought = came_over == Some(link.number);
-            ends.extend(end_at(walker, link, site, (direction, topic), has_brought));
+            let other = if direction == Direction::Out {
+                walker.remotes[link.number]
+            } else {
+                link.local_node
+            };
+            let is_reached = sites.contains(&other);
+            if link.settings.peer
+                && (is_reached || direction == Direction::Out && has_peer_back(walker, link))
+            {
+                continue;
+            }
+            let end = end_at(walker, link, site, (direction, topic), has_brought);
+            ends.extend(end.map(|end| if is_reached { End { missing: None, ..end } } else { end }));
         }
     }
     let mut seen = BTreeSet::new();
@@ -261,6 +309,14 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
         ends,
         loops: !walk.loops.is_empty(),
     }
+}
+
+/// Whether the remote broker of a bridge subscribes here as a peer.
+fn has_peer_back(walker: &Walker<'_>, link: &Link<'_>) -> bool {
+    let mut peers = walker.links.iter().filter(|other| other.settings.peer);
+    peers.any(|other| {
+        Some(other.local_node) == link.remote_node && other.remote_node == Some(link.local_node)
+    })
 }
 
 /// `#` also matches the level above it. That topic does not begin with the prefix, so the prefix is not removed.
@@ -281,12 +337,16 @@ fn end_at(
     (direction, topic): (Direction, &Topic),
     has_brought: bool,
 ) -> Option<End> {
-    let mut is_for_other_topics = false;
+    let (mut is_for_other_topics, mut missing) = (false, None);
     let rules = &link.settings.rules;
     let takes = |topic: &Topic| !rules.matching(direction, topic).is_empty();
     let why = match (takes(topic), has_brought) {
         // A rule for one direction only is no reason to mention the way back.
         (false, true) => None,
+        (false, false) if link.settings.peer && direction == Direction::Out => Some(format!(
+            "the bridge of a peer only subscribes, so {} needs its own bridge with `peer true` to this broker",
+            walker.names[walker.remotes[link.number]]
+        )),
         (false, false) => {
             let name = topic.as_str();
             let similar = [
@@ -305,7 +365,10 @@ fn end_at(
                 && link
                     .rules_for(direction)
                     .any(|(rule, _)| rule.filter(direction).as_str().starts_with(['#', '+']));
-            is_for_other_topics = similar.is_none() && !is_hidden;
+            is_for_other_topics = similar.is_none()
+                && !is_hidden
+                && missing_rule::opposite(link, direction, topic).is_none();
+            missing = Some(Missing { link: link.number, direction, site, topic: topic.clone() });
             let more = match similar {
                 _ if is_hidden => {
                     ", because `#` and `+` do not match a first level that begins with `$`"
@@ -326,6 +389,12 @@ fn end_at(
             Some(format!("the new name of `{topic}` would not be a valid topic"))
         }
         _ => walker.refused.get(&link.number).map(ToString::to_string).or_else(|| {
+            if link.settings.peer && !walker.unsubscribed.contains(&link.number) {
+                return Some(
+                    "a broker does not pass on to a peer what it has received from another peer"
+                        .to_owned(),
+                );
+            }
             let is_refused =
                 direction == Direction::In && walker.unsubscribed.contains(&link.number);
             is_refused.then(|| "the remote broker refuses its subscription".to_owned())
@@ -333,6 +402,7 @@ fn end_at(
     }?;
     Some(End {
         is_for_other_topics,
+        missing,
         ..End::new(walker.names[site].clone(), &link.settings.name, why)
     })
 }

@@ -8,8 +8,19 @@ use crate::folder::{CheckedScenario, Folder, PartialScenario};
 
 impl crate::system::System {
     /// The system of a folder as it was opened. The findings about copies are those about their originals.
-    pub(crate) fn of_folder(folder: &Folder, scenario: CheckedScenario) -> Result<Self, String> {
+    pub(crate) fn of_folder(
+        folder: &Folder,
+        mut scenario: CheckedScenario,
+    ) -> Result<Self, String> {
         let Some(project) = &folder.project else { return Self::new(&folder.name, scenario) };
+        // What an engine cannot do is said about the user's own lines.
+        for (board, text) in scenario.scenario.boards.iter().zip(&mut scenario.texts) {
+            let original =
+                board.conf.as_ref().and_then(|file| folder.home.originals.brokers.get(file));
+            if let Some(original) = original.filter(|own| own.copy == text.text) {
+                text.origins.point_to(original.users_lines());
+            }
+        }
         let findings = check(&System::of_project(project)).into();
         Ok(Self { findings, ..Self::build(&folder.name, scenario)? })
     }
@@ -67,6 +78,7 @@ pub(super) fn system(
         let mut conf = conf?;
         if board.engine == Engine::Mosquitto {
             conf.settings.set_like_mosquitto();
+            conf.count_plugin_as_persistence();
         } else if board.engine != Engine::Native {
             conf.origins.other_broker = Some(board.engine.name());
         }

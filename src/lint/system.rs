@@ -9,12 +9,14 @@ use crate::broker::{Address, BridgeSettings, Limits, service};
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
 use crate::conf::remote::Reachable;
-use crate::conf::site::Source;
 use crate::conf::site::Store;
 use crate::conf::{Mistake, remote};
 use crate::experiment::{Way, of_bridge};
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 use crate::project::Project;
+
+/// No config file can have this port. A cluster's link has it, and the name of the other node as its host.
+pub(super) const CLUSTER_PORT: u16 = 0;
 
 /// Brokers that belong together.
 #[derive(Debug, Clone, Default)]
@@ -71,11 +73,11 @@ impl System {
         let nodes = project.brokers.iter().map(|broker| {
             let mut node =
                 Node { name: broker.name.clone(), conf: broker.conf.clone(), clients: Vec::new() };
-            if !matches!(broker.source, Source::VerneMq | Source::Toml) {
+            if broker.is_mosquitto() {
                 node.conf.settings.set_like_mosquitto();
             }
             node.conf.settings.persistence &= broker.store() != Store::Lost;
-            if broker.is_before_2_1() {
+            if broker.conf.is_before_2_1() {
                 node.conf.set_mosquitto_2_0();
             }
             node
@@ -85,6 +87,38 @@ impl System {
             .iter()
             .chain(project.brokers.iter().flat_map(|broker| &broker.mistakes));
         Self { nodes: nodes.collect(), mistakes: mistakes.cloned().collect() }
+    }
+
+    /// The same with the links that the nodes of a cluster make by themselves. They stand in the line of `cluster_secret`,
+    /// and bring all messages: a real node asks only for those to which its clients subscribe.
+    pub(super) fn with_cluster_links(&self) -> Self {
+        let mut joined = self.clone();
+        let cluster_of = |node: &Node| {
+            node.conf.settings.cluster.clone().filter(|_| node.conf.origins.other_broker.is_none())
+        };
+        let nodes: Vec<_> =
+            self.nodes.iter().filter_map(|node| Some((&node.name, cluster_of(node)?))).collect();
+        for node in &mut joined.nodes {
+            let Some(own) = cluster_of(node) else { continue };
+            let Config { settings, lines, .. } = &mut node.conf;
+            // A scenario has added its own links, which have no lines.
+            settings.bridges.truncate(lines.bridges.len());
+            let line = lines.options.get("cluster_secret").copied().unwrap_or(1);
+            for (name, other) in nodes
+                .iter()
+                .filter(|(_, other)| other.secret == own.secret && other.node != own.node)
+            {
+                let address = Address { host: (*name).clone(), port: CLUSTER_PORT };
+                settings.bridges.push(own.bridge_to(&other.node, address));
+                let rules = vec![RuleLine { line, has_qos: true }];
+                lines.bridges.push(BridgeLineNumbers {
+                    connection: line,
+                    rules,
+                    ..BridgeLineNumbers::default()
+                });
+            }
+        }
+        joined
     }
 
     /// All bridges, in the order of the brokers and their files.
@@ -103,6 +137,9 @@ impl System {
         all.enumerate().map(move |(number, (local_node, node, settings, lines))| {
             let mut addresses = settings.addresses.iter();
             let remote_node = addresses.find_map(|address| {
+                if address.port == CLUSTER_PORT {
+                    return self.nodes.iter().position(|other| other.name == address.host);
+                }
                 if let Some(site) = node.conf.site() {
                     return Some(site.leads.get(address)?.broker()?.0)
                         .filter(|at| *at < self.nodes.len());
@@ -200,6 +237,17 @@ impl<'a> Link<'a> {
             let is_meant = self.remote_node.is_none() || service::find(&address.host).is_some();
             is_meant.then_some((service, address.port))
         })
+    }
+
+    /// Its client id, or `+` if the file has none.
+    pub(super) fn client_id(&self) -> &'a str {
+        let is_given = self.lines.options.contains_key("remote_clientid");
+        if is_given { self.settings.remote_clientid.as_str() } else { "+" }
+    }
+
+    /// Whether it is one of those that [`System::with_cluster_links`] adds.
+    pub(super) fn is_of_cluster(&self) -> bool {
+        self.settings.addresses.first().is_some_and(|address| address.port == CLUSTER_PORT)
     }
 
     /// Whether its client id begins with the name of its machine, which no file has.

@@ -52,6 +52,13 @@ fn read(files: &[(&str, String); 2]) -> super::System {
     system(&files.each_ref().map(|(name, text)| (*name, text.as_str())))
 }
 
+fn apply(fix: &super::Fix, files: &mut [(&str, String)]) {
+    for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
+        let (_, text) = files.iter_mut().find(|(name, _)| *name == edits[0].file).expect("a file");
+        *text = super::Edit::apply_all(edits, text);
+    }
+}
+
 #[test]
 fn a_cure_is_the_changed_lines_and_works_in_the_file() {
     let back = |rule| format!("connection back\naddress localhost:1\n{rule}");
@@ -140,15 +147,12 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
         ),
     ] {
         let mut files = two(rules, &of_b);
-        let (finding, fix) = super::check_with_cures(&read(&files))
+        let (finding, fix) = super::check_with_fixes(&read(&files))
             .into_iter()
             .find(|(own, _)| own.id == id)
             .expect(id);
         assert_eq!(finding.fix, cure, "{finding}");
-        for edit in fix.expect("a fix").edits.iter().rev() {
-            let (_, text) = files.iter_mut().find(|(name, _)| *name == edit.file).expect("a file");
-            *text = edit.apply(text);
-        }
+        apply(&fix.expect("a fix"), &mut files);
         let left = check(&read(&files));
         assert!(
             left.iter().all(|own| own.id != id && own.severity == Severity::Note),

@@ -37,7 +37,8 @@ use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::include::Joined;
 use crate::conf::mosquitto::value::Kind;
 use crate::conf::mosquitto::{
-    Config, DEFAULT_PORT, Document, Listener, OtherFiles, include, is_new_in_2_1, read_for,
+    Config, DEFAULT_PORT, Document, Listener, OtherFiles, include, is_new_in_2_1, is_own_option,
+    read_for,
 };
 use crate::conf::paths::{name as file_name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
@@ -160,7 +161,8 @@ impl Project {
         project.check(choices)?;
         store::check(&mut project.brokers);
         let leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
-        for (broker, leads) in project.brokers.iter_mut().zip(leads) {
+        let rivals = store::rivals(&project.brokers);
+        for ((broker, leads), store_rival) in project.brokers.iter_mut().zip(leads).zip(rivals) {
             let (source, container) = (broker.source, broker.paths.container.clone());
             broker.conf.origins.site = Some(Arc::new(Site {
                 source,
@@ -168,7 +170,9 @@ impl Project {
                 leads,
                 store: broker.store(),
                 store_fault: broker.store_fault(),
-                needs_location: broker.needs_location(),
+                location: broker.location(),
+                may_be_included: broker.may_be_included(),
+                store_rival,
                 folder: broker.paths.folder.clone(),
             }));
             broker.conf.origins.other_broker = (source == Source::VerneMq).then_some("VerneMQ");
@@ -374,11 +378,9 @@ impl Found {
                 .origins
                 .place_all(paths.container.as_ref().map_or(1, |container| container.place.1));
         }
+        joined.origins.image = paths.container.as_ref().and_then(|container| container.image);
         let (mut conf, mut mistakes) = read_for(&Engine::Native, &file, &joined, host, &paths);
         conf.find_certificates(|path| paths.shown(&path.to_string_lossy()).into());
-        if matches!(source, Source::VerneMq | Source::Toml) {
-            conf.notes.retain(|note| note.kind != MistakeKind::Refused);
-        }
         if source == Source::VerneMq {
             // The notes are about lines that were made for mosquitto, and the mistakes quote such lines.
             conf.notes.clear();
@@ -397,7 +399,12 @@ impl Found {
             conf,
             mistakes,
         };
-        found.follow_image();
+        if found.is_mosquitto() {
+            found.conf.count_plugin_as_persistence();
+            found.follow_image();
+        } else {
+            found.conf.notes.retain(|note| note.kind != MistakeKind::Refused);
+        }
         found
     }
 
@@ -405,35 +412,40 @@ impl Found {
         self.paths.container.as_ref()?.image
     }
 
-    pub(crate) fn is_before_2_1(&self) -> bool {
-        self.image().is_some_and(|image| image != Image::V2_1)
+    /// Whether the real broker is mosquitto. With an option that only Twinboard has, it is `twinboard broker`, unless
+    /// it runs in mosquitto's image.
+    pub(crate) fn is_mosquitto(&self) -> bool {
+        !matches!(self.source, Source::VerneMq | Source::Toml)
+            && (self.image().is_some() || !self.conf.is_only_for_twinboard())
     }
 
-    /// Adds what an older mosquitto makes of the file.
+    /// Adds what the mosquitto of its image makes of the file.
     fn follow_image(&mut self) {
-        let Some(image) = self.image().filter(|image| *image != Image::V2_1) else { return };
+        let Some(image) = self.image() else { return };
         let conf = &mut self.conf;
-        for entry in
-            Document::new(&self.joined.text).entries().filter(|entry| is_new_in_2_1(entry.name()))
-        {
+        if matches!(image, Image::V2_0(_)) {
+            conf.notes.iter_mut().for_each(Mistake::name_mosquitto_2_0);
+        }
+        for entry in Document::new(&self.joined.text).entries() {
+            let help = match entry.name() {
+                own if is_own_option(own) => {
+                    "remove this line, or run the file with `twinboard broker`"
+                }
+                new if is_new_in_2_1(new) && image != Image::V2_1 => "use `eclipse-mosquitto:2.1`",
+                _ => continue,
+            };
             let what = format!(
                 "the mosquitto of this image does not know `{}`, and does not start",
                 entry.name()
             );
-            let note = Mistake::new(what)
-                .with_help("use `eclipse-mosquitto:2.1`")
-                .with_kind(MistakeKind::Refused);
+            let note = Mistake::new(what).with_help(help).with_kind(MistakeKind::Refused);
             let mut note = entry.line.mistake(&conf.file, note);
             conf.origins.place(&mut note);
             conf.notes.push(note);
         }
-        // Version 1 is open to everybody, unless the file says otherwise.
+        // Without a `listener` line, version 1 listens on all addresses.
         if image == Image::V1 && conf.listeners.is_empty() {
             conf.listeners.push(Listener::new(DEFAULT_PORT, None, 1));
-        }
-        if image == Image::V1 && !conf.lines.options.contains_key("allow_anonymous") {
-            Arc::make_mut(&mut conf.settings.access).common.allow_anonymous = true;
-            conf.notes.retain(|note| note.kind != MistakeKind::RefusesAll);
         }
     }
 

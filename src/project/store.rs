@@ -1,30 +1,47 @@
-//! Where the store of a broker in a container is, and whether mosquitto can keep it there.
+//! Where the store of a broker is, whether mosquitto can keep it there, and who else has that file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Found;
 use super::compose::DATA;
+use super::names::unique;
+use super::paths::Paths;
 use crate::conf::error::Mistake;
-use crate::conf::mosquitto::value::Content;
+use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{Document, named_files};
-use crate::conf::paths::{clean, parent};
-use crate::conf::site::{Container, Image, Mount, Store, StoreFault};
+use crate::conf::paths::{clean, name, parent};
+use crate::conf::site::{Image, Location, Mount, Source, Store, StoreFault, StoreRival};
 
 /// In mosquitto's image, the user `mosquitto` may write only below these folders, and to volumes.
 const WRITABLE: [&str; 2] = ["/mosquitto", "/tmp"];
+const OF_IMAGE: &str = "/mosquitto/data/";
+const OF_PACKAGE: &str = "/var/lib/mosquitto/";
+
+/// Folders that show how a broker was installed, each with the folder for the store there, if all such systems agree on it.
+const INSTALLATIONS: [(&str, Option<&str>); 9] = [
+    ("/mosquitto/", Some(OF_IMAGE)),
+    ("/etc/mosquitto/", Some(OF_PACKAGE)),
+    ("/var/log/", Some(OF_PACKAGE)),
+    ("/var/run/", Some(OF_PACKAGE)),
+    ("/run/", Some(OF_PACKAGE)),
+    ("/usr/local/etc/", None),
+    ("/opt/homebrew/", None),
+    ("/var/snap/", None),
+    ("c:/program files", None),
+];
 
 impl Found {
     pub(crate) fn store(&self) -> Store {
+        if self.conf.settings.persistence && self.store_fault().is_some() {
+            return Store::Lost;
+        }
         let Some(container) =
             self.paths.container.as_ref().filter(|_| self.conf.settings.persistence)
         else {
             return Store::Kept;
         };
-        if self.store_fault().is_some() {
-            return Store::Lost;
-        }
-        let file = self.store_file(container);
+        let file = self.store_file();
         // The image's own volume hides a mount above it.
         let is_hidden = container.image.is_some()
             && file.starts_with(DATA)
@@ -40,26 +57,28 @@ impl Found {
 
     /// Why its store does not survive a restart, or would not with `persistence true`.
     pub(super) fn store_fault(&self) -> Option<StoreFault> {
-        let container = self.paths.container.as_ref()?;
-        let needs_location = self.needs_location();
-        let file = if needs_location {
-            Path::new(DATA).join(&self.conf.persistence_file)
-        } else {
-            self.store_file(container)
+        let runs_as_root =
+            Document::new(&self.joined.text).all("user").any(|user| user.word() == "root");
+        let no_location = match self.location() {
+            Location::Missing(folder) => Some(StoreFault::NoLocation(folder)),
+            _ => None,
         };
+        let saves_nowhere = self.conf.settings.persistence && !runs_as_root;
+        let Some(container) = &self.paths.container else {
+            return no_location.filter(|_| saves_nowhere && self.has_options_of_service());
+        };
+        let file = self.planned_store_file();
         let folder = parent(&file).to_owned();
         let is_plain_image = container.image.is_some_and(|image| image != Image::V1)
             && !container.is_custom
-            && !Document::new(&self.joined.text).all("user").any(|user| user.word() == "root");
+            && !runs_as_root;
         match file.ancestors().find_map(|above| container.mounts.get_key_value(above)) {
             _ if self.lacks_location_folder() => Some(StoreFault::NoFolder(folder)),
             Some((_, Mount::Memory)) => Some(StoreFault::InMemory(folder)),
             Some((target, _)) if container.read_only.contains(target) => {
                 Some(StoreFault::ReadOnly(folder))
             }
-            _ if needs_location => {
-                (is_plain_image && self.conf.settings.persistence).then_some(StoreFault::NoLocation)
-            }
+            _ if no_location.is_some() => no_location.filter(|_| is_plain_image && saves_nowhere),
             None if is_plain_image && !WRITABLE.iter().any(|top| file.starts_with(top)) => {
                 Some(StoreFault::NoFolder(folder))
             }
@@ -67,13 +86,58 @@ impl Found {
         }
     }
 
-    /// Whether nothing names a folder for the store, and the container has the usual one.
-    pub(super) fn needs_location(&self) -> bool {
-        self.paths.container.as_ref().is_some_and(|container| {
-            self.conf.persistence_location.is_none()
-                && parent(&self.store_file(container)) == Path::new("/")
-                && (container.image.is_some() || container.source(DATA).is_some())
-        })
+    pub(super) fn location(&self) -> Location {
+        let file = self.store_file();
+        let is_named = self.conf.persistence_location.is_some()
+            || self.conf.persistence_plugin().is_some()
+            || self.source == Source::Package
+            || file.is_absolute() && parent(&file) != Path::new("/");
+        match &self.paths.container {
+            _ if is_named => Location::Named,
+            Some(own) if own.image.is_some() || own.source(DATA).is_some() => {
+                Location::Missing(OF_IMAGE)
+            }
+            Some(_) => Location::Unknown,
+            None if self.is_mosquitto() => self.location_of_service(),
+            None => Location::WorkingFolder,
+        }
+    }
+
+    /// The paths in a config file show whether it is that of a service, which has no working folder.
+    fn location_of_service(&self) -> Location {
+        let document = Document::new(&self.text);
+        let named =
+            document.entries().filter_map(|entry| match (entry.name(), entry.option?.kind) {
+                ("log_dest", _) => Some(entry.text().strip_prefix("file")?.trim_start()),
+                ("include_dir", _) | (_, Kind::Path(_)) => Some(entry.text()),
+                _ => None,
+            });
+        let paths =
+            named.chain(self.path.to_str()).map(|path| path.to_lowercase().replace('\\', "/"));
+        let folders = paths
+            .filter_map(|path| INSTALLATIONS.iter().find(|(start, _)| path.starts_with(start)));
+        let folders: BTreeSet<_> = folders.map(|(_, folder)| *folder).collect();
+        // Any other file may be meant for `conf.d`, and mosquitto does not start with two locations.
+        let is_main = name(&self.path) == "mosquitto.conf" || self.has_options_of_service();
+        match Vec::from_iter(folders)[..] {
+            [] => Location::WorkingFolder,
+            [Some(folder)] if is_main => Location::Missing(folder),
+            _ => Location::Unknown,
+        }
+    }
+
+    /// Whether it has one of the options that the main file of mosquitto's packages has for the service.
+    fn has_options_of_service(&self) -> bool {
+        let document = Document::new(&self.text);
+        document.has("pid_file") || document.has("include_dir")
+    }
+
+    pub(super) fn may_be_included(&self) -> bool {
+        self.source == Source::File
+            && self.paths.container.is_none()
+            && self.conf.listeners.is_empty()
+            && name(&self.path) != "mosquitto.conf"
+            && !self.has_options_of_service()
     }
 
     fn lacks_location_folder(&self) -> bool {
@@ -83,33 +147,125 @@ impl Found {
         })
     }
 
-    /// Mosquitto puts the location in front of the file, also if that is an absolute path.
-    fn store_file(&self, container: &Container) -> PathBuf {
+    /// The value of that option, which may have a folder.
+    fn persistence_file(&self) -> String {
         let document = Document::new(&self.joined.text);
         let named = document.all("persistence_file").last().map(|entry| entry.text());
-        let file = named.unwrap_or(&self.conf.persistence_file);
-        let path = match &self.conf.persistence_location {
-            Some(folder) => folder.join(file.trim_start_matches('/')),
-            None => file.into(),
-        };
-        clean(&Path::new("/").join(&container.working_dir).join(path))
+        named.unwrap_or(&self.conf.persistence_file).to_owned()
+    }
+
+    /// Mosquitto puts the location in front of the file, also if that is an absolute path. Version 1 adds no slash.
+    fn store_file(&self) -> PathBuf {
+        let file = self.persistence_file();
+        let slash = if self.image() == Some(Image::V1) { "" } else { "/" };
+        let location = self.conf.persistence_location.as_ref();
+        let path =
+            location.map_or(file.clone(), |folder| format!("{}{slash}{file}", folder.display()));
+        let start = self.paths.container.as_ref().map(|own| Path::new("/").join(&own.working_dir));
+        clean(&start.unwrap_or_default().join(path))
+    }
+
+    /// The same after a missing `persistence_location` is added.
+    fn planned_store_file(&self) -> PathBuf {
+        match self.location() {
+            Location::Missing(folder) => Path::new(folder).join(&self.conf.persistence_file),
+            _ => self.store_file(),
+        }
+    }
+
+    /// That file as the machine sees it; none if no other broker can reach it. Volumes are not told apart.
+    fn store_on_machine(&self) -> Option<PathBuf> {
+        let file = self.planned_store_file();
+        let Some(container) = &self.paths.container else { return Some(file) };
+        match container.source(&file.to_string_lossy())? {
+            Mount::Path(path) => Some(path),
+            Mount::Volume | Mount::Namesake(_) if !self.conf.settings.persistence => Some(file),
+            _ => None,
+        }
+    }
+
+    /// Whether the folder has a store with this name, where the broker would look for it.
+    fn has_store(&self, name: &str) -> bool {
+        let Paths { tree, folder, .. } = &self.paths;
+        let file = self.store_on_machine().map(|file| file.with_file_name(name));
+        let mut files =
+            file.iter().flat_map(|file| [folder, &tree.root].map(|start| start.join(file)));
+        files.any(|file| file.starts_with(&tree.root) && tree.exists(&file))
+    }
+
+    /// Adds a note if mosquitto 1 saves its data beside the folder that the user means.
+    fn check_slash(&mut self) {
+        let Some(location) = self.conf.persistence_location.clone() else { return };
+        let file = self.store_file();
+        if self.image() == Some(Image::V1)
+            && location.is_absolute()
+            && !file.starts_with(clean(&location))
+        {
+            self.add_store_note(
+                format!(
+                    "mosquitto 1 adds no `/` to this folder, so it saves its data outside of it, in `{}`",
+                    file.display()
+                ),
+                format!("write `persistence_location {}/`", location.display()),
+            );
+        }
     }
 
     fn add_store_note(&mut self, what: String, help: String) {
         let options = &self.conf.lines.options;
         let line = options.get("persistence_location").or(options.get("persistence"));
-        let (file, line) = self.conf.at(line.copied().unwrap_or(1));
+        let plugin = self.conf.persistence_plugin().map(|plugin| &plugin.line);
+        let (file, line) =
+            line.or(plugin).map_or(self.conf.beginning(), |line| self.conf.at(*line));
         let (file, line) = (file.to_owned(), Some(line));
         self.conf.notes.push(Mistake { file, line, ..Mistake::misleading(what, help) });
     }
 }
 
-/// Adds a note to each broker that cannot keep its store, or shares it with another one.
+/// For each broker, what else has the file of its store.
+pub(super) fn rivals(brokers: &[Found]) -> Vec<Option<StoreRival>> {
+    // A broker with persistence may use the volume of one without it.
+    let file =
+        |broker: &Found| broker.store_on_machine().unwrap_or_else(|| broker.planned_store_file());
+    let mut by_file: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for broker in brokers {
+        by_file.entry(file(broker)).or_default().push(broker);
+    }
+    let taken: BTreeSet<_> = by_file.keys().map(|file| name(file)).collect();
+    let rival = |broker: &Found| {
+        let file = broker.store_on_machine()?;
+        let mut others = by_file[&file].iter().filter(|other| other.name != broker.name);
+        if broker.conf.settings.persistence {
+            // Two brokers with the same port are on different machines, or in containers.
+            let is_near = |other: &Found| {
+                broker.is_beside(other)
+                    || !broker.conf.ports().iter().any(|port| other.conf.listens_on(*port))
+            };
+            let other = others.find(|other| other.conf.settings.persistence && is_near(other))?;
+            return Some(StoreRival::SharedWith(other.name.clone()));
+        }
+        let is_taken = |name: &str| taken.contains(name) || broker.has_store(name);
+        // A file that may be a part of this broker's configuration gets no persistence of its own.
+        let has_other = others.any(|other| {
+            other.conf.settings.persistence || !other.may_be_included() || broker.may_be_included()
+        });
+        (has_other || broker.has_store(name(&file))).then(|| {
+            let stem = unique(broker.name.clone(), |stem| is_taken(&format!("{stem}.db")));
+            let file = Path::new(&broker.persistence_file()).with_file_name(stem + ".db");
+            StoreRival::NeedsOwnFile(file.display().to_string())
+        })
+    };
+    brokers.iter().map(rival).collect()
+}
+
+/// Adds a note to each broker that cannot keep its store, or shares it with another container.
 pub(super) fn check(brokers: &mut [Found]) {
     let mut owners = BTreeMap::new();
+    brokers.iter_mut().for_each(Found::check_slash);
     for broker in brokers.iter_mut().filter(|broker| broker.conf.settings.persistence) {
-        let Some(container) = &broker.paths.container else { continue };
-        let store = container.source(&broker.store_file(container).to_string_lossy());
+        let container = broker.paths.container.as_ref();
+        let store = container
+            .and_then(|own| Some((own, own.source(&broker.store_file().to_string_lossy())?)));
         match (broker.store_fault(), store) {
             // The reader has a note for it.
             _ if broker.lacks_location_folder() => {}
@@ -117,7 +273,7 @@ pub(super) fn check(brokers: &mut [Found]) {
                 let help = fault.advice(container);
                 broker.add_store_note(format!("nothing survives a restart: {fault}"), help);
             }
-            (None, Some(Mount::Path(path))) => {
+            (None, Some((container, Mount::Path(path)))) => {
                 let key = (container.place.0.clone(), path);
                 let owner = owners.entry(key).or_insert_with(|| broker.name.clone());
                 if *owner != broker.name {

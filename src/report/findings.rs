@@ -1,20 +1,24 @@
 //! The linter's findings, as text and as JSON.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::lint::{Finding, Severity, lines_text};
-use crate::text::{brief, counted, visible};
+use crate::text::{brief, counted, listed, visible};
 
 /// More findings of one check are only counted, unless they are mistakes in lines.
 const MAX_OF_A_KIND: usize = 10;
+/// So many other files of an equal finding are named.
+const MAX_PLACES: usize = 4;
 
 /// Findings for a terminal. `files` is how many files were checked.
 pub fn text(findings: &[Finding], files: usize) -> String {
     list(findings) + &summary(findings, files, "")
 }
 
-/// A finding as it is shown, for itself and for the equal ones in other lines of its file.
+/// A finding as it is shown, for itself and for the equal ones in other places.
 pub(crate) struct Entry<'a> {
     pub finding: &'a Finding,
-    /// Names those other lines; empty if there are none.
+    /// Counts them, and names their places; empty if there are none.
     pub also: String,
     pub fix: String,
 }
@@ -31,30 +35,22 @@ pub(crate) fn list(findings: &[Finding]) -> String {
 /// The findings that are shown, and the lines that count the others.
 pub(crate) fn entries(findings: &[Finding]) -> (Vec<Entry<'_>>, String) {
     let (mut entries, mut text) = (Vec::new(), String::new());
-    let mut seen = std::collections::BTreeMap::<_, usize>::new();
-    let is_alike = |one: &Finding, other: &Finding| {
-        (one.id, &one.file, &one.message, &one.fix)
-            == (other.id, &other.file, &other.message, &other.fix)
-            && one.severity == other.severity
-            && one.line.zip(other.line).is_some()
-    };
-    for alike in findings.chunk_by(is_alike) {
-        let finding = &alike[0];
+    let mut seen = BTreeMap::<_, usize>::new();
+    let (mut groups, mut places) = (Vec::<Vec<&Finding>>::new(), BTreeMap::new());
+    for own in findings {
+        let at =
+            *places.entry((own.id, own.severity, &own.message, &own.fix)).or_insert(groups.len());
+        groups.resize_with(groups.len().max(at + 1), Vec::new);
+        groups[at].push(own);
+    }
+    for equal in groups {
+        let finding = equal[0];
         let count = seen.entry(finding.id).or_default();
         *count += usize::from(!finding.is_about_a_line());
         if *count > MAX_OF_A_KIND {
             continue;
         }
-        let lines: Vec<_> = alike[1..]
-            .iter()
-            .filter_map(|other| other.line)
-            .filter(|line| Some(*line) != finding.line)
-            .collect();
-        let also = if lines.is_empty() {
-            String::new()
-        } else {
-            format!(" (also in {})", lines_text(&lines))
-        };
+        let also = also(&equal);
         // Other fixes have lines to copy, which must be whole.
         let fix =
             if finding.is_about_a_line() { brief(&finding.fix) } else { visible(&finding.fix) };
@@ -67,16 +63,29 @@ pub(crate) fn entries(findings: &[Finding]) -> (Vec<Entry<'_>>, String) {
     (entries, text)
 }
 
+/// Counts equal findings, and names the places of all but the first.
+fn also(equal: &[&Finding]) -> String {
+    let (first, count) = (equal[0], equal.len());
+    let mut seen = BTreeSet::from([(&first.file, first.line)]);
+    let others: Vec<_> = equal.iter().filter(|own| seen.insert((&own.file, own.line))).collect();
+    let lines = others.iter().map(|own| own.line.filter(|_| own.file == first.file));
+    match lines.collect::<Option<Vec<_>>>() {
+        _ if count == 1 => String::new(),
+        Some(lines) if lines.is_empty() => format!(" ({count} times)"),
+        Some(lines) => format!(" ({count} times: also in {})", lines_text(&lines)),
+        None => {
+            let places = others.iter().map(|own| {
+                visible(own.line.map_or(own.file.clone(), |line| format!("{}:{line}", own.file)))
+            });
+            format!(" ({count} times: also in {})", listed(places, MAX_PLACES))
+        }
+    }
+}
+
 /// The last line. `more` continues its first part.
 pub(crate) fn summary(findings: &[Finding], files: usize, more: &str) -> String {
     let files = counted(
-        files.max(
-            findings
-                .iter()
-                .map(|finding| &finding.file)
-                .collect::<std::collections::BTreeSet<_>>()
-                .len(),
-        ),
+        files.max(findings.iter().map(|finding| &finding.file).collect::<BTreeSet<_>>().len()),
         "file",
     );
     match findings.first() {
@@ -121,14 +130,33 @@ mod tests {
         assert_eq!(
             text(&found, 1),
             "a.conf:3: error[loop]: it goes round\n    fix: stop it\n\
-             a.conf: warning[loop]: it goes round\n    fix: stop it\n\
-             a.conf: warning[loop]: it goes round\n    fix: stop it\n\
+             a.conf: warning[loop]: it goes round (2 times)\n    fix: stop it\n\
              1 error, 2 warnings in 1 file; `twinboard check --explain loop` explains that finding\n"
         );
         assert_eq!(text(&[], 2), "nothing found in 2 files\n");
         assert_eq!(
             line(&found[0]),
             "a.conf:3: error[loop]: it goes round (`twinboard check --explain loop`)"
+        );
+    }
+
+    #[test]
+    fn equal_findings_are_printed_once_also_if_others_are_between_them() {
+        let at = |file: &str, line| Finding {
+            file: file.to_owned(),
+            ..finding(Severity::Note, Some(line))
+        };
+        let other = Finding { message: "another".to_owned(), ..at("a.conf", 2) };
+        let also = |found: &[Finding]| {
+            entries(found).0.into_iter().map(|own| own.also).collect::<Vec<_>>()
+        };
+        assert_eq!(
+            also(&[at("a.conf", 1), other, at("a.conf", 3)]),
+            [" (2 times: also in line 3)", ""]
+        );
+        assert_eq!(
+            also(&[at("a.conf", 1), at("b.conf", 1), at("b.conf", 1)]),
+            [" (3 times: also in b.conf:1)"]
         );
     }
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::MosquittoVersion;
 use crate::experiment::{Outcome, QUEUED};
-use crate::lint::System;
 use crate::lint::losses::{Losses, Row};
+use crate::lint::{Advised, System};
 use crate::text::{joined, table, visible};
 
 /// In a longer table, rows with the same failure and outcome become one.
@@ -13,8 +13,9 @@ const MAX_ROWS: usize = 16;
 /// Such a row names so many brokers or bridges, and counts all.
 const MAX_NAMES: usize = 2;
 
-/// The table; empty if no broker can be simulated. With `has_advice`, each loss has its cause and its fix below it.
-pub(crate) fn text(losses: &Losses<'_>, has_advice: bool) -> String {
+/// The table; empty if no broker can be simulated. With the lines that are `advised` elsewhere in the answer, each loss has
+/// its cause and its fix below it.
+pub(crate) fn text(losses: &Losses<'_>, advised: Option<&Advised>) -> String {
     let groups = groups(&losses.rows);
     if groups.is_empty() {
         return String::new();
@@ -50,8 +51,9 @@ pub(crate) fn text(losses: &Losses<'_>, has_advice: bool) -> String {
     let mut before = Vec::new();
     for (line, group) in lines.zip(&groups) {
         text += &format!("  {line}\n");
-        if has_advice {
-            let advice: Vec<_> = losses.advice(group[0]).into_iter().map(|own| own.words).collect();
+        if let Some(advised) = advised {
+            let advice: Vec<_> =
+                losses.advice(group[0], advised).into_iter().map(|own| own.words).collect();
             let each =
                 if group.len() > 1 { format!("at {}, ", name(&group[0])) } else { String::new() };
             for words in advice.iter().filter(|words| !before.contains(*words)) {

@@ -57,6 +57,7 @@ pub fn text(routes: &[Route]) -> String {
                 format!("bridge `{bridge}` does not forward it from {broker}")
             };
             lines.push(format!("  {place}: {}", end.why));
+            lines.extend(end.fix.iter().map(|fix| format!("      fix: {fix}")));
         }
         if let Some(count) = others {
             lines.push(format!(

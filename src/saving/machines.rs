@@ -27,7 +27,7 @@ use crate::project::tree::Tree;
 use crate::project::{Choices, Project};
 
 /// The folder of these files, beside `scenario.toml`.
-pub const FOLDER: &str = "machines";
+pub const FOLDER: &str = crate::folder::home::MACHINES;
 /// Where Debian keeps the state of mosquitto.
 const STATE: &str = "persistence_location /var/lib/mosquitto/";
 

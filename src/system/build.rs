@@ -22,11 +22,13 @@ impl System {
         let mut mistakes = Vec::new();
         let mut bridge_lines = Vec::new();
         let confs = scenario.confs.into_iter().zip(scenario.texts);
-        for (board, (conf, text)) in scenario.scenario.boards.iter().zip(confs) {
+        for (board, (mut conf, text)) in scenario.scenario.boards.iter().zip(confs) {
             bridge_lines.push(conf.lines.bridges.iter().map(|bridge| bridge.connection).collect());
             let broker = board.has_broker().then(|| {
                 let compatibility = compatibility::check_conf(&board.engine, &text);
-                let warnings = compatibility.warnings.iter().map(ToString::to_string).collect();
+                let closed = (board.engine == Engine::Native).then(|| conf.fail_closed()).flatten();
+                let warnings =
+                    compatibility.warnings.iter().map(ToString::to_string).chain(closed).collect();
                 mistakes.extend(compatibility.mistakes);
                 let listen = match &board.conf {
                     Some(_) => listen_addresses(&conf.listeners)?,

@@ -9,6 +9,7 @@
 mod addresses;
 mod build;
 pub mod command;
+pub(crate) mod consent;
 mod console;
 pub mod name;
 pub mod run_control;

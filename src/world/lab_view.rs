@@ -11,6 +11,7 @@ use super::console::LineView;
 use super::history::History;
 use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
+use crate::system::consent::Code;
 use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
@@ -47,6 +48,8 @@ pub(crate) struct LiveView {
     /// [`Command`](crate::system::Command) is released, and what a script can send. These are neither.
     pub commands: Sender<LabCommand>,
     pub programs: BTreeMap<NodeName, CommandView>,
+    /// The nodes that start when the user allows what they execute.
+    pub awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The clients from outside that are cut off, each with the cable at whose ports it connects.
     pub cut_clients: BTreeSet<(CableName, ClientId)>,
     pub network: BTreeMap<HostName, NetworkView>,
@@ -54,9 +57,9 @@ pub(crate) struct LiveView {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LabCommand {
-    /// Allows these commands until the world ends, and starts the programs that wait for that.
+    /// Allows this code until the world ends, and starts the nodes that wait for that.
     Allow(Vec<Launch>),
-    /// Leaves the programs that wait for consent stopped.
+    /// Leaves the nodes that wait for consent stopped.
     Decline,
     CutClient {
         session: SessionKey,
@@ -72,15 +75,12 @@ pub(crate) enum LabCommand {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Launch {
     pub folder: PathBuf,
-    /// The program and its arguments.
-    pub words: Vec<String>,
+    pub code: Code,
 }
 
 /// A program of the kind `command`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct CommandView {
-    /// What it is going to execute when the user allows that.
-    pub awaits_consent: Option<Launch>,
     /// The end of what it has printed.
     pub output: Arc<str>,
     /// Whether it has run, but has never sent a packet.

@@ -57,7 +57,7 @@ fn check_and_sim_have_the_same_table_and_it_does_not_change_the_exit_status() {
     assert_says(
         &said,
         &[
-            "`persistence true` to ./hub.conf",
+            "`persistence true` and `persistence_file hub.db` to ./hub.conf",
             "`topic a out 1` in ./edge.conf:6",
             "lost in 5 simulated",
         ],
@@ -120,7 +120,7 @@ fn a_store_that_the_container_cannot_keep_is_lost() {
     let in_memory = "volumes:\n  store: {driver_opts: {type: tmpfs, device: tmpfs}}\n";
     for (volume, more, lines, fault) in [
         (data, "", usual, None),
-        (data, "", "", Some("where it may not write")),
+        (data, "", "", Some("where mosquitto may not write")),
         (data, "", "user root", None),
         (data, "    working_dir: /mosquitto/data\n", "", None),
         (data, "", "persistence_file /mosquitto/data/a.db", None),

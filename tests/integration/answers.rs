@@ -23,7 +23,7 @@ fn a_volume_with_the_name_of_a_folder_is_not_that_folder() {
 #[test]
 fn a_cure_has_only_lines_that_the_broker_knows() {
     let conf = format!(
-        "{OPEN}connection up\naddress far\nbridge_protocol_version mqttv50\ntopic a in 1\n"
+        "{OPEN}connection up\naddress far\nbridge_protocol_version mqttv50\ntopic a in 1\ncleansession true\n"
     );
     let losses = |tag| {
         let compose = compose(tag, &["./a.conf:/mosquitto/config/mosquitto.conf"]);
@@ -31,12 +31,12 @@ fn a_cure_has_only_lines_that_the_broker_knows() {
     };
     assert_says(
         &losses("2.0.17"),
-        &["write `bridge_protocol_version mqttv311` in line 5 (verified by simulation)"],
+        &["write `bridge_protocol_version mqttv311` in line 5, and write `cleansession false`"],
         &["86400"],
     );
     assert_says(
         &losses("2.1"),
-        &["86400` below line 3 (verified by simulation); this needs mosquitto 2.1"],
+        &["86400` below line 3, and write `cleansession false`", "; this needs mosquitto 2.1"],
         &[],
     );
 }
@@ -90,7 +90,7 @@ fn all_commands_know_the_limits_of_a_service() {
     let three = format!("{rabbit}\ntopic b out 2\ntopic c out 2");
     assert_says(
         &of_bridge(&three, &["check"]),
-        &["it lowers the QoS (also in lines 7 and 8)"],
+        &["it lowers the QoS (3 times: also in lines 7 and 8)"],
         &[],
     );
 }

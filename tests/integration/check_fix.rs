@@ -1,6 +1,7 @@
 //! `check --fix`, `--diff` and `--allow`.
 
 use std::path::Path;
+use std::process::Command;
 
 use crate::common::answer::{OPEN, answer_in, assert_says, compose, folder};
 use crate::common::process::{Process, free_port};
@@ -14,17 +15,17 @@ fn text(folder: &Path, file: &str) -> String {
 
 #[test]
 fn fix_changes_only_the_lines_that_must_change_and_diff_writes_nothing() {
-    let old = format!("# Mine\n{LOCAL}connection up\naddress far:1883\nremote_username u\ncleansession true\nremote_password hidden\ntopic a out\n").replace('\n', "\r\n");
+    let old = format!("# Mine\n{LOCAL}connection up\naddress far:1883\nremote_username u\nremote_password hidden\ntopic a out\n").replace('\n', "\r\n");
     let folder = folder(&[("edge.conf", &old)]);
     for arguments in [&["check", "--diff"][..], &["check", "--fix", "--diff"]] {
         let (said, _) = answer_in(folder.path(), arguments);
         assert_says(
             &said,
             &[
-                "--- ./edge.conf\n",
-                "\n-topic a out\n",
-                "\n+topic a out 1\n",
-                "\n+persistence true\n",
+                "--- edge.conf\n",
+                "\n-topic a out\r\n",
+                "\n+topic a out 1\r\n",
+                "\n+persistence true\r\n",
             ],
             &["hidden"],
         );
@@ -34,7 +35,7 @@ fn fix_changes_only_the_lines_that_must_change_and_diff_writes_nothing() {
     assert_says(&said, &["+topic a out 1"], &["+persistence"]);
     let (said, status) = answer_in(folder.path(), &["check", "--fix"]);
     assert_says(&said, &["Changed 1 file", "nothing found in 1 file\n"], &[]);
-    let new = old.replace("cleansession true", "cleansession false").replace("a out", "a out 1");
+    let new = old.replace("a out", "a out 1");
     let now = text(folder.path(), "edge.conf");
     assert!(
         now.ends_with(&new) && now.lines().count() == new.lines().count() + 3 && status == Some(0),
@@ -44,22 +45,199 @@ fn fix_changes_only_the_lines_that_must_change_and_diff_writes_nothing() {
     assert_says(&answer_in(folder.path(), &["check", "--fix"]).0, &["No file is changed"], &[]);
 }
 
+/// The files of a folder after `--fix`, and what that command has printed.
+fn fixed(files: &[(&str, String)], arguments: &[&str]) -> (Vec<String>, String) {
+    let folder =
+        folder(&files.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>());
+    let (said, _) = answer_in(folder.path(), &[&["check", "--fix"], arguments].concat());
+    (files.iter().map(|(name, _)| text(folder.path(), name)).collect(), said)
+}
+
+/// Asserts that `--fix` changes no file, and gives this reason.
+#[track_caller]
+fn assert_only_advice(files: &[(&str, String)], reason: &str) {
+    let (texts, said) = fixed(files, &["--losses"]);
+    assert!(texts.iter().eq(files.iter().map(|(_, text)| text)), "{texts:#?}\n{said}");
+    let reasons = said.lines().filter(|line| line.starts_with("    because "));
+    assert_says(&reasons.collect::<String>(), &[reason], &[]);
+}
+
+/// An edge with a bridge to a hub. Both save each change.
+fn edge_and_hub(of_bridge: &str, of_hub: &str) -> [(&'static str, String); 2] {
+    let start = |port| {
+        format!("listener {port} 127.0.0.1\nallow_anonymous true\n{SAVES}persistence_file {port}\n")
+    };
+    [
+        (
+            "edge.conf",
+            format!("{}connection up\naddress localhost:1884\n{of_bridge}\n", start(1883)),
+        ),
+        ("hub.conf", format!("{}{of_hub}\n", start(1884))),
+    ]
+}
+
 #[test]
-fn a_fix_that_stops_a_delivery_or_needs_a_newer_mosquitto_is_only_listed() {
-    let there = format!(
-        "listener 1884 127.0.0.1\nallow_anonymous true\n{SAVES}connection back\naddress localhost:1883\ntopic t out 1\n"
-    );
-    for (lines, why) in [
-        ("topic t out 1", "it stops the delivery"),
-        ("topic u in 1\nbridge_protocol_version mqttv50", "it needs mosquitto 2.1"),
+fn a_kind_of_fix_that_can_do_harm_is_only_advice() {
+    for (of_bridge, of_hub, reason) in [
+        (
+            "topic t out 1",
+            "connection back\naddress localhost:1883\ntopic t out 1",
+            "deletes a line",
+        ),
+        ("topic a/# out 1 \"\" urgent/\ntopic # out 1 \"\" site/", "", "under which topics"),
+        ("topic t out 2", "", "lowers a QoS"),
+        ("topic t out 2", "max_qos 1", "lowers a QoS"),
+        ("topic home/# out 1 home/ far/", "", "under which topics"),
+        ("topic a/+ out 1\ntopic +/b out 1", "", "under which topics"),
+        ("topic t both 1\ntry_private false", "", "asks of its remote broker"),
+        ("topic t out 0\ncleansession true", "", "asks of its remote broker"),
+        ("topic t in 1\nbridge_protocol_version mqttv50", "", "asks of its remote broker"),
+        ("topic t out 1", "max_queued_messages 5", "raises a limit"),
     ] {
-        let here = format!("{LOCAL}{SAVES}connection up\naddress localhost:1884\n{lines}\n");
-        let folder = folder(&[("a.conf", &here), ("b.conf", &there)]);
-        assert_says(&answer_in(folder.path(), &["check", "--fix"]).0, &["Not applied", why], &[]);
-        assert_eq!(
-            [text(folder.path(), "a.conf"), text(folder.path(), "b.conf")],
-            [here, there.clone()]
-        );
+        assert_only_advice(&edge_and_hub(of_bridge, of_hub), reason);
+    }
+}
+
+#[test]
+fn qos_1_is_only_advice_where_it_can_make_something_worse() {
+    let further = "connection on\naddress localhost:1885\nnotifications false\ntopic t out 1";
+    for (of_bridge, of_hub, reason) in [
+        ("topic # out site/ site/", "", "has the finding `misleading`"),
+        ("topic t out 0\ncleansesion true", "", "edge.conf:10 has a mistake"),
+        ("topic t out 0", "plugin /usr/lib/limit.so", "did not follow ./hub.conf:7"),
+        ("topic t out 0\ninclude_dir /no/such/folder", "", "did not follow ./edge.conf:10"),
+        ("topic t out 0\nstart_type lazy", "", "did not follow ./edge.conf:10"),
+        ("topic t out 0\nmax_queued_messages 100", "", "limits of broker `edge`"),
+        ("topic t out 0", "max_queued_bytes 100000", "limits of broker `hub`"),
+        ("topic t out\nqueue_qos0_messages true", "", "limits of broker `edge`"),
+        (
+            "topic u out 0\ntopic t both 1",
+            "connection back\naddress localhost:1883\ntopic t out 1",
+            "in a loop",
+        ),
+        // A third broker gets the messages only as long as they have QoS 0.
+        ("topic t out 0", further, "a message on `t` would no longer arrive"),
+    ] {
+        let mut files = edge_and_hub(of_bridge, of_hub).to_vec();
+        let third = format!("listener 1885 127.0.0.1\nallow_anonymous true\nmax_qos 0\n{SAVES}");
+        files.extend((of_hub == further).then_some(("third.conf", third)));
+        assert_only_advice(&files, reason);
+    }
+}
+
+#[test]
+fn one_rule_that_cannot_be_raised_does_not_stop_the_others() {
+    let (texts, said) =
+        fixed(&edge_and_hub("topic a out site/ site/\n  topic b  out 0 \"\" \"\"", ""), &[]);
+    assert!(texts[0].ends_with("topic a out site/ site/\n  topic b  out 1 \"\" \"\"\n"), "{said}");
+    // The line has the advice of its finding, and no other.
+    assert_says(&said, &["first correct the finding `misleading`"], &["topic a out 1 site/ \"\""]);
+}
+
+#[test]
+fn the_retain_flag_is_cleared_only_for_a_broker_that_is_certain_to_refuse_it() {
+    let refuses = "retain_available false";
+    let (texts, said) = fixed(&edge_and_hub("topic t out 1", refuses), &[]);
+    assert!(texts[0].contains("connection up\nbridge_outgoing_retain false\n"), "{said}");
+    let with_address = |address| {
+        let [(name, edge), hub] = edge_and_hub("topic t out 1", refuses);
+        [(name, edge.replace("localhost:1884", address)), (hub.0, hub.1.replace(" 127.0.0.1", ""))]
+    };
+    assert_only_advice(&with_address("localhost:1884 far:1884"), "may lead to another broker");
+    assert_only_advice(&with_address("10.0.0.2:1884"), "may lead to another broker");
+    let onward = format!("{refuses}\nconnection on\naddress far:1883\ntopic t out 1");
+    assert_only_advice(
+        &edge_and_hub("topic t out 1", &onward),
+        "`far:1883`, which is not in the files",
+    );
+}
+
+#[test]
+fn persistence_comes_with_the_folder_and_the_file_that_it_needs() {
+    let service = "pid_file /run/mosquitto/mosquitto.pid\n";
+    let (on, autosave) = ("persistence true\n", "autosave_on_changes true\nautosave_interval 1\n");
+    let other =
+        ("b.conf", "listener 1884 127.0.0.1\nallow_anonymous true\npersistence true\n".to_owned());
+    for (name, lines, more, added) in [
+        ("a.conf", "", None, ""),
+        ("a.conf", "", Some(other), "persistence_file a.db\n"),
+        ("a.conf", "", Some(("mosquitto.db", "old".to_owned())), "persistence_file a.db\n"),
+        ("a.conf", service, None, "persistence_location /var/lib/mosquitto/\n"),
+        (
+            "mosquitto.conf",
+            "log_dest file /mosquitto/log/m.log\n",
+            None,
+            "persistence_location /mosquitto/data/\n",
+        ),
+    ] {
+        let files: Vec<_> = [(name, format!("{LOCAL}{lines}"))].into_iter().chain(more).collect();
+        let (texts, said) = fixed(&files, &[]);
+        assert_eq!(texts[0], format!("{on}{added}{autosave}{LOCAL}{lines}"), "{said}");
+        assert_eq!(said.contains("its working folder"), !added.contains("location"), "{said}");
+    }
+}
+
+#[test]
+fn persistence_is_only_advice_where_it_can_make_something_worse() {
+    let bridge = "connection up\naddress far:1883\n";
+    for (lines, reason) in [
+        ("plugin /usr/lib/store.so".to_owned(), "did not follow"),
+        (format!("{bridge}topic t both 1"), "would overwrite newer retained messages"),
+        (format!("persistent_client_expiration 1d\n{bridge}topic t out 1"), "did not follow"),
+        // It may be a file for `conf.d`, whose main file has a location.
+        ("log_dest file /var/log/m.log".to_owned(), "needs a `persistence_location`"),
+        ("pid_file /run/m.pid\npersistence true".to_owned(), "needs a `persistence_location`"),
+        ("persistence true\npersistence false".to_owned(), "has the finding `misleading`"),
+    ] {
+        assert_only_advice(&[("a.conf", format!("{LOCAL}{lines}\n"))], reason);
+    }
+    let saves =
+        |port| format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n");
+    assert_only_advice(&[("a.conf", saves(1883)), ("b.conf", saves(1884))], "in the same file");
+    let service = compose("2.1", &["./a.conf:/mosquitto/config/mosquitto.conf"]);
+    let twice = format!("{service}{}", service.replace("services:\n  hub", "  twin"));
+    assert_only_advice(
+        &[("compose.yaml", twice), ("a.conf", OPEN.to_owned())],
+        "by several brokers",
+    );
+}
+
+#[test]
+#[ignore = "needs patch and git"]
+fn the_diff_is_a_patch_that_makes_the_same_files_as_fix() {
+    let conf =
+        format!("{LOCAL}connection up\naddress far:1883\ntopic a out 0 # K\u{fc}che\ntopic b in");
+    let latin_1: Vec<_> =
+        conf.chars().map(|letter| u8::try_from(letter).expect("Latin-1")).collect();
+    let texts = [conf.clone().into_bytes(), conf.replace('\n', "\r\n").into_bytes(), latin_1];
+    for (bytes, name) in texts.iter().zip(["site/a.conf", "site/my broker.conf", "site/ä/a.conf"])
+    {
+        let tools =
+            [&["patch", "-p0", "--binary", "-i"][..], &["git", "apply", "-p0", "--unidiff-zero"]];
+        let after = |tool: Option<&[&str]>| {
+            let root = folder(&[(name, "")]);
+            std::fs::write(root.path().join(name), bytes).expect("a file");
+            let run = |program: &str, arguments: &[&str]| {
+                Command::new(program).args(arguments).current_dir(&root).output()
+            };
+            let site = root.path().join("site").display().to_string();
+            let mode = if tool.is_some() { "--diff" } else { "--fix" };
+            let patch = run(env!("CARGO_BIN_EXE_twinboard"), &["check", &site, mode])
+                .expect("it runs")
+                .stdout;
+            std::fs::write(root.path().join("diff"), patch).expect("a file");
+            if let Some(tool) = tool {
+                let output =
+                    run(tool[0], &[&tool[1..], &["diff"]].concat()).expect("the tool is installed");
+                assert!(output.status.success(), "{tool:?}, {name}: {output:?}");
+            }
+            std::fs::read(root.path().join(name)).expect("a file")
+        };
+        let expected = after(None);
+        assert_ne!(expected, *bytes);
+        for tool in tools {
+            assert_eq!(after(Some(tool)), expected, "{tool:?}, {name}");
+        }
     }
 }
 
@@ -93,7 +271,7 @@ fn fix_keeps_comments_and_respects_them() {
     let bridge = format!("{LOCAL}{SAVES}connection up\naddress far:1883\n");
     for (old, new) in [
         ("topic # out 0 # all\n", "topic # out 1 # all\n"),
-        ("cleansession true # why\ntopic a in 1\n", "cleansession false # why\ntopic a in 1\n"),
+        ("topic a in # why\n", "topic a in 1 # why\n"),
         (
             "# twinboard: allow default-qos\ntopic a out\n",
             "# twinboard: allow default-qos\ntopic a out\n",
@@ -106,10 +284,11 @@ fn fix_keeps_comments_and_respects_them() {
 }
 
 #[test]
-fn fix_removes_two_causes_of_one_loss() {
-    let folder = folder(&[("a.conf", &format!("{LOCAL}max_queued_messages 5\n"))]);
-    assert_says(&answer_in(folder.path(), &["check", "--fix"]).0, &["nothing found"], &[]);
-    assert_eq!(text(folder.path(), "a.conf"), format!("{SAVES}{LOCAL}max_queued_messages 1000\n"));
+fn fix_applies_the_safe_part_of_a_fix_with_two_causes() {
+    let old = format!("{LOCAL}max_queued_messages 5\n");
+    let (texts, said) = fixed(&[("a.conf", old.clone())], &[]);
+    assert_eq!(texts, [format!("{SAVES}{old}")]);
+    assert_says(&said, &["Not applied: write `max_queued_messages 1000` in ./a.conf:6\n"], &[]);
 }
 
 #[test]
@@ -125,26 +304,37 @@ fn fix_changes_all_bridges_of_a_large_file() {
 }
 
 #[test]
-fn fix_removes_no_bridge_because_of_a_guess() {
-    let conf = |name, to| {
-        format!("{OPEN}{SAVES}connection {name}\naddress 10.0.0.{to}:1883\ntopic t both 1\n")
-    };
-    let folder = folder(&[("a.conf", &conf("a", 2)), ("b.conf", &conf("b", 1))]);
-    let (said, _) = answer_in(folder.path(), &["check", "--diff"]);
-    assert_says(&said, &["Not applied", "had to guess where a bridge leads"], &["-connection"]);
-    let confirmed =
-        ["check", "--diff", "--address", "10.0.0.1:1883=a", "--address", "10.0.0.2:1883=b"];
-    assert_says(&answer_in(folder.path(), &confirmed).0, &["-connection"], &["Not applied"]);
-}
-
-#[test]
 fn fix_changes_no_file_outside_the_folder() {
     let bridge = "connection up\naddress far:1883\ntopic a out 0\n";
     let outside = folder(&[("up.conf", bridge)]);
     let main = format!("{LOCAL}{SAVES}include_dir {}\n", outside.path().display());
     let (said, _) = answer_in(folder(&[("a.conf", &main)]).path(), &["check", "--fix"]);
-    assert_says(&said, &["does not change that file"], &[]);
+    assert_says(&said, &["up.conf is outside the folder"], &[]);
+    #[cfg(unix)]
+    {
+        let root = folder(&[("a.conf", &format!("{LOCAL}{SAVES}include_dir conf.d\n"))]);
+        std::os::unix::fs::symlink(outside.path(), root.path().join("conf.d")).expect("a link");
+        assert_says(
+            &answer_in(root.path(), &["check", "--fix"]).0,
+            &["up.conf is outside the folder"],
+            &[],
+        );
+    }
     assert_eq!(text(outside.path(), "up.conf"), bridge);
+}
+
+#[test]
+fn fix_leaves_a_read_only_file_alone_and_changes_the_others() {
+    let root = folder(&[("a.conf", LOCAL), ("b.conf", &LOCAL.replace("1883", "1884"))]);
+    let mut permissions = root.path().join("a.conf").metadata().expect("a file").permissions();
+    permissions.set_readonly(true);
+    std::fs::set_permissions(root.path().join("a.conf"), permissions).expect("a mode");
+    assert_says(
+        &answer_in(root.path(), &["check", "--fix"]).0,
+        &["a.conf is read-only", "Changed 1 file"],
+        &[],
+    );
+    assert_eq!(text(root.path(), "a.conf"), LOCAL);
 }
 
 #[test]

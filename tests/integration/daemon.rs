@@ -73,6 +73,18 @@ fn write_conf(folder: &Path, options: &str) {
 }
 
 #[test]
+fn sighup_does_not_open_a_port_on_the_network_in_favour_of_a_plugin() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let port = crate::common::process::free_port();
+    let daemon = Daemon::start(folder.path(), &format!("listener {port}"));
+    daemon.wait_for_log("refuses every client");
+    write_conf(folder.path(), &format!("listener {port}\nallow_anonymous true\nplugin auth.so"));
+    daemon.signal("-HUP");
+    daemon.wait_for_log("the settings stay as they are");
+    Client::new("a", true).connect(([127, 0, 0, 1], port).into()).expect_err("it needs a password");
+}
+
+#[test]
 fn sighup_reloads_the_conf_and_only_sigterm_ends_the_broker() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut daemon = Daemon::start(folder.path(), "");

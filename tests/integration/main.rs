@@ -17,6 +17,8 @@ mod clients;
 mod cluster;
 mod compose;
 mod conf_files;
+mod consent;
+mod consistent_answers;
 mod counting;
 mod crash;
 mod cut_points;

@@ -287,12 +287,10 @@ fn check_knows_that_the_port_is_not_for_mqtt() {
     let output = Command::new(TWINBOARD).arg("check").arg(folder.path()).output().expect("it runs");
     let said =
         String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
-    for expected in [
-        "8080 text",
-        "port 8080 of hub is not for plain MQTT",
-        "mosquitto does not start with it",
-        "text clients have no password",
-    ] {
+    for expected in
+        ["8080 text", "port 8080 of hub is not for plain MQTT", "text clients have no password"]
+    {
         assert!(said.contains(expected), "{expected}: {said}");
     }
+    assert!(!said.contains("mosquitto does not start"), "{said}");
 }

@@ -6,6 +6,7 @@ mod bursts;
 #[expect(dead_code, reason = "other tests use the rest")]
 #[path = "../integration/common/client.rs"]
 mod client;
+mod fixes;
 mod play;
 #[path = "../integration/common/process.rs"]
 mod process;
@@ -176,4 +177,30 @@ fn bursts_lose_what_they_lose_with_mosquitto() {
     });
     let differing: String = differing.into_iter().flatten().collect();
     assert!(differing.is_empty(), "{differing}");
+}
+
+/// Mosquitto's runs differ by chance, so a rule counts as broken if each of three pairs of runs breaks one.
+#[test]
+#[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn nothing_is_worse_after_check_fix() {
+    let (newest, seeds) = trials();
+    let results = in_parallel(&seeds, |seed| {
+        let case = fixes::Case::random(&mut Random(*seed));
+        let mosquitto = if seed % 2 == 0 { &newest } else { "mosquitto" };
+        let mut why = String::new();
+        for _ in 0..3 {
+            let [before, after] = [false, true].map(|is_fixed| case.play(mosquitto, is_fixed));
+            let worse = case.what_is_worse(&before, &after);
+            if worse.is_empty() {
+                return Ok(before.files != after.files && case.is_better(&before, &after));
+            }
+            why = format!("TWINBOARD_SEED={seed}\n{}{:#?}\n{worse:#?}\n", case.system, after.files);
+        }
+        Err(why)
+    });
+    let worse: String = results.iter().filter_map(|result| result.clone().err()).collect();
+    assert!(worse.is_empty(), "{worse}");
+    let better = results.iter().filter(|result| **result == Ok(true)).count();
+    eprintln!("after `--fix`, more messages arrive in {better} of {} systems", seeds.len());
+    assert!(better >= seeds.len() / 10, "`--fix` helps in only {better} systems");
 }

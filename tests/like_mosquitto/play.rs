@@ -1,6 +1,8 @@
 //! Plays the script of a system with real processes of one program, and writes down what its users see.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::AssertUnwindSafe;
+use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -38,27 +40,42 @@ struct Run<'a> {
 
 /// Plays the whole script, or says that it could not: another process may have taken a port. `program` is the path of mosquitto, or of Twinboard.
 pub fn play(system: &System, program: &str) -> Seen {
-    let played = std::panic::catch_unwind(|| play_all(system, program));
+    // As root, mosquitto would change to a user who may not write to this folder.
+    let like = if program == crate::twinboard() { "like_mosquitto true\n" } else { "" };
+    play_with(system, |folder, ports, texts| {
+        let brokers = ports.iter().zip(texts).enumerate().map(|(number, (port, text))| {
+            let text = format!("user root\nset_tcp_nodelay true\n{like}{text}");
+            Process::new(program, folder, &format!("b{number}"), *port, &text)
+        });
+        brokers.collect()
+    })
+}
+
+/// The same with the brokers that `prepare` makes of a folder, their ports, and the lines of the system with these ports.
+pub fn play_with(
+    system: &System,
+    prepare: impl FnOnce(&Path, &[u16], &[String]) -> Vec<Process>,
+) -> Seen {
+    let played = std::panic::catch_unwind(AssertUnwindSafe(|| play_all(system, prepare)));
     played.unwrap_or_else(|_| Seen::from([("run".to_owned(), vec!["broke off".to_owned()])]))
 }
 
-fn play_all(system: &System, program: &str) -> Seen {
+fn play_all(
+    system: &System,
+    prepare: impl FnOnce(&Path, &[u16], &[String]) -> Vec<Process>,
+) -> Seen {
     let folder = tempfile::tempdir().expect("a folder");
     let ports: Vec<_> = system.confs.iter().map(|_| next_port()).collect();
-    let broker = |(number, lines): (usize, &Vec<String>)| {
-        let mut text = lines.join("\n");
-        for (other, port) in ports.iter().enumerate() {
-            text = text.replace(&format!("@{other}"), &port.to_string());
-        }
-        let name = format!("b{number}");
-        // As root, mosquitto would change to a user who may not write to this folder.
-        let like = if program == crate::twinboard() { "like_mosquitto true\n" } else { "" };
-        let text = format!("user root\nset_tcp_nodelay true\n{like}{text}");
-        Process::new(program, folder.path(), &name, ports[number], &text)
+    let text = |lines: &Vec<String>| {
+        let all = ports.iter().enumerate();
+        all.fold(lines.join("\n"), |text, (other, port)| {
+            text.replace(&format!("@{other}"), &port.to_string())
+        })
     };
+    let texts: Vec<_> = system.confs.iter().map(text).collect();
     let mut run = Run {
         system,
-        brokers: system.confs.iter().enumerate().map(broker).collect(),
+        brokers: prepare(folder.path(), &ports, &texts),
         is_up: vec![true; ports.len()],
         clients: Vec::new(),
         away: Vec::new(),

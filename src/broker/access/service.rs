@@ -11,12 +11,12 @@ use serde::Deserialize;
 use crate::broker::settings::address::Address;
 use crate::broker::settings::transport::BridgeTls;
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRules, ClientId, Filter, QoS, Topic};
+use crate::mqtt::{BridgeRules, ClientId, Direction, Filter, QoS, Topic};
 
 static FOLDER: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/assets/services");
 
 /// A service, and what it does with a client that asks for more than it accepts.
-#[derive(Debug, PartialEq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Service {
     /// The name of its file, without `.toml`.
@@ -63,6 +63,9 @@ pub struct Service {
     /// The same for subscriptions.
     #[serde(default)]
     subscribe: Vec<String>,
+    /// The topic or filter that `check` advises for a rule that sends to the service, and for one that receives from it.
+    usual_out: Option<String>,
+    usual_in: Option<String>,
     /// What happens to a message on another topic.
     other_topics: Option<Reaction>,
     /// What happens to a message on a topic that begins with `$`, such as the state of a bridge.
@@ -151,6 +154,25 @@ impl Service {
         QoS::from_level(self.max_qos).unwrap_or_default()
     }
 
+    /// The same service for any client and any topic. Its limits on QoS, retained messages and sessions stay.
+    pub(crate) fn open_to_all(&self) -> &'static Self {
+        static OPEN: LazyLock<Vec<Service>> = LazyLock::new(|| {
+            let versions = [ProtocolLevel::V31, ProtocolLevel::V311, ProtocolLevel::V5];
+            let open = |service: &Service| Service {
+                versions: versions.map(|level| version_name(level).to_owned()).into(),
+                bridge_bit: None,
+                login: None,
+                publish: Vec::new(),
+                subscribe: Vec::new(),
+                dollar_topics: None,
+                messages_per_second: None,
+                ..service.clone()
+            };
+            all().map(open).collect()
+        });
+        OPEN.iter().find(|own| own.id == self.id).expect("each service has a file")
+    }
+
     pub fn accepts(&self, level: ProtocolLevel) -> bool {
         self.versions.iter().any(|version| version == version_name(level))
     }
@@ -163,6 +185,13 @@ impl Service {
     /// The same for subscriptions.
     pub fn subscribe(&self, client: &str) -> Vec<Filter> {
         filters(&self.subscribe, client)
+    }
+
+    /// What most bridges use in this direction. `client` is `+` if the client id is not known.
+    pub(crate) fn usual_topic(&self, direction: Direction, client: &str) -> Option<String> {
+        let usual = if direction == Direction::Out { &self.usual_out } else { &self.usual_in };
+        let client = if client == "+" { "DEVICE" } else { client };
+        Some(filters(usual.as_slice(), client).first()?.to_string())
     }
 
     /// What happens to a message on this topic, and the key that says so; none if the service accepts it.

@@ -13,15 +13,14 @@ use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
 
 use super::read::Checked;
 use crate::cli::process::{output, terminal};
-use crate::experiment::Outcome;
 use crate::lint::losses::Losses;
-use crate::lint::{self, Finding, Harm, Severity};
+use crate::lint::{self, Advised, Finding, Harm, Severity};
 use crate::report::findings::{self, Entry};
 use crate::report::{losses, ports};
 use crate::text::{SCREEN_LINE, brief, counted, shortened, visible};
 
 /// `allowed` is the number of findings that are silenced.
-pub(super) fn print(mut found: Vec<Finding>, allowed: usize, checked: &Checked) {
+pub(super) fn print(mut found: Vec<Finding>, advised: &Advised, allowed: usize, checked: &Checked) {
     found.sort_by_key(Finding::harm);
     let (first, later) =
         found.split_at(found.partition_point(|finding| finding.harm() < Harm::Hint));
@@ -29,8 +28,8 @@ pub(super) fn print(mut found: Vec<Finding>, allowed: usize, checked: &Checked) 
     let (mut lossy, mut has_table) = (0, false);
     for system in &checked.systems {
         let losses = Losses::of(system);
-        lossy += losses.rows.iter().filter_map(|row| row.outcome).filter(Outcome::is_loss).count();
-        output::out_lines(losses::text(&losses, true));
+        lossy += losses.count();
+        output::out_lines(losses::text(&losses, Some(advised)));
         has_table |= !losses.rows.is_empty();
     }
     if has_table && first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops) {

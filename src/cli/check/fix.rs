@@ -1,159 +1,181 @@
-//! `check --fix`: applies the fixes that simulation has verified, and lists those that a person must decide on.
+//! `check --fix`: applies the fixes that `lint::safety` accepts, and lists the others with the reason.
 //!
-//! The files are changed in memory, in rounds, and checked again after each round. A round has one fix that removes
-//! something, or else fixes that change different lines. Only the result is written.
+//! One fix can reveal the next, so the files are changed in memory and checked again until nothing safe is left. Only the
+//! result is written.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use similar::TextDiff;
-
-use super::Check;
-use super::read::{Checked, Text};
-use crate::cli::process::output::{self, outln};
-use crate::conf::mosquitto::without_passwords;
+use super::read::{Checked, Place};
+use super::{Check, patch};
+use crate::cli::process::output::{self, errln, outln};
 use crate::conf::paths::parent;
-use crate::folder::transaction::{Contents, Transaction};
+use crate::folder::transaction::{self, Contents, Protection, Transaction, real};
 use crate::lint::losses::Losses;
-use crate::lint::{Edit, Finding, Fix};
-use crate::text::{brief, counted};
+use crate::lint::safety::{self, Decision, Risk};
+use crate::lint::{Advised, Edit, Fix, System};
+use crate::text::{brief, counted, listed, visible};
 
 /// The most checks of changed files.
 const MAX_ROUNDS: usize = 30;
 /// Further fixes that are not applied are only counted.
 const MAX_LISTED: usize = 20;
 
-/// A verified fix, and what it is for.
-struct Proposal {
-    title: String,
-    fix: Fix,
+/// What `--fix` is going to do.
+#[derive(Default)]
+struct Plan {
+    old: Contents,
+    new: Contents,
+    /// The fixes that are not safe, with the lines of the new texts.
+    left: Vec<(Fix, Risk)>,
+    is_complete: bool,
 }
 
-/// Prints the diff and what is left. Unless only the diff is asked for, writes the files.
+/// Prints the patch and what is left. Unless only the patch is asked for, writes the files.
 ///
 /// # Errors
 /// In words, when the files cannot be written. Then none has changed.
 pub(super) fn fix(check: &Check) -> Result<(), String> {
-    let (mut old, mut new, mut names) = (Contents::new(), Contents::new(), BTreeMap::new());
-    let (mut left, mut is_complete) = (Vec::new(), false);
-    for _ in 0..MAX_ROUNDS {
-        let mut checked = check.read(&new);
-        left.clear();
-        let mut edits = round(of_findings(check, &mut checked), &checked, &mut left);
-        if edits.is_empty() {
-            edits = round(of_losses(check, &checked), &checked, &mut left);
-        }
-        is_complete = edits.is_empty();
-        if is_complete {
-            break;
-        }
-        for edit in edits.iter().rev() {
-            let Some((path, text)) = writable(&checked, edit) else { continue };
-            old.entry(path.clone()).or_insert_with(|| text.clone());
-            new.insert(path.clone(), edit.apply(new.get(path).unwrap_or(text)));
-            names.insert(path.clone(), edit.file.clone());
-        }
-    }
-    for (path, name) in &names {
-        let [old, new] =
-            [&old, &new].map(|texts| without_passwords(&texts[path].replace("\r\n", "\n")));
-        // The lines around a change may have secrets.
-        output::out_lines(
-            TextDiff::from_lines(&old, &new).unified_diff().context_radius(0).header(name, name),
-        );
-    }
-    for line in left.iter().take(MAX_LISTED) {
-        outln!("Not applied: {}", brief(line));
-    }
-    if left.len() > MAX_LISTED {
-        outln!("… and {} more", left.len() - MAX_LISTED);
-    }
-    if !is_complete {
-        outln!("There may be more fixes: run `--fix` again after this one.");
-    }
-    let (count, Some(first)) = (counted(new.len(), "file"), new.keys().next()) else {
-        outln!("No file is changed: there is no verified fix that can be applied.");
-        return Ok(());
-    };
-    if check.diff {
-        outln!("Nothing is written. `--fix` without `--diff` changes {count}.");
-        return Ok(());
-    }
-    let changes = Transaction { folder: parent(first).to_owned(), old, new };
-    if let Some(file) = changes.conflicts().first() {
-        return Err(format!("{file} was changed by another program"));
-    }
-    changes.write()?;
-    outln!("Changed {count}.");
-    Ok(())
-}
-
-/// The edits of the fixes that can be applied together, in the order of their lines. Fixes that a person must decide on are
-/// added to `left`.
-fn round(proposals: Vec<Proposal>, checked: &Checked, left: &mut Vec<String>) -> Vec<Edit> {
-    let mut by_line: BTreeMap<_, Vec<Edit>> = BTreeMap::new();
-    let place = |edit: &Edit| (edit.file.clone(), edit.line);
-    for Proposal { title, fix } in proposals {
-        let is_writable = fix.edits.iter().all(|edit| writable(checked, edit).is_some());
-        if let Some(why) =
-            fix.obstacle().or((!is_writable).then_some("`--fix` does not change that file"))
-        {
-            left.push(format!("{title}, because {why}"));
-            continue;
-        }
-        if fix.removes && by_line.is_empty() {
-            return fix.edits;
-        }
-        let conflicts = fix.edits.iter().any(|edit| {
-            by_line.get(&place(edit)).into_iter().flatten().any(|own| own.conflicts_with(edit))
-        });
-        for edit in fix.edits.into_iter().filter(|_| !fix.removes && !conflicts) {
-            let same_line = by_line.entry(place(&edit)).or_default();
-            if !same_line.contains(&edit) {
-                same_line.push(edit);
-            }
-        }
-    }
-    by_line.into_values().flatten().collect()
-}
-
-/// The path and the text of the edit's file, if it may be changed.
-fn writable<'a>(checked: &'a Checked, edit: &Edit) -> Option<(&'a PathBuf, &'a String)> {
-    let Text { path, text } = checked.texts.get(&edit.file)?;
-    Some((path.as_ref()?, text))
-}
-
-/// The fixes of the findings that are shown, the most serious first.
-fn of_findings(check: &Check, checked: &mut Checked) -> Vec<Proposal> {
-    let fixes = check.findings(checked).shown.into_iter().filter_map(|(finding, fix)| {
-        let Finding { id, file, line, .. } = finding;
-        let title = format!("the fix of `{id}` in {file}:{}", line.unwrap_or(1));
-        Some(Proposal { title, fix: fix? })
-    });
-    fixes.collect()
-}
-
-/// The fixes of the table of losses. A comment that allows a cause protects its whole file.
-fn of_losses(check: &Check, checked: &Checked) -> Vec<Proposal> {
-    let comments: BTreeSet<_> =
-        checked.allowed().into_iter().map(|(file, _, id)| (file, id)).collect();
-    let mut all = Vec::new();
-    for losses in checked.systems.iter().map(Losses::of) {
-        for row in &losses.rows {
-            let Some(id) = row.check_id().filter(|id| check.allow.iter().all(|own| own.id != *id))
-            else {
-                continue;
-            };
-            let fixes = losses.advice(row).into_iter().filter_map(|advice| advice.fix);
-            let fixes = fixes
-                .filter(|fix| fix.edits.iter().all(|edit| !comments.contains(&(&edit.file, id))));
-            all.extend(
-                fixes.map(|fix| Proposal {
-                    title: format!("the fix for when {}", row.failure),
-                    fix,
-                }),
+    let folders: Vec<_> =
+        check.targets.iter().map(Path::new).filter(|path| path.exists()).map(folder_of).collect();
+    for folder in folders.iter().filter(|_| !check.diff) {
+        let finished = transaction::finish(folder)?;
+        if !finished.is_empty() {
+            outln!(
+                "Completed an interrupted change of {}.",
+                listed(finished.iter().map(|own| own.display()), MAX_LISTED)
             );
         }
     }
+    let Plan { old, new, left, is_complete } = plan(check);
+    let base = patch::base(&new, &folders);
+    let patch = patch::of(&new, &base)?;
+    let count = counted(new.len(), "file");
+    let result = match folders.first().filter(|_| !new.is_empty()) {
+        None => "No file is changed: there is no safe fix.".to_owned(),
+        Some(_) if check.diff => {
+            let place = if base == real(Path::new(".")) {
+                String::new()
+            } else {
+                format!(" in {}", base.display())
+            };
+            format!(
+                "Nothing is written. `--fix` changes {count}, and so does `patch -p0`{place} with this output."
+            )
+        }
+        Some(folder) => {
+            let changes = Transaction { folder: folder.clone(), old, new };
+            if let Some(file) = changes.conflicts().first() {
+                return Err(format!("{file} was changed by another program"));
+            }
+            changes.write()?;
+            format!("Changed {count}.")
+        }
+    };
+    output::out_bytes(&patch);
+    let more = (!is_complete)
+        .then(|| "There may be more fixes: run `--fix` again after this one.".to_owned());
+    for line in not_applied(&left).into_iter().chain(more).chain([result]) {
+        // With `--diff`, standard output is only the patch.
+        if check.diff { errln!("{line}") } else { outln!("{line}") }
+    }
+    Ok(())
+}
+
+fn folder_of(target: &Path) -> PathBuf {
+    real(if target.is_dir() { target } else { parent(target) })
+}
+
+fn plan(check: &Check) -> Plan {
+    let mut plan = Plan::default();
+    for _ in 0..MAX_ROUNDS {
+        let mut checked = check.read(&plan.new);
+        let findings = check.findings(&mut checked).shown;
+        let mut edits: BTreeMap<String, Vec<Edit>> = BTreeMap::new();
+        let mut seen = BTreeSet::new();
+        plan.left.clear();
+        for (system, findings) in checked.systems.iter().zip(&findings) {
+            let of_losses = of_losses(check, &checked, system);
+            let fixes = findings.iter().filter_map(|(_, fix)| fix.as_ref()).chain(&of_losses);
+            for Decision { fix, risk } in
+                safety::decide(system, fixes, |file| of_file(&checked, file))
+            {
+                match risk {
+                    Some(risk) => plan.left.push((fix, risk)),
+                    None => {
+                        for edit in fix.edits.into_iter().filter(|edit| seen.insert(edit.clone())) {
+                            edits.entry(edit.file.clone()).or_default().push(edit);
+                        }
+                    }
+                }
+            }
+        }
+        plan.is_complete = edits.is_empty();
+        if plan.is_complete {
+            break;
+        }
+        for (file, mut edits) in edits {
+            let own = &checked.texts[&file];
+            let Some(Place { path, .. }) = &own.place else { continue };
+            edits.sort_by_key(|edit| edit.line);
+            plan.old.entry(path.clone()).or_insert_with(|| own.text.clone());
+            plan.new.insert(path.clone(), Edit::apply_all(&edits, &own.text));
+        }
+    }
+    plan
+}
+
+/// What the disk has against changing the file with this name.
+fn of_file(checked: &Checked, file: &str) -> Option<Risk> {
+    let Some(Place { path, folder }) = checked.texts.get(file).and_then(|own| own.place.as_ref())
+    else {
+        return Some(Risk::Protected(file.to_owned(), Protection::Outside));
+    };
+    let is_shared = checked.readers.get(&real(path)) > Some(&1);
+    Protection::of(folder, path)
+        .map(|why| Risk::Protected(file.to_owned(), why))
+        .or_else(|| is_shared.then(|| Risk::SharedFile(file.to_owned())))
+}
+
+/// The fixes of the table of losses. A comment that allows a cause protects its whole file.
+fn of_losses(check: &Check, checked: &Checked, system: &System) -> Vec<Fix> {
+    let comments: BTreeSet<_> =
+        checked.allowed().into_iter().map(|(file, _, id)| (file, id)).collect();
+    let (losses, mut all) = (Losses::of(system), Vec::new());
+    for row in &losses.rows {
+        let Some(id) = row.check_id().filter(|id| check.allow.iter().all(|own| own.id != *id))
+        else {
+            continue;
+        };
+        let fixes =
+            losses.advice(row, &Advised::default()).into_iter().filter_map(|advice| advice.fix);
+        all.extend(
+            fixes.filter(|fix| fix.edits.iter().all(|edit| !comments.contains(&(&edit.file, id)))),
+        );
+    }
     all
+}
+
+/// Two lines for each fix: what to do, and why `--fix` does not do it. A fix that a later one includes is left out.
+fn not_applied(left: &[(Fix, Risk)]) -> Vec<String> {
+    let is_included = |at: usize| {
+        let edits = &left[at].0.edits;
+        let mut others = left.iter().skip(at.saturating_sub(MAX_LISTED)).take(2 * MAX_LISTED);
+        others.any(|(other, _)| {
+            other.edits.len() > edits.len() && edits.iter().all(|edit| other.edits.contains(edit))
+        })
+    };
+    let shown: Vec<_> =
+        (0..left.len()).filter(|at| !is_included(*at)).map(|at| &left[at]).collect();
+    let lines = shown.iter().take(MAX_LISTED).flat_map(|(fix, risk)| {
+        let what = match risk {
+            // The advice for that line is that of its finding.
+            Risk::OtherFinding { file, line, .. } => format!("a fix for {file}:{line}"),
+            _ => fix.steps(""),
+        };
+        [format!("Not applied: {}", visible(what)), format!("    because {}", brief(risk))]
+    });
+    let more =
+        (shown.len() > MAX_LISTED).then(|| format!("… and {} more", shown.len() - MAX_LISTED));
+    lines.chain(more).collect()
 }

@@ -2,6 +2,7 @@
 
 mod answer;
 mod fix;
+mod patch;
 mod read;
 
 use std::process::ExitCode;
@@ -12,7 +13,7 @@ use self::read::Checked;
 use super::open;
 use super::process::output::{self, errln, outln};
 use crate::folder::transaction::Contents;
-use crate::lint::{self, CHECKS, Finding, Fix, Severity, System};
+use crate::lint::{self, Advised, CHECKS, Finding, Fix, Severity, System};
 use crate::mqtt::Topic;
 use crate::report;
 
@@ -39,10 +40,10 @@ pub(crate) struct Check {
     /// `# twinboard: allow ID` above it
     #[arg(long, value_name = "ID", value_parser = id, value_delimiter = ',')]
     allow: Vec<&'static lint::Check>,
-    /// Apply the fixes that simulation has verified, unless they stop a delivery or need a newer mosquitto
+    /// Apply the fixes that cannot make a working system worse, and list the others with the reason
     #[arg(long, conflicts_with_all = ["explain", "list", "topic", "format"])]
     fix: bool,
-    /// Print what --fix would change, and write nothing
+    /// Print what --fix would change, as a patch, and write nothing
     #[arg(long, conflicts_with_all = ["explain", "list", "topic", "format"])]
     diff: bool,
     /// Show which brokers and clients receive a message on this topic, under which topic and with which QoS
@@ -98,19 +99,22 @@ pub(crate) fn check(check: &Check) -> ExitCode {
         return routes(&checked.systems, topic, check.format);
     }
     let Findings { shown, allowed } = check.findings(&mut checked);
+    let mut shown = shown.concat();
+    shown.sort_by_key(|(finding, _)| std::cmp::Reverse(finding.severity));
+    let advised = Advised::of(&shown);
     let findings: Vec<_> = shown.into_iter().map(|(finding, _)| finding).collect();
     let has_problems = findings.iter().any(|finding| finding.severity >= Severity::Warning);
     match check.format {
         Format::Text if check.diff => {}
-        Format::Text => answer::print(findings, allowed, &checked),
+        Format::Text => answer::print(findings, &advised, allowed, &checked),
         Format::Json => output::out_data(&report::json(&findings)),
     }
     if has_problems { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
 struct Findings {
-    /// The most serious first, each with its fix if simulation has verified one.
-    shown: Vec<(Finding, Option<Fix>)>,
+    /// Those of each system, each with its fix if simulation has verified one.
+    shown: Vec<Vec<(Finding, Option<Fix>)>>,
     /// How many others are silenced by `--allow` or a comment.
     allowed: usize,
 }
@@ -121,16 +125,19 @@ impl Check {
     }
 
     fn findings(&self, checked: &mut Checked) -> Findings {
-        let mut shown: Vec<_> = checked.systems.iter().flat_map(lint::check_with_cures).collect();
-        shown.sort_by_key(|(finding, _)| std::cmp::Reverse(finding.severity));
-        shown.retain(|(finding, _)| self.losses || !finding.is_loss());
-        checked.read_named(shown.iter().map(|(finding, _)| finding));
-        let (all, comments) = (shown.len(), checked.allowed());
-        shown.retain(|(Finding { id, file, line, .. }, _)| {
-            !self.allow.iter().any(|check| check.id == *id)
-                && !line.is_some_and(|line| comments.contains(&(file, line, id)))
-        });
-        Findings { allowed: all - shown.len(), shown }
+        let mut shown: Vec<_> = checked.systems.iter().map(lint::check_with_fixes).collect();
+        for of_system in &mut shown {
+            of_system.retain(|(finding, _)| self.losses || !finding.is_loss());
+        }
+        checked.read_named(shown.iter().flatten().map(|(finding, _)| finding));
+        let (all, comments) = (shown.iter().flatten().count(), checked.allowed());
+        for of_system in &mut shown {
+            of_system.retain(|(Finding { id, file, line, .. }, _)| {
+                !self.allow.iter().any(|check| check.id == *id)
+                    && !line.is_some_and(|line| comments.contains(&(file, line, id)))
+            });
+        }
+        Findings { allowed: all - shown.iter().flatten().count(), shown }
     }
 }
 

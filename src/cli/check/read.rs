@@ -9,7 +9,7 @@ use crate::conf::paths::{is_conf, name};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::{Mistake, text_file};
 use crate::folder::home::has_secrets;
-use crate::folder::transaction::Contents;
+use crate::folder::transaction::{Contents, real};
 use crate::folder::{Folder, is_scenario};
 use crate::lint::{self, Finding, System};
 use crate::net::tls;
@@ -29,13 +29,22 @@ pub(super) struct Checked {
     pub summary: Vec<String>,
     /// By their names in findings.
     pub texts: BTreeMap<String, Text>,
+    /// How often the brokers read each config file, by its path with all links followed.
+    pub readers: BTreeMap<PathBuf, usize>,
 }
 
 /// A file that a finding can name.
 pub(super) struct Text {
-    /// None if `--fix` cannot change it.
-    pub path: Option<PathBuf>,
+    /// None if it is no config file on the disk.
+    pub place: Option<Place>,
     pub text: String,
+}
+
+/// Where a config file is.
+pub(super) struct Place {
+    pub path: PathBuf,
+    /// The folder that the user has named, or that of the named file.
+    pub folder: PathBuf,
 }
 
 impl Checked {
@@ -68,10 +77,9 @@ impl Checked {
                 checked.summary = project.summary();
                 for broker in &project.brokers {
                     for (shown, path, text) in broker.conf_files() {
-                        // A copy of a config file may include the files of the real broker.
-                        let path =
-                            Some(path).filter(|path| path.starts_with(&broker.paths.tree.root));
-                        checked.texts.insert(shown, Text { path, text: text.to_owned() });
+                        *checked.readers.entry(real(&path)).or_default() += 1;
+                        let place = Some(Place { path, folder: broker.paths.tree.root.clone() });
+                        checked.texts.insert(shown, Text { place, text: text.to_owned() });
                     }
                 }
                 System::of_project(&project)
@@ -89,9 +97,15 @@ impl Checked {
 
     fn add_folder(&mut self, mut folder: Folder, changed: &Contents) -> Folder {
         for (file, text) in folder.files.clone() {
-            let path = folder.path().map(|folder| folder.join(&file));
-            let text = path.as_ref().and_then(|path| changed.get(path)).cloned().unwrap_or(text);
-            self.texts.insert(folder.shown_name(&file), Text { path, text: text.clone() });
+            let place = folder
+                .path()
+                .map(|folder| Place { path: folder.join(&file), folder: folder.to_owned() });
+            let text =
+                place.as_ref().and_then(|own| changed.get(&own.path)).cloned().unwrap_or(text);
+            if let Some(Place { path, .. }) = &place {
+                *self.readers.entry(real(path)).or_default() += 1;
+            }
+            self.texts.insert(folder.shown_name(&file), Text { place, text: text.clone() });
             folder.files.insert(file, text);
         }
         folder
@@ -103,7 +117,7 @@ impl Checked {
             self.texts.entry(file.clone()).or_insert_with(|| {
                 let path = Some(Path::new(file)).filter(|path| path.is_file());
                 Text {
-                    path: None,
+                    place: None,
                     text: path.and_then(|path| text_file::read(path).ok()).unwrap_or_default(),
                 }
             });
@@ -197,7 +211,7 @@ mod tests {
             ("users", "bob hidden", None),
         ] {
             let mut checked = Checked::default();
-            checked.texts.insert(file.to_owned(), Text { path: None, text: line.to_owned() });
+            checked.texts.insert(file.to_owned(), Text { place: None, text: line.to_owned() });
             let finding = Finding {
                 id: "mistake",
                 severity: Severity::Error,

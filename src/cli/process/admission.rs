@@ -60,8 +60,10 @@ fn admitted(conf: &Config, reach: &Reach) -> &'static str {
         }
         Login::Password if has_users => "accepts only clients with a password",
         // This broker loads no plugins.
-        Login::CertificateAndPassword | Login::Password | Login::Plugin | Login::Impossible => {
-            "refuses every client"
-        }
+        Login::CertificateAndPassword
+        | Login::Password
+        | Login::Plugin
+        | Login::Impossible
+        | Login::BrokenTls => "refuses every client",
     }
 }

@@ -67,7 +67,12 @@ pub(crate) fn stderr() -> Escaping<Stderr> {
 /// Prints unchanged. If the reader of a pipe has ended, as `head` does, the command goes on to its exit status.
 /// Other errors end the process, because its result would be missing.
 pub(crate) fn out_data(text: &str) {
-    if let Err(error) = data().write_all(text.as_bytes())
+    out_bytes(text.as_bytes());
+}
+
+/// The same for bytes.
+pub(crate) fn out_bytes(bytes: &[u8]) {
+    if let Err(error) = data().write_all(bytes)
         && error.kind() != ErrorKind::BrokenPipe
     {
         errln!("twinboard: standard output cannot be written: {error}");

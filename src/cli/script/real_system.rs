@@ -3,9 +3,10 @@
 use crate::conf::Engine;
 use crate::copies::cause;
 use crate::folder::Folder;
+use crate::lint::{self, losses::Losses};
 use crate::report::{ExpectationReport, Report};
 use crate::system::System;
-use crate::text::{brief, joined, listed};
+use crate::text::{brief, counted, joined, listed};
 
 /// The last line names so many brokers, and counts the others.
 const MAX_NAMES: usize = 3;
@@ -17,6 +18,8 @@ pub(in crate::cli) struct RealSystem {
     /// The brokers that may not start.
     doubtful: Vec<String>,
     differences: Vec<String>,
+    /// In how many rows of the table of losses a message is lost.
+    lossy_failures: usize,
 }
 
 impl RealSystem {
@@ -31,6 +34,10 @@ impl RealSystem {
         if stands_for_mosquitto {
             real.differences.insert(0, "a simulated mosquitto".to_owned());
         }
+        real.lossy_failures = folder
+            .project
+            .as_ref()
+            .map_or(0, |project| Losses::of(&lint::System::of_project(project)).count());
         for broker in folder.project.iter().flat_map(|project| &project.brokers) {
             match broker.start_problem() {
                 Some((mistake, None)) => real.stopped.push((broker.name.clone(), cause(mistake))),
@@ -62,6 +69,12 @@ impl RealSystem {
         let parts = [
             brokers(self.stopped.iter().map(|(name, _)| name).collect(), "would not start"),
             brokers(self.doubtful.iter().collect(), "may not start"),
+            (self.lossy_failures > 0).then(|| {
+                format!(
+                    "; the script of this run has no failure, and messages are lost in {} (see `twinboard check`)",
+                    counted(self.lossy_failures, "simulated failure")
+                )
+            }),
             (!self.differences.is_empty()).then(|| {
                 format!(
                     "; unlike the real system, this run had {}",

@@ -5,10 +5,13 @@
 //!                                            +-- of the whole broker, without it
 //! ```
 
+pub(crate) mod files;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::access_files::{parse_acl, parse_users};
+use self::files::{parse_acl, parse_users};
+use super::DEFAULT_PORT;
 use super::line::Line;
 use super::reader::Reader;
 use crate::broker::acl::Acl;
@@ -16,6 +19,7 @@ use crate::broker::password::Users;
 use crate::broker::{Access, AccessRules};
 use crate::conf::characters::first_odd;
 use crate::conf::error::{Mistake, MistakeKind, unreadable};
+use crate::conf::site::Image;
 use crate::text::listed;
 
 /// How many users a message names.
@@ -40,6 +44,14 @@ struct Section<'a> {
 
 /// Reads the line if it is one of these options.
 pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> bool {
+    // [mosquitto 2.0.21, `src/conf.c`]
+    if line.option == "password_file"
+        && reader.config.is_before_2_1()
+        && reader.order.sections.per_listener
+        && reader.listeners.current.is_none()
+    {
+        reader.listeners.default_listener(line.number);
+    }
     let above = reader.listeners.current.map_or(0, |listener| listener + 1);
     let section = reader.access.sections.entry(above).or_default();
     match line.option {
@@ -114,6 +126,9 @@ fn compare(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
 pub(super) fn finish(reader: &mut Reader<'_>) {
     let per_listener = reader.order.sections.per_listener;
     let mut sections = std::mem::take(&mut reader.access.sections);
+    if per_listener && reader.config.is_before_2_1() && reader.listeners.places().next().is_some() {
+        give_to_default_listener(reader, &mut sections);
+    }
     let listeners: Vec<_> = reader.listeners.places().collect();
     for section in sections.values_mut().filter(|_| per_listener) {
         section.anonymous = section.listener_anonymous.or(section.anonymous);
@@ -121,16 +136,7 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
     if !per_listener || listeners.is_empty() {
         let own = |index: usize| sections.get(&(index + 1))?.listener_anonymous;
         let own: Vec<_> = listeners.iter().map(|(index, port, _)| (*port, own(*index))).collect();
-        let all = sections.into_values().fold(Section::default(), |first, next| Section {
-            anonymous: first
-                .anonymous
-                .into_iter()
-                .chain(next.anonymous)
-                .max_by_key(|(_, line)| line.number),
-            listener_anonymous: None,
-            password_file: last(first.password_file, next.password_file),
-            acl_file: last(first.acl_file, next.acl_file),
-        });
+        let all = sections.into_values().fold(Section::default(), |all, next| all.with(&next));
         let listeners: Vec<_> = listeners.into_iter().map(|(.., line)| line).collect();
         // In a lab, clients come in through cables, and have the rules of the first listener.
         let first = own.first().and_then(|(_, anonymous)| *anonymous);
@@ -169,6 +175,43 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
     reader.config.settings.access = Arc::new(rules);
 }
 
+/// Before mosquitto 2.1, the options above the first listener are those of the default listener.
+fn give_to_default_listener<'a>(
+    reader: &mut Reader<'a>,
+    sections: &mut BTreeMap<usize, Section<'a>>,
+) {
+    let (early, help) =
+        (sections.remove(&0).unwrap_or_default(), "move it below the `listener` line");
+    let Some(default) = reader.listeners.default else {
+        let what = "with `per_listener_settings true`, this option has no effect above the first `listener`";
+        for line in [early.anonymous.map(|(_, line)| line), early.acl_file].iter().flatten() {
+            reader.config.notes.push(reader.mistake(line, Mistake::misleading(what, help)));
+        }
+        return;
+    };
+    let mut own = early.with(&sections.remove(&(default + 1)).unwrap_or_default());
+    let others: Vec<_> =
+        reader.listeners.places().filter(|(index, ..)| *index != default).collect();
+    let is_unmeant = reader.order.sections.default_listener.is_none() && !others.is_empty();
+    let mut owner = default;
+    if let Some(line) = own.password_file.filter(|_| is_unmeant) {
+        let what = "this option does not apply to the `listener` below it: mosquitto opens another listener for it, on \
+                    port 1883";
+        let note = match others.iter().find(|(_, port, _)| *port == DEFAULT_PORT) {
+            // The rest is read as it is meant, so that the mistake causes no further ones.
+            Some((index, ..)) => {
+                (owner, own) =
+                    (*index, own.with(&sections.remove(&(index + 1)).unwrap_or_default()));
+                reader.listeners.leave_out_default();
+                Mistake::refused(format!("{what}, which is then in use"), help)
+            }
+            None => Mistake::misleading(what, help),
+        };
+        reader.config.notes.push(reader.mistake(&line, note));
+    }
+    sections.insert(owner + 1, own);
+}
+
 /// Adds the rules of the listener in a line. The broker finds rules by the port, so a second listener on that port would
 /// replace those of the first one.
 fn add_port(
@@ -191,10 +234,29 @@ fn last<'a>(one: Option<Line<'a>>, other: Option<Line<'a>>) -> Option<Line<'a>> 
 }
 
 impl Section<'_> {
+    /// The last line of each option in the two sections, without `listener_allow_anonymous`.
+    fn with(&self, next: &Self) -> Self {
+        let anonymous = self.anonymous.into_iter().chain(next.anonymous);
+        Self {
+            anonymous: anonymous.max_by_key(|(_, line)| line.number),
+            listener_anonymous: None,
+            password_file: last(self.password_file, next.password_file),
+            acl_file: last(self.acl_file, next.acl_file),
+        }
+    }
+
     /// `listeners` are the lines of its listeners; without one, only this machine can connect. `has_others`
     /// says whether the broker has listeners with other rules.
     fn into_access(self, reader: &mut Reader<'_>, listeners: &[usize], has_others: bool) -> Access {
-        let allow_anonymous = self.anonymous.map_or(listeners.is_empty(), |(allowed, _)| allowed);
+        // [mosquitto 1.6.15, `src/conf.c`]
+        let by_default = if reader.config.image() == Some(Image::V1) {
+            self.password_file.is_none()
+                && !reader.has_auth_option
+                && !reader.config.has_security_plugin()
+        } else {
+            listeners.is_empty()
+        };
+        let allow_anonymous = self.anonymous.map_or(by_default, |(allowed, _)| allowed);
         let line = self.anonymous.map(|(_, line)| line);
         let line = line.or_else(|| Some(reader.line(*listeners.first()?)));
         if let Some(decides) = self.password_file.filter(|_| !allow_anonymous).or(line) {
@@ -205,8 +267,10 @@ impl Section<'_> {
                 .logins
                 .extend(listeners.iter().chain(&[0]).map(|listener| (*listener, decides.number)));
         }
-        let (certified, uncertified): (Vec<usize>, Vec<_>) =
+        let (certified, mut uncertified): (Vec<usize>, Vec<usize>) =
             listeners.iter().partition(|line| reader.listeners.certificates_name_users(**line));
+        // Such a listener does not open, whatever its logins are.
+        uncertified.retain(|line| !reader.listeners.has_half_certificate(*line));
         let help = "correct the path or the volume; if there is no such file yet, create it with `mosquitto_passwd -c FILE USER`";
         let found = reader.mistakes.len() + reader.config.notes.len();
         let users = self
@@ -218,7 +282,7 @@ impl Section<'_> {
             read_file(reader, &line, parse_acl, "create the file, or remove this line")
         });
         let has_other_users =
-            reader.has_auth_option || reader.has_ignored_plugin || !certified.is_empty();
+            reader.has_auth_option || reader.config.has_security_plugin() || !certified.is_empty();
         // Listeners may share one of the two files.
         let has_other_users = has_other_users
             || (reader.order.sections.per_listener && reader.listeners.places().nth(1).is_some());
@@ -236,7 +300,7 @@ impl Section<'_> {
             && !reader.has_auth_option
             && (listeners.is_empty() || !uncertified.is_empty())
         {
-            let note = if reader.has_ignored_plugin {
+            let note = if reader.config.has_security_plugin() {
                 let what = "the authentication plugin is ignored, so Twinboard's broker refuses all clients";
                 let help = "to try the file here, add a `password_file`";
                 Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported)

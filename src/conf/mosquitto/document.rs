@@ -108,6 +108,13 @@ impl Document {
         }
     }
 
+    /// Replaces the text of the line with this number.
+    pub(crate) fn rewrite(&mut self, number: usize, text: &str) {
+        if let Some(row) = number.checked_sub(1).and_then(|at| self.rows.get_mut(at)) {
+            *row = Row::new(text, row.has_crlf, row.origin);
+        }
+    }
+
     /// Lets a text that is joined of several files mean the same as one file. A line of the main file whose section begins
     /// above an included file moves up to the end of that section.
     pub(crate) fn join_sections(&mut self, origins: &Origins) {

@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::line::Line;
+use super::plugin::Plugin;
 use super::value::{Kind, more_than};
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::{Mistake, unreadable};
 use crate::conf::reach::Reach;
-use crate::conf::site::Site;
+use crate::conf::site::{Image, Site};
 use crate::conf::{text_file, vernemq};
 
 /// Reads the files that a conf file names.
@@ -180,6 +181,13 @@ pub struct Origins {
     pub(crate) per_listener: Option<usize>,
     /// The listeners with `protocol text`, by their indexes in the configuration.
     pub(crate) text_listeners: BTreeSet<usize>,
+    /// The line of a certificate without its key, or of a key without its certificate, by the line of their listener.
+    pub(crate) half_certificates: BTreeMap<usize, usize>,
+    pub(crate) plugins: Vec<Plugin>,
+    /// The `include_dir` lines whose files cannot be read.
+    pub(crate) unread_includes: Vec<usize>,
+    /// The mosquitto of the real broker's container; none if it has no container, or another image.
+    pub(crate) image: Option<Image>,
     pub(crate) site: Option<Arc<Site>>,
     /// The name of the real broker, if it is neither Twinboard's nor mosquitto. Its failures cannot be simulated.
     pub(crate) other_broker: Option<&'static str>,
@@ -216,6 +224,16 @@ impl Origins {
         self.parts.iter().map(|part| part.file.as_str())
     }
 
+    /// Gives the lines of the text these files and numbers, in their order.
+    pub(crate) fn point_to(&mut self, lines: impl IntoIterator<Item = (String, usize)>) {
+        let parts = lines.into_iter().zip(1..).map(|((file, first_in_file), first)| Part {
+            first,
+            first_in_file,
+            file,
+        });
+        self.parts = parts.collect();
+    }
+
     /// Lets all lines of the main file count as one of it.
     pub(crate) fn place_all(&mut self, line: usize) {
         self.only_line = Some(line);
@@ -244,13 +262,8 @@ pub(crate) struct Joined {
 impl Joined {
     /// A text of which each line has the number of the one from which it was made.
     fn of_lines(file: &str, lines: &[(usize, String)]) -> Self {
-        let part = |(at, (line, _)): (usize, &(usize, String))| Part {
-            first: at + 1,
-            first_in_file: *line,
-            file: file.to_owned(),
-        };
-        let origins =
-            Origins { parts: lines.iter().enumerate().map(part).collect(), ..Origins::default() };
+        let mut origins = Origins::default();
+        origins.point_to(lines.iter().map(|(line, _)| (file.to_owned(), *line)));
         let texts: Vec<_> = lines.iter().map(|(_, text)| text.as_str()).collect();
         Self { text: texts.join("\n"), origins, ..Self::default() }
     }
@@ -289,6 +302,7 @@ pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
                 }
             }
             Err(mistake) => {
+                joined.origins.unread_includes.push(line.number);
                 joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))));
             }
         }

@@ -34,7 +34,7 @@ pub(super) struct Listeners {
     /// The index of the last one in this file: the next options belong to it.
     pub(super) current: Option<usize>,
     /// The index of the listener that `port` and `bind_address` describe.
-    default: Option<usize>,
+    pub(super) default: Option<usize>,
     /// The options of each listener, by its index; none for those above the first one. They are checked when all listeners are known.
     options: BTreeMap<Option<usize>, Vec<ListenerOption>>,
     /// For each listener, the options for TLS and WebSocket. `None` stands for those before the
@@ -185,13 +185,19 @@ fn add_option(reader: &mut Reader<'_>, set: impl Fn(&mut Limits) + 'static) {
 
 impl Listeners {
     /// The listener that `port` and `bind_address` describe together.
-    fn default_listener(&mut self, line: usize) -> &mut Listener {
+    pub(super) fn default_listener(&mut self, line: usize) -> &mut Listener {
         let index = self.default.unwrap_or_else(|| {
             self.push(Listener::new(DEFAULT_PORT, None, line));
             self.found.len() - 1
         });
         (self.default, self.current) = (Some(index), Some(index));
         &mut self.found[index]
+    }
+
+    pub(super) fn leave_out_default(&mut self) {
+        if let Some(index) = self.default {
+            self.found[index].port = 0;
+        }
     }
 
     fn push(&mut self, listener: Listener) {
@@ -221,6 +227,12 @@ impl Listeners {
         self.transports_of(index).next().is_some_and(TransportOptions::certificates_name_users)
     }
 
+    /// Whether the listener in this line lacks its certificate or its key.
+    pub(super) fn has_half_certificate(&self, line: usize) -> bool {
+        let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
+        self.transports_of(index).any(|own| own.half_certificate().is_some())
+    }
+
     /// The options of a listener for TLS and WebSocket: those below its line, then those above `port`.
     fn transports_of(&self, index: Option<usize>) -> impl Iterator<Item = &TransportOptions> {
         let early = self.transports.get(&None).filter(|_| self.default == index);
@@ -233,6 +245,9 @@ impl Listeners {
             let mistake = match listener.or(self.default) {
                 None => options.without_listener(&mut reader.config.notes),
                 Some(listener) => {
+                    let half =
+                        options.half_certificate().map(|line| (self.found[listener].line, line));
+                    reader.config.origins.half_certificates.extend(half);
                     let mistake;
                     (self.found[listener].transport, mistake) = options.listener();
                     mistake

@@ -8,15 +8,15 @@
 //! text -- include -- Line -- order, value --+-- general, log       the whole broker
 //!                                           +-- listener           listener, port, max_connections …
 //!                                           +-- bridge, topic      connection, then its options
-//!                                           +-- access             who may connect; its files: access_files
+//!                                           +-- access             who may connect; the files with users and rules
 //!                                           +-- transport          TLS and WebSocket; their files: named_files
+//!                                           +-- plugin             what is known about plugins
 //!                                           +-- standby, cluster, service    Twinboard's own
 //! ```
 //!
 //! With a mistake, Twinboard's broker does not start; with a note, it does. The kind of either says what mosquitto does.
 
-mod access;
-pub(crate) mod access_files;
+pub(crate) mod access;
 mod address;
 mod bridge;
 mod cluster;
@@ -30,6 +30,7 @@ pub mod log;
 pub(crate) mod named_files;
 pub(crate) mod options;
 mod order;
+mod plugin;
 mod reader;
 mod service;
 mod standby;
@@ -56,11 +57,11 @@ pub use log::LogOptions;
 pub use options::{is_bridge_option, is_new_in_2_1, is_own_option};
 pub(crate) use reader::{read_for, read_with};
 pub(crate) use service::{BECAUSE, HOST};
-pub(crate) use topic::comment;
+pub(crate) use topic::{comment, with_qos};
 
 use super::engine::Engine;
 use super::error::{ConfError, Mistake, unreadable};
-use super::site::Site;
+use super::site::{Image, Site, Source};
 use super::{cluster_toml, text_file};
 use crate::broker::transport::{BridgeTls, ListenerTls};
 use crate::broker::{Address, Settings, Transport};
@@ -150,6 +151,37 @@ impl Config {
     /// None for the broker of a scenario.
     pub(crate) fn site(&self) -> Option<&Site> {
         self.origins.site.as_deref()
+    }
+
+    /// The files from which it has lines.
+    pub(crate) fn files(&self) -> impl Iterator<Item = &str> {
+        self.origins.files().chain([self.file.as_str()])
+    }
+
+    /// The first line that the user has written: the main file of Debian's package is not among the user's files.
+    pub(crate) fn beginning(&self) -> (&str, usize) {
+        match (self.site(), self.origins.files().next()) {
+            (Some(site), Some(first)) if site.source == Source::Package => (first, 1),
+            _ => self.at(1),
+        }
+    }
+
+    /// The mosquitto of its container; none if it has no container, or another image.
+    pub(crate) fn image(&self) -> Option<Image> {
+        self.origins.image
+    }
+
+    pub(crate) fn is_before_2_1(&self) -> bool {
+        self.image().is_some_and(|image| image != Image::V2_1)
+    }
+
+    /// Whether a line has an option or a value that only Twinboard's broker knows.
+    pub(crate) fn is_only_for_twinboard(&self) -> bool {
+        let of_bridges = self.lines.bridges.iter().flat_map(|bridge| bridge.options.keys());
+        let mut options = self.lines.options.keys().chain(of_bridges);
+        // This one asks for an answer about mosquitto.
+        options.any(|option| is_own_option(option) && *option != "like_mosquitto")
+            || !self.origins.text_listeners.is_empty()
     }
 
     pub fn listens_on(&self, port: u16) -> bool {

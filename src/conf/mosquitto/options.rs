@@ -347,6 +347,17 @@ impl ConfOption {
         [self.name].into_iter().chain(self.old_name)
     }
 
+    /// Whether mosquitto 2.0 accepts it above the first `listener`, for the default listener.
+    pub(super) fn may_be_above_listener_in_2_0(&self) -> bool {
+        self.in_2_0 == Some(ABOVE_LISTENER)
+    }
+
+    /// Whether mosquitto loads a library for this line, and so executes its code. OpenSSL takes a path as the name of an engine.
+    #[cfg(feature = "live")]
+    pub(crate) fn loads_code(&self) -> bool {
+        self.loads_plugin() || self.name == "tls_engine"
+    }
+
     /// Whether the line loads a plugin, which may know the users.
     pub(crate) fn loads_plugin(&self) -> bool {
         matches!(self.name, "plugin" | "global_plugin" | "plugin_load")

@@ -164,6 +164,7 @@ impl<'a> Order<'a> {
             )
         };
         Ok(match option.section {
+            _ if config.is_before_2_1() && option.may_be_above_listener_in_2_0() => None,
             Section::Security if self.sections.per_listener => {
                 below("a listener because of `per_listener_settings`", "listener")
             }

@@ -14,8 +14,8 @@ use super::order::Order;
 use super::standby::StandbyOptions;
 use super::value::{Kind, Remarks};
 use super::{
-    Config, access, bridge, cluster, general, is_bridge_option, listener, named_files, service,
-    standby, transport,
+    Config, access, bridge, cluster, general, is_bridge_option, listener, named_files, plugin,
+    service, standby, transport,
 };
 use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::engine::Engine;
@@ -40,8 +40,6 @@ pub(super) struct Reader<'a> {
     pub(super) global_max_connections: Option<usize>,
     /// Whether the file has an unsupported option that sets up passwords.
     pub(super) has_auth_option: bool,
-    /// Whether a plugin that is ignored may decide who can connect.
-    pub(super) has_ignored_plugin: bool,
     pub(super) mistakes: Vec<Mistake>,
     /// Whether mosquitto itself will run with the file.
     pub(super) for_mosquitto: bool,
@@ -91,7 +89,6 @@ pub(crate) fn read_for(
         others,
         global_max_connections: None,
         has_auth_option: false,
-        has_ignored_plugin: false,
         mistakes,
         for_mosquitto: *engine == Engine::Mosquitto,
         engine,
@@ -238,10 +235,10 @@ impl<'a> Reader<'a> {
 
     /// Says what becomes of a line that Twinboard's broker does not use.
     fn skip(&mut self, line: &Line<'_>, option: &ConfOption) -> Result<(), Mistake> {
+        plugin::read(self, line, option.loads_plugin());
         self.has_auth_option |=
-            option.name == "psk_file" || (option.loads_plugin() && self.for_mosquitto);
+            option.name == "psk_file" || (self.for_mosquitto && self.config.has_security_plugin());
         if option.loads_plugin() {
-            self.has_ignored_plugin = true;
             self.remarks.extend(named_files::of_line(self.others, line, option));
         }
         match option.support {
@@ -315,6 +312,7 @@ impl<'a> Reader<'a> {
             .notes
             .extend(self.order.incomplete().map(|(line, note)| line.mistake(self.file, note)));
         named_files::check(&mut self);
+        plugin::finish(&mut self);
         transport::check_versions(&mut self);
         access::finish(&mut self);
         std::mem::take(&mut self.listeners).finish(&mut self);

@@ -66,6 +66,15 @@ pub(crate) fn comment<'a>(line: &Line<'a>) -> &'a str {
     rest.find(" #").map_or("", |at| &rest[at..])
 }
 
+/// The value of a rule with another word in the place of its QoS; none if it has no such word.
+pub(crate) fn with_qos(value: &str, qos: QoS) -> Option<String> {
+    let (_, rest) = pattern(value).ok()?;
+    let (_direction, from_qos) = rest.trim_start_matches(' ').split_once(' ')?;
+    let from_qos = from_qos.trim_start_matches(' ');
+    let after = from_qos.strip_prefix(['0', '1', '2'])?;
+    Some(format!("{}{}{after}", &value[..value.len() - from_qos.len()], qos.level()))
+}
+
 /// Splits the value into the pattern and the rest. A pattern with spaces is in quotation marks.
 fn pattern(value: &str) -> Result<(&str, &str), Mistake> {
     let quoted = value.strip_prefix('"').filter(|rest| !rest.starts_with('"'));

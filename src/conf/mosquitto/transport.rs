@@ -35,6 +35,8 @@ pub(super) struct TransportOptions {
     alpn: Option<String>,
     /// The first line that asks for TLS, as a mistake without a message.
     first: Option<Mistake>,
+    /// The same for the line with the certificate or the key.
+    of_certificate: Option<Mistake>,
 }
 
 /// Reads the line if it is an option of listeners.
@@ -86,6 +88,9 @@ impl TransportOptions {
     /// Reads an option of TLS. `place` is the line as a mistake without a message.
     pub(super) fn read(&mut self, line: &Line<'_>, place: Mistake) -> Result<(), Mistake> {
         let mut asks_for_tls = true;
+        if line.option.ends_with("certfile") || line.option.ends_with("keyfile") {
+            self.of_certificate = Some(place.clone());
+        }
         match line.option.strip_prefix("bridge_").unwrap_or(line.option) {
             "cafile" => self.authorities.file = Some(line.value.into()),
             "capath" => self.authorities.folder = Some(line.value.into()),
@@ -142,6 +147,14 @@ impl TransportOptions {
         (self.use_identity.is_some() || self.use_subject.is_some()) && self.first.is_some()
     }
 
+    /// The line of a certificate without its key, or of a key without its certificate.
+    pub(super) fn half_certificate(&self) -> Option<usize> {
+        self.of_certificate
+            .as_ref()
+            .filter(|_| self.certfile.is_some() != self.keyfile.is_some())?
+            .line
+    }
+
     /// The first line that asks for TLS.
     pub(super) fn first_line(&self) -> Option<usize> {
         self.first.as_ref()?.line
@@ -162,7 +175,7 @@ impl TransportOptions {
         let (Some(chain), Some(key)) = (self.certfile, self.keyfile) else {
             let kind = if has_files { MistakeKind::Invalid } else { MistakeKind::Misleading };
             let what = "a listener with TLS needs a certificate and its key";
-            let mistake = fill(&first, what, help);
+            let mistake = fill(self.of_certificate.as_ref().unwrap_or(&first), what, help);
             return (plain, Some(mistake.with_kind(kind)));
         };
         let certificate = Certificate { chain, key, issuers: self.authorities.file.clone() };
@@ -217,7 +230,7 @@ impl TransportOptions {
             (None, None) => None,
             _ => {
                 return Err(fill(
-                    &first,
+                    self.of_certificate.as_ref().unwrap_or(&first),
                     "a certificate of the bridge needs a key, and a key needs a certificate",
                     "give both `bridge_certfile` and `bridge_keyfile`, or neither",
                 ));

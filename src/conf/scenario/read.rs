@@ -170,6 +170,10 @@ impl ScenarioReader<'_> {
 
     pub(super) fn add_mistake(&mut self, at: usize, what: impl Into<String>, help: Option<String>) {
         let (what, line) = (toml_error::plain(&what.into()), self.line_number(at));
+        // In a nested table, the reader knows only where the outer one begins.
+        let key =
+            toml_error::unknown_key(&what).and_then(|(key, _)| self.source.line_of_key(key, line));
+        let line = key.unwrap_or(line);
         let help = help.or_else(|| toml_error::known_key(&what));
         self.mistakes.push(self.source.mistake(line, what, help));
     }

@@ -10,6 +10,7 @@ use super::Program;
 use super::raw::Entries;
 use super::read::{ScenarioReader, suggestion};
 use crate::conf::mosquitto::parse_address;
+use crate::conf::nearest::nearest;
 use crate::mqtt::ClientId;
 use crate::program::{self, KINDS, Link, Setup};
 
@@ -18,6 +19,9 @@ pub(super) const PUBLISH_COUNT: RangeInclusive<u64> = 1..=10_000;
 
 /// The times that a program can wait for an answer, in seconds.
 const ANSWER_WITHIN_S: RangeInclusive<f64> = 0.1..=3600.0;
+/// The keys of every kind of program.
+const COMMON_KEYS: [&str; 8] =
+    ["name", "kind", "address", "second_address", "username", "password", "answer_within", "spare"];
 
 impl ScenarioReader<'_> {
     pub(super) fn programs(&mut self, raw: Vec<Spanned<Entries>>) -> Vec<Program> {
@@ -31,10 +35,11 @@ impl ScenarioReader<'_> {
         raw: Spanned<Entries>,
         client_ids: &mut BTreeMap<ClientId, String>,
     ) -> Option<Program> {
-        let (at, mut raw) = (raw.span().start, raw.into_inner());
+        let (heading, mut raw) = (raw.span().start, raw.into_inner());
+        self.correct_keys(&mut raw, &COMMON_KEYS);
         for key in ["name", "kind"] {
             if !raw.contains_key(key) {
-                self.add_mistake(at, format!("this program has no `{key}`"), None);
+                self.add_mistake(heading, format!("this program has no `{key}`"), None);
             }
         }
         let name: Spanned<String> = self.take(&mut raw, "name")?;
@@ -52,6 +57,7 @@ impl ScenarioReader<'_> {
             self.add_mistake(kind.span().start, what, help);
             return None;
         };
+        self.correct_keys(&mut raw, found.keys);
         let [address, second_address] = ["address", "second_address"].map(|key| {
             let address: Spanned<String> = self.take(&mut raw, key)?;
             let parsed = parse_address(address.get_ref());
@@ -64,7 +70,12 @@ impl ScenarioReader<'_> {
         let link = Link { username, password, http: false, answer_within };
         let (setup, mistakes) = Setup::read(found, &name, raw);
         for mistake in mistakes {
-            self.add_mistake(mistake.at, mistake.what, mistake.help);
+            // A key that is missing has no place of its own.
+            self.add_mistake(
+                if mistake.at == 0 { heading } else { mistake.at },
+                mistake.what,
+                mistake.help,
+            );
         }
         let setup = setup?;
         let client_id = &setup.facts.session.client_id;
@@ -79,6 +90,21 @@ impl ScenarioReader<'_> {
         self.check_sensors(at, &name, &setup);
         self.programs.insert(name.clone(), Some(setup.clone()));
         Some(Program { name, setup, address, second_address, spare, link })
+    }
+
+    /// Reports the keys that are one of `known` with a typing mistake, and reads them as that key.
+    fn correct_keys(&mut self, raw: &mut Entries, known: &[&'static str]) {
+        let is_a_key = |key: &str| {
+            COMMON_KEYS.contains(&key) || KINDS.iter().any(|kind| kind.keys.contains(&key))
+        };
+        for typed in raw.keys().filter(|key| !is_a_key(key)).cloned().collect::<Vec<_>>() {
+            let missing = known.iter().copied().filter(|key| !raw.contains_key(*key));
+            let Some(meant) = nearest(&typed.to_lowercase(), missing) else { continue };
+            let Some(value) = raw.remove(&typed) else { continue };
+            let what = format!("a program has no key `{typed}`");
+            self.add_mistake(value.span().start, what, Some(format!("did you mean `{meant}`?")));
+            raw.insert(meant.to_owned(), value);
+        }
     }
 
     /// The length of each field of a CONNECT has two bytes. [MQTT 3.1.1, section 3.1.3]

@@ -23,6 +23,19 @@ impl<'a> SourceFile<'a> {
         self.starts.partition_point(|start| *start <= at)
     }
 
+    /// The first line from this one on that gives a value to a key, or has the key in its heading.
+    pub(super) fn line_of_key(&self, key: &str, from: usize) -> Option<usize> {
+        let start = *self.starts.get(from.checked_sub(1)?)?;
+        let text = &self.text[start..];
+        let (at, _) = text.match_indices(key).find(|(at, _)| {
+            let (before, after) =
+                (text[..*at].trim_end_matches([' ', '\t']), text[at + key.len()..].trim_start());
+            (before.is_empty() || before.ends_with(['\n', '{', ',', '.', '[']))
+                && after.starts_with(['=', '.', ']'])
+        })?;
+        Some(self.line_number(start + at))
+    }
+
     /// A mistake that shows the beginning of its line, unless a password is there.
     pub(crate) fn mistake(&self, line: usize, what: String, help: Option<String>) -> Mistake {
         let start = |index: usize| self.starts.get(index).copied().unwrap_or(self.text.len());

@@ -30,7 +30,7 @@ struct Made<'a> {
 pub(super) fn check(folder: &Folder) -> Vec<Checked> {
     let texts = folder.all_machine_files();
     let made = made_of(folder, &texts);
-    let mut found = lint::check_with_cures(&lint::System::of_project(&folder.machine_project()));
+    let mut found = lint::check_with_fixes(&lint::System::of_project(&folder.machine_project()));
     // The user's own files are on the machines.
     found.retain(|(finding, _)| !is_about_unreadable(&finding.message));
     let all = found.into_iter().map(|(mut finding, fix)| {
@@ -93,7 +93,7 @@ fn apply(fix: &Fix, made: &BTreeMap<String, Made<'_>>) -> Option<Texts> {
     let mut fixed = Texts::new();
     for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
         let Made { text, in_system: (file, own), .. } = made.get(&edits[0].file)?;
-        let edited = edits.iter().rev().fold((*text).to_owned(), |text, edit| edit.apply(&text));
+        let edited = lint::Edit::apply_all(edits, text);
         let merged = merge(fixed.get(*file).map_or(*own, String::as_str), text, &edited).ok()?;
         fixed.insert((*file).to_owned(), merged);
     }

@@ -139,7 +139,7 @@ impl Saving {
 
     pub(super) fn write(&mut self, changes: &Transaction, files: &mut Files) {
         let texts: Vec<_> = changes.changed().collect();
-        let written = match texts[..] {
+        let written = changes.check().and_then(|()| match texts[..] {
             [(path, new)]
                 if changes.old.keys().eq(changes.new.keys()) && changes.conflicts().is_empty() =>
             {
@@ -150,7 +150,7 @@ impl Saving {
                 )
             }
             _ => changes.write(),
-        };
+        });
         let names = listed(
             texts.iter().filter_map(|(path, _)| Some(path.file_name()?.display().to_string())),
         );

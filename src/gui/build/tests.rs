@@ -190,6 +190,32 @@ fn the_change_of_another_program_is_overwritten_only_after_a_question() {
     assert_eq!(read(&root, "site/mosquitto.conf"), MAIN.replace("Mine", "Ours"));
 }
 
+#[cfg(unix)]
+#[test]
+fn no_file_is_saved_if_one_is_behind_a_link_out_of_the_folder() {
+    let root = site(UP);
+    let (inside, outside) = (root.path().join("site/conf.d"), root.path().join("real"));
+    std::fs::rename(&inside, &outside)
+        .and_then(|()| std::os::unix::fs::symlink(&outside, &inside))
+        .expect("a link");
+    let mut builder = Builder::open(&root.path().join("site"));
+    for (old, new) in [("out 1", "out 2"), ("Mine", "Ours")] {
+        builder.type_in("mosquitto.conf", old, new);
+        builder.save();
+        assert!(
+            builder
+                .files
+                .error
+                .take()
+                .is_some_and(|why| why.ends_with("up.conf is outside the folder"))
+        );
+        assert_eq!(
+            (&*read(&root, "site/mosquitto.conf"), &*read(&root, "real/up.conf")),
+            (MAIN, UP)
+        );
+    }
+}
+
 #[test]
 fn secrets_are_the_owners_and_stay_when_a_machine_moves() {
     let (root, mut builder) = (site(""), Builder::garden());

@@ -1,32 +1,36 @@
-//! Asks whether the programs of the kind `command` may be executed. The world executes none before that.
+//! Asks whether the commands and plugins of a system may be executed. The world executes none before that.
 
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
 
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog, names, theme};
-use crate::program::command;
+use crate::system::consent::Code;
 use crate::text::visible;
 use crate::world::Snapshot;
 use crate::world::lab_view::LabCommand;
 
-/// Shows the dialog while a program waits for consent.
+/// Shows the dialog while a node waits for consent.
 pub(crate) fn show(ui: &Ui, snapshot: &Snapshot) {
-    let programs = snapshot.lab.live.iter().flat_map(|live| &live.programs);
     let waiting: Vec<_> =
-        programs.filter_map(|(name, own)| Some((name, own.awaits_consent.as_ref()?))).collect();
+        snapshot.lab.live.iter().flat_map(|live| &live.awaiting_consent).collect();
+    let has_plugin = waiting.iter().any(|(_, launch)| matches!(launch.code, Code::Libraries(_)));
     let title = match waiting.len() {
         0 => return,
+        _ if has_plugin => "Run this code?".to_owned(),
         1 => "Run this command?".to_owned(),
         count => format!("Run these {count} commands?"),
     };
     let shown = dialog::show(ui, &title, dialog::SMALL, |ui| {
-        ui.label("A command can do everything that you can do on this computer. Run it only if you trust the scenario and its files.");
+        ui.label(format!(
+            "A command{} can do everything that you can do on this computer. Run it only if you trust the scenario and its files.",
+            if has_plugin { " or a plugin" } else { "" }
+        ));
         // The buttons come last, so that no part of a command can hide below them.
         dialog::scrolled(ui, 0.0, |ui| {
             for (name, launch) in &waiting {
                 ui.label(theme::bold(names::part(&snapshot.system, name.as_str())));
-                let text = command::text(&launch.words).replace("  ", " ·");
+                let text = launch.code.to_string().replace("  ", " ·");
                 ui.add(Label::new(RichText::new(text).monospace()).wrap());
                 controls::remark(ui, format!("in the folder {}", visible(launch.folder.display())));
             }

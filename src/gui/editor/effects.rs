@@ -51,7 +51,7 @@ pub(crate) fn show_routes(
             ui.add(Label::new(RichText::new(text).color(colour)).wrap());
             ui.end_row();
         };
-        for Route { broker, topic, arrivals, loops, .. } in routes {
+        for Route { broker, topic, arrivals, ends, loops, .. } in routes {
             let broker = names::board(system, broker);
             if arrivals.is_empty() {
                 show(topic, format!("stays at {broker}"), false);
@@ -69,6 +69,11 @@ pub(crate) fn show_routes(
                     text.push_str(", again and again in a loop");
                 }
                 show(topic, text, *loops);
+            }
+            for (end, fix) in ends.iter().filter_map(|end| Some((end, end.fix.as_ref()?))) {
+                let text =
+                    format!("to forward it from {}, {fix}", names::board(system, &end.broker));
+                show(topic, text.replace('`', "\""), false);
             }
         }
     });

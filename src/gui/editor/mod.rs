@@ -527,12 +527,12 @@ impl Editor {
         let ((finding, fix), files) = (self.reading.cures[at].clone(), self.reading.files.clone());
         let cured =
             self.change(&format!("Applied the fix for \"{}\"", finding.id), outbox, |folder| {
-                for edit in fix.edits.iter().rev() {
-                    let file = files.iter().find(|file| file.shown_name == edit.file);
+                for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
+                    let file = files.iter().find(|file| file.shown_name == edits[0].file);
                     let text = file
                         .and_then(|file| folder.files.get_mut(&file.name))
                         .ok_or("the file is gone")?;
-                    *text = edit.apply(text);
+                    *text = crate::lint::Edit::apply_all(edits, text);
                 }
                 Ok(())
             });

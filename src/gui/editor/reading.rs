@@ -112,9 +112,10 @@ impl Reading {
         }
         self.routes = lint::routes(&partial, topic);
         let system = lint::partial_system(partial);
-        let found = lint::check_with_cures(&system);
+        let found = lint::check_with_fixes(&system);
         self.findings = found.iter().map(|(finding, _)| finding.clone()).collect();
         self.findings.retain(|finding| !finding.is_about_old_mosquitto());
+        let advised = lint::Advised::of(&found);
         let is_here =
             |edit: &lint::Edit| self.files.iter().any(|file| file.shown_name == edit.file);
         let fixed = found.into_iter().filter_map(|(finding, fix)| Some((finding, fix?)));
@@ -126,7 +127,7 @@ impl Reading {
             }
         }
         if !self.has_mistakes {
-            self.losses = losses(&system, folder);
+            self.losses = losses(&system, folder, &advised);
         }
     }
 
@@ -152,13 +153,13 @@ impl Reading {
 }
 
 /// The losses of the lab's system, compared with those of the files that are saved for it.
-fn losses(system: &lint::System, folder: &Folder) -> Vec<Loss> {
+fn losses(system: &lint::System, folder: &Folder, advised: &lint::Advised) -> Vec<Loss> {
     let is_mosquitto = system.nodes.iter().all(|node| node.conf.settings.limits.like_mosquitto);
     let saved = (!is_mosquitto).then(|| lint::System::of_project(&folder.machine_project()));
     let saved = saved.as_ref().map(|saved| Losses::of(saved).rows).unwrap_or_default();
     let losses = Losses::of(system);
     let rows = losses.rows.iter().cloned().map(|row| {
-        let advice = losses.advice(&row).into_iter().map(|advice| advice.words).collect();
+        let advice = losses.advice(&row, advised).into_iter().map(|advice| advice.words).collect();
         let worst = saved
             .iter()
             .filter(|own| own.failure == row.failure)

@@ -12,6 +12,7 @@ use crate::system::System;
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
 use crate::world::running::RunningWorld;
+use crate::world::snapshot::RunState;
 
 /// It stands for this machine's address in a network, and is on the loopback.
 const NETWORK: [u8; 4] = [127, 0, 0, 2];
@@ -125,6 +126,28 @@ fn a_command_is_executed_only_after_consent_to_its_exact_words() {
     }
     lab.wait_until(asks("touch second"));
     assert!(!exists(&lab, "second"));
+}
+
+#[test]
+fn a_mosquitto_with_a_plugin_starts_only_after_consent() {
+    let mut files = dual_board();
+    let mut replace = |file: &str, old, new| {
+        let text = files.files.get_mut(file).expect("a file");
+        *text = text.replacen(old, new, 1);
+    };
+    replace(
+        "scenario.toml",
+        "conf = \"board1.conf\"",
+        "conf = \"board1.conf\"\nengine = \"mosquitto\"",
+    );
+    replace("board1.conf", "\nlistener", "\nplugin ./auth.so\nlistener");
+    let mut lab = LiveLab::start(&files);
+    let run = |lab: &LiveLab| lab.snapshot.hosts[0].broker().expect("a broker").run.clone();
+    lab.wait_until(|lab| lab.app.shows("Run this code?") && lab.app.shows_part("plugin ./auth.so"));
+    assert_eq!(run(&lab), RunState::Stopped);
+    lab.app.click("Run the commands");
+    // The start is tried, and fails: there is no such plugin.
+    lab.wait_until(|lab| matches!(run(lab), RunState::Failed(_)));
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn find(system: &System, found: &mut Findings) {
 fn position<'a>(conf: &'a Config, option: &str) -> (&'a str, usize) {
     let options = [option, "cluster_node", "cluster_secret", "cluster_seeds", "cluster_listener"];
     let line = options.iter().find_map(|option| conf.lines.options.get(option));
-    (&conf.file, line.copied().unwrap_or(1))
+    conf.at(line.copied().unwrap_or(1))
 }
 
 #[cfg(test)]

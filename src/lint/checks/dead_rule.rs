@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::lint::cure::Change;
+use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{Direction, QoS};
 
@@ -36,6 +36,11 @@ fn find(system: &System, found: &mut Findings) {
         let (link, Some(why)) = (&links[link], &hop.refusal) else { continue };
         let mut patterns = system.remote_acl(link).into_iter().flat_map(|acl| &acl.patterns);
         if link.id_has_host_name() && patterns.any(|rule| rule.filter.as_str().contains("%c")) {
+            continue;
+        }
+        // The check `service` says which topics such a service accepts.
+        if link.service().is_some_and(|(service, _)| !service.publish(link.client_id()).is_empty())
+        {
             continue;
         }
         let filter = link.settings.rules[at].remote_filter();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::lint::cure::Change;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::trial::Hop;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
@@ -50,9 +50,7 @@ fn find(system: &System, found: &mut Findings) {
             "forward each topic in one direction only",
         );
         if link.service().is_none() {
-            found.propose([Change::Bridge(link.number, "try_private true", |bridge| {
-                bridge.try_private = true;
-            })]);
+            found.propose([Change::Bridge(link.number, BridgeOption::TryPrivate)]);
         }
         found.propose([Change::without(link, back.rule, Direction::In)]);
     }

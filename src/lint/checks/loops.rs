@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lint::cure::Change;
+use crate::lint::fix::Change;
 use crate::lint::system::Link;
 use crate::lint::trial::Hop;
 use crate::lint::{Check, Findings, Severity, System};
@@ -95,7 +95,12 @@ fn find(system: &System, found: &mut Findings) {
              missing here",
             walks.all.len()
         );
-        found.add(Severity::Note, (&node.conf.file, None), what, "check fewer files at a time");
+        found.add(
+            Severity::Note,
+            (node.conf.beginning().0, None),
+            what,
+            "check fewer files at a time",
+        );
     }
 }
 

@@ -85,9 +85,7 @@ fn of_kind<'a>(
 ) {
     let sites = LazyCell::new(|| {
         let confs = system.nodes.iter().filter_map(|node| Some((&node.conf, node.conf.site()?)));
-        let files = confs.flat_map(|(conf, site)| {
-            conf.origins.files().chain([conf.file.as_str()]).map(move |file| (file, site))
-        });
+        let files = confs.flat_map(|(conf, site)| conf.files().map(move |file| (file, site)));
         files.collect::<BTreeMap<_, _>>()
     });
     for mistake in mistakes.into_iter().filter(|mistake| mistake.kind == kind) {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lint::cure::Change;
+use crate::lint::fix::{BrokerOption, Change};
 use crate::lint::system::Link;
 use crate::lint::trial::{Hop, Walks};
 use crate::lint::{Check, Findings, Severity, System};
@@ -42,9 +42,7 @@ fn find(system: &System, found: &mut Findings) {
         );
         found.propose([Change::without(link, first.rule, first.direction)]);
         if first.from < system.nodes.len() {
-            found.propose([Change::Broker(first.from, "allow_duplicate_messages false", |own| {
-                own.limits.allow_duplicate_messages = false;
-            })]);
+            found.propose([Change::Broker(first.from, BrokerOption::OneCopy)]);
         }
     }
 }

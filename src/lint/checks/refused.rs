@@ -2,7 +2,7 @@
 
 use crate::broker::reasons::{Ending, Refusal};
 use crate::conf::MistakeKind;
-use crate::lint::cure::Change;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Node, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -63,13 +63,7 @@ fn find(system: &System, found: &mut Findings) {
         );
         if is_about_retain {
             // Without the state message alone, its first retained message would end the connection.
-            found.propose([Change::Bridge(
-                link.number,
-                "bridge_outgoing_retain false",
-                |bridge| {
-                    bridge.outgoing_retain = false;
-                },
-            )]);
+            found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(false))]);
         }
     }
 }

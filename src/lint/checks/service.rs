@@ -2,10 +2,11 @@
 
 use crate::broker::BridgeSettings;
 use crate::broker::service::{Login, Reaction, Service, version_name};
+use crate::conf::mosquitto::rule_line;
 use crate::lint::system::Link;
-use crate::lint::{Check, Findings, Severity};
+use crate::lint::{Check, Findings, Severity, missing_rule};
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{Direction, TopicSet};
+use crate::mqtt::{BridgeRule, Direction, TopicSet};
 
 pub(super) static CHECK: Check = Check {
     id: "service",
@@ -49,7 +50,7 @@ fn check(found: &mut Findings, link: &Link<'_>) {
     let publishes_state = settings.notifications && !settings.notifications_local_only;
     let state = settings.notification_topic();
     if let Some((reaction, key)) =
-        service.reaction_to(&state, client_id(link)).filter(|_| publishes_state)
+        service.reaction_to(&state, link.client_id()).filter(|_| publishes_state)
     {
         let what = format!(
             "it does not allow the topic `{state}`, on which the bridge publishes its state, so {reaction}{}",
@@ -103,12 +104,6 @@ fn missing(
         }
         _ => None,
     }
-}
-
-/// The client id, or `+` if the file has none: then it must be added.
-fn client_id<'a>(link: &Link<'a>) -> &'a str {
-    let is_given = link.lines.options.contains_key("remote_clientid");
-    if is_given { link.settings.remote_clientid.as_str() } else { "+" }
 }
 
 fn report(
@@ -171,8 +166,8 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
             );
         }
         let directions = [
-            (Direction::Out, service.publish(client_id(link)), "accepts messages"),
-            (Direction::In, service.subscribe(client_id(link)), "lets a client subscribe"),
+            (Direction::Out, service.publish(link.client_id()), "accepts messages"),
+            (Direction::In, service.subscribe(link.client_id()), "lets a client subscribe"),
         ];
         for (direction, accepted, verb) in directions {
             let topics = TopicSet::of(rule.remote_filter());
@@ -185,16 +180,29 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
                     (Severity::Error, "")
                 };
                 let what = format!("it {verb} only on {}{unless}", names.join(", "));
-                add(
-                    severity,
-                    what,
-                    format!(
-                        "give the rule a remote prefix; at present, its topic at the service is `{}`",
-                        rule.remote_filter()
-                    ),
-                );
+                add(severity, what, better_topic(link, service, rule, direction));
             }
         }
+    }
+}
+
+/// How one direction of a rule gets a topic that the service accepts.
+fn better_topic(
+    link: &Link<'_>,
+    service: &Service,
+    rule: &BridgeRule,
+    direction: Direction,
+) -> String {
+    let now = format!("at present, its topic at the service is `{}`", rule.remote_filter());
+    match missing_rule::for_service(link, service, rule, direction) {
+        Some(new) if new.pattern().is_empty() => {
+            format!(
+                "the service has fixed topics, so write a rule for each of yours, such as `{}`; {now}",
+                rule_line(&new)
+            )
+        }
+        Some(new) => format!("write `{}` for this direction; {now}", rule_line(&new)),
+        None => format!("give the rule one of these topics on the remote side; {now}"),
     }
 }
 

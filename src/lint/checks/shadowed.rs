@@ -1,6 +1,6 @@
 //! Finds rules that an earlier rule of the same bridge covers.
 
-use crate::lint::cure::Change;
+use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lint::cure::Change;
+use crate::lint::fix::Change;
 
 use crate::lint::{Check, Findings, Severity, System};
 

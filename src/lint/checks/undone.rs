@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::lint::cure::Change;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{BridgeRule, Direction};
@@ -78,9 +78,7 @@ fn without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direct
         found.propose([if subscribing.contains_key(filter) {
             Change::without(link, at, direction)
         } else {
-            Change::Bridge(link.number, "bridge_attempt_unsubscribe false", |bridge| {
-                bridge.attempt_unsubscribe = false;
-            })
+            Change::Bridge(link.number, BridgeOption::NoUnsubscribe)
         }]);
     }
 }

@@ -41,10 +41,9 @@ fn find(system: &System, found: &mut Findings) {
 fn of_text_listeners(conf: &Config, found: &mut Findings) {
     for port in conf.reach().iter().filter(|port| port.is_text) {
         let (at, number) = (conf.at(port.listener.line), port.listener.port);
-        if let Some(site) = conf.site() {
-            let is_mosquitto = site.container.as_ref().is_some_and(|own| own.image.is_some());
+        if conf.image().is_some() {
             found.add(
-                if is_mosquitto { Severity::Error } else { Severity::Note },
+                Severity::Error,
                 at,
                 format!("port {number} has Twinboard's own `protocol text`: mosquitto does not start with it"),
                 "run this file with `twinboard broker`, or remove the listener",
@@ -66,7 +65,7 @@ fn of_broker(conf: &Config, found: &mut Findings) {
                 "without a `listener` line, only clients on the broker's own machine can connect";
             found.add(
                 Severity::Note,
-                (&conf.file, None),
+                (conf.beginning().0, None),
                 what,
                 format!("for other machines, add {open}"),
             );
@@ -148,6 +147,11 @@ fn of_addresses(conf: &Config, container: &Container, found: &mut Findings) {
     }
 }
 
+/// The file with a listener's line, or the one that would get it.
+fn file_of(conf: &Config, line: usize) -> &str {
+    if line == 0 { conf.beginning().0 } else { conf.at(line).0 }
+}
+
 /// What is wrong with an address, and what to do.
 fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(String, String)> {
     let has_tls = link.settings.tls.is_some() || link.lines.options.contains_key("bridge_psk");
@@ -190,10 +194,16 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
     };
     let (transport, has_key) =
         (&reach.listener.transport, remote.conf.lines.options.contains_key("psk_hint"));
-    if !(reach.from_containers || (address.is_loopback() && reach.from_machine)) {
+    if reach.login == Login::BrokenTls {
+        // The listener has that finding.
+        None
+    } else if !(reach.from_containers || (address.is_loopback() && reach.from_machine)) {
         Some((
             format!("{name} accepts only clients on its own machine"),
-            format!("in {}, write `listener {port}` without an address", remote.conf.file),
+            format!(
+                "in {}, write `listener {port}` without an address",
+                file_of(&remote.conf, reach.listener.line)
+            ),
         ))
     } else if transport.protocol != Protocol::Mqtt || reach.is_text {
         Some((

@@ -11,11 +11,11 @@ use super::examples::{examples, max_depth};
 use crate::broker::event::DropReason;
 use crate::broker::reasons::{Ending, Refusal};
 use crate::broker::service::AsService;
-use crate::broker::{ConnId, Event, Settings};
+use crate::broker::{Access, ConnId, Event, Settings};
 use crate::conf::error::is_about_unreadable;
 use crate::experiment::net::{Net, Target};
 use crate::experiment::stand_in;
-use crate::lint::system::{Link, Node, System};
+use crate::lint::system::{CLUSTER_PORT, Link, Node, System};
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Direction, Message, Packet, PacketId, QoS, Topic};
 
@@ -255,6 +255,12 @@ impl<'a> Walker<'a> {
                     link.settings.remote_username.is_some(),
                 );
                 Arc::make_mut(limits).clients.insert(id, problem.map(str::to_owned));
+            }
+            if link.is_of_cluster() {
+                // Its secret lets a node in, and no ACL applies to it.
+                Arc::make_mut(&mut sites[site].0.access)
+                    .by_port
+                    .insert(CLUSTER_PORT, Access::default());
             }
             remotes.push(site);
         }
@@ -565,18 +571,14 @@ fn number_of(mark: &[u8]) -> Option<usize> {
 
 /// Without bridges. If the files do not say who may do what, everybody may.
 fn settings_of(system: &System, node: &Node) -> Settings {
-    let options = [
-        "plugin",
-        "global_plugin",
-        "plugin_use",
-        "use_identity_as_username",
-        "use_subject_as_username",
-    ];
+    let options = ["use_identity_as_username", "use_subject_as_username"];
     let mut mistakes = system.mistakes.iter().chain(&node.conf.notes);
     // Listeners on one port have the rules of the last one here.
     let ports: BTreeSet<_> = node.conf.listeners.iter().map(|listener| listener.port).collect();
     let is_unknown = ports.len() < node.conf.listeners.len()
         && !node.conf.settings.access.by_port.is_empty()
+        || !node.conf.origins.half_certificates.is_empty()
+        || node.conf.has_security_plugin()
         || options.iter().any(|option| node.conf.lines.options.contains_key(option))
         || mistakes.any(|mistake| {
             ["password_file", "acl_file"].iter().any(|option| mistake.text.starts_with(option))

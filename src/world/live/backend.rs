@@ -65,7 +65,7 @@ impl WorldBackend for World {
     }
 
     fn awaits_consent(&self, index: NodeIndex) -> bool {
-        matches!(self.node(index), Node::Command(own) if own.awaits_consent.is_some())
+        self.awaiting_consent.contains_key(&self.system.node(index).name)
     }
 
     fn has_power(&self, host: usize) -> bool {
@@ -82,19 +82,14 @@ impl WorldBackend for World {
 
     async fn start(&mut self, index: NodeIndex) {
         let was_down = !self.run_state(index).is_alive();
+        if !self.has_consent(index) {
+            return;
+        }
         let Self { system, data, clock, report_sender, program_path, nats_nodes, hosts, .. } = self;
         let (clock, reports) = (*clock, &*report_sender);
-        let (folder, allowed) = (&self.folder, &self.allowed);
-        let context = WorldContext {
-            system,
-            data,
-            clock,
-            reports,
-            program_path,
-            nats_nodes,
-            folder,
-            allowed,
-        };
+        let folder = &self.folder;
+        let context =
+            WorldContext { system, data, clock, reports, program_path, nats_nodes, folder };
         let Host { disk, nodes, .. } = &mut hosts[index.host];
         let node = system.node(index);
         match (&mut nodes[index.node], &node.role) {
@@ -129,6 +124,7 @@ impl WorldBackend for World {
     }
 
     async fn end(&mut self, index: NodeIndex, cleanly: bool) {
+        self.awaiting_consent.remove(&self.system.node(index).name);
         self.set_target(index, &Target::Nowhere);
         match self.node_mut(index) {
             Node::Broker(broker) => broker.end(cleanly).await,

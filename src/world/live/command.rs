@@ -15,7 +15,7 @@ use crate::program::command::{Mirror, Settings};
 use crate::program::{self, ConnectionState, Input, Program as _, ProgramState};
 use crate::system::{NodeName, Program, System};
 use crate::trace::{Endpoint, Event};
-use crate::world::lab_view::{CommandView, Launch};
+use crate::world::lab_view::CommandView;
 use crate::world::snapshot::RunState;
 
 pub(crate) struct CommandNode {
@@ -27,8 +27,6 @@ pub(crate) struct CommandNode {
     mirror: Mirror,
     /// The accepted connections of the present process.
     connections: BTreeSet<u64>,
-    /// What it is going to execute when the user allows that.
-    pub awaits_consent: Option<Launch>,
     /// Whether it has run, but none of its processes has connected.
     is_unheard: Option<bool>,
     output: Output,
@@ -56,7 +54,6 @@ impl CommandNode {
             process: None,
             run: RunState::Stopped,
             connections: BTreeSet::new(),
-            awaits_consent: None,
             is_unheard: None,
             output: Output::default(),
             cable: DialledCable::new(system, name.as_str(), dialer, targets, None, &observers)?,
@@ -75,16 +72,12 @@ impl CommandNode {
     }
 
     pub(crate) fn view(&self) -> CommandView {
-        let (awaits_consent, output) = (self.awaits_consent.clone(), self.output.text());
-        CommandView { awaits_consent, output, is_unheard: self.is_unheard == Some(true) }
+        CommandView { output: self.output.text(), is_unheard: self.is_unheard == Some(true) }
     }
 
-    /// Starts the process if the user has allowed that, and otherwise asks for it. Returns whether there is a new process.
+    /// Starts the process, which the user has allowed. Returns whether there is a new process.
     pub(crate) fn start(&mut self, program: &Program, context: &WorldContext<'_>) -> bool {
-        let launch =
-            Launch { folder: context.folder.to_owned(), words: self.settings.words.clone() };
-        if self.process.is_some() || !context.allowed.contains(&launch) {
-            self.awaits_consent = self.process.is_none().then_some(launch);
+        if self.process.is_some() {
             return false;
         }
         let mut ports = self.cable.addresses().map(|address| address.port().to_string());
@@ -101,8 +94,8 @@ impl CommandNode {
         self.cable.route_client(&self.client_id, true, &self.observers);
         let reports = context.reports.clone();
         let started = OwnProgram::start(OwnProgramOptions {
-            words: &launch.words,
-            folder: &launch.folder,
+            words: &self.settings.words,
+            folder: context.folder,
             environment: environment
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value?)))
@@ -111,8 +104,7 @@ impl CommandNode {
             output: self.output.clone(),
             on_change: Box::new(move || reports.touch()),
         });
-        (self.awaits_consent, self.mirror) =
-            (None, Mirror::new(Arc::clone(&self.settings), seed()));
+        self.mirror = Mirror::new(Arc::clone(&self.settings), seed());
         match started {
             Ok(process) => {
                 (self.process, self.run) = (Some(process), RunState::Running);
@@ -120,7 +112,7 @@ impl CommandNode {
             }
             Err(error) => {
                 let (command, folder) =
-                    (program::command::shown(&launch.words), launch.folder.display());
+                    (program::command::shown(&self.settings.words), context.folder.display());
                 self.ended(RunState::Failed(format!(
                     "`{command}` cannot be started in {folder}: {error}"
                 )));
@@ -131,7 +123,6 @@ impl CommandNode {
 
     /// Stops the program and its children cleanly, or kills them.
     pub(crate) async fn end(&mut self, cleanly: bool) {
-        self.awaits_consent = None;
         let Some(process) = self.process.take() else { return };
         self.say(match (process.end(cleanly).await, cleanly) {
             (true, true) => "stopped",

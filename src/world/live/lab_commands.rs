@@ -10,7 +10,7 @@ use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
-use crate::world::lab_view::LabCommand;
+use crate::world::lab_view::{LabCommand, Launch};
 
 impl World {
     /// An error goes to the snapshots.
@@ -36,6 +36,17 @@ impl World {
                 self.update_network(&board).await;
             }
         }
+    }
+
+    /// Whether a node may start. If it may not, the windows ask the user.
+    pub(super) fn has_consent(&mut self, index: NodeIndex) -> bool {
+        let node = self.system.node(index);
+        let launch = node.code().map(|code| Launch { folder: self.folder.clone(), code });
+        match launch.filter(|launch| !self.allowed.contains(launch)) {
+            Some(launch) => self.awaiting_consent.insert(node.name.clone(), launch),
+            None => self.awaiting_consent.remove(&node.name),
+        };
+        !self.awaits_consent(index)
     }
 
     fn awaiting_consent(&self) -> Vec<NodeIndex> {

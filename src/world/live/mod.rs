@@ -96,7 +96,7 @@ pub(crate) struct LabOptions {
     pub ports: PortChoice,
     /// Where the user's own programs run; by default, in the working folder.
     pub folder: Option<PathBuf>,
-    /// Whether the user has allowed the commands that the system has now.
+    /// Whether the user has allowed the commands and plugins that the system has now.
     pub allows_commands: bool,
     /// This machine's addresses in its networks.
     pub network: fn() -> Vec<IpAddr>,
@@ -114,7 +114,7 @@ impl Default for LabOptions {
 }
 
 /// Starts a live world with all nodes of the system. If a node cannot start, the snapshots say why. A program of the kind
-/// `command` stays stopped until a user allows it in a window.
+/// `command`, and a mosquitto with a plugin, stay stopped until a user allows them in a window.
 ///
 /// # Errors
 /// If the operating system gives no thread or no port on loopback.
@@ -137,10 +137,9 @@ pub(crate) fn start_with(
     let ((lab_commands, lab_receiver), allows_commands) =
         (bounded(MAX_WAITING_COMMANDS), lab.allows_commands);
     let (mut world, snapshots) = World::new((lab, lab_commands), options);
-    let allowed = system.commands().filter(|_| allows_commands);
-    world.allowed = allowed
-        .map(|(_, words)| Launch { folder: world.folder.clone(), words: words.to_vec() })
-        .collect();
+    let allowed = system.code().filter(|_| allows_commands);
+    world.allowed =
+        allowed.map(|(_, code)| Launch { folder: world.folder.clone(), code }).collect();
     runtime.block_on(world.place(Arc::new(system)))?;
     let thread = thread::Builder::new().name("world".to_owned()).spawn(move || {
         runtime.block_on(async {
@@ -218,7 +217,6 @@ struct WorldContext<'a> {
     program_path: &'a Path,
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
-    allowed: &'a BTreeSet<Launch>,
 }
 
 struct World {
@@ -238,6 +236,7 @@ struct World {
     commands: BTreeMap<NodeName, NodeIndex>,
     folder: PathBuf,
     allowed: BTreeSet<Launch>,
+    awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The boards that the user has opened to the network.
     open_boards: BTreeSet<HostName>,
     network: fn() -> Vec<IpAddr>,
@@ -288,6 +287,7 @@ impl World {
             commands: BTreeMap::new(),
             folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
             allowed: BTreeSet::new(),
+            awaiting_consent: BTreeMap::new(),
             open_boards: BTreeSet::new(),
             network: lab.network,
             own_addresses: (lab.network)(),

@@ -143,6 +143,7 @@ impl World {
         LiveView {
             commands: self.lab_commands.clone(),
             programs: programs.collect(),
+            awaiting_consent: self.awaiting_consent.clone(),
             cut_clients: cut.collect(),
             network: network.collect(),
         }

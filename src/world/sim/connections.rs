@@ -58,6 +58,8 @@ pub(super) struct SimConnection {
     cable: CableName,
     /// From the first CONNECT.
     level: Option<ProtocolLevel>,
+    /// Whether a CONNECT has had the bridge flag.
+    is_of_bridge: bool,
     tracker: ConnectionTracker,
     queues: [PacketQueue; 2],
     /// When the last packet in each direction reaches the cable. Later packets do not overtake it.
@@ -341,9 +343,21 @@ impl Sim {
             };
             let level = connection.level.unwrap_or_default();
             let packet = codec::decode(&bytes, level).expect("a packet that was encoded here");
+            let is_from_broker = connection.is_of_bridge || to == connection.dialer;
             self.release_bytes(number, to, bytes.len());
             match to {
-                ConnectionEnd::Node(node, conn) => self.input(node, Input::Packet { conn, packet }),
+                ConnectionEnd::Node(node, conn) => {
+                    // As the reader of a real socket does.
+                    let more = if is_from_broker { codec::LARGER_FROM_BROKER } else { 0 };
+                    let (size, limit) =
+                        (bytes.len(), self.nodes[node.0].max_packet_size().saturating_add(more));
+                    if size > limit && !self.nodes[node.0].is_balancing() {
+                        let error = codec::DecodeError::TooLarge { size, limit };
+                        self.input(node, Input::Malformed { conn, error });
+                    } else {
+                        self.input(node, Input::Packet { conn, packet });
+                    }
+                }
                 ConnectionEnd::Client(client) => self.hand_to_client(client, packet),
                 ConnectionEnd::RawClient(client) => self.receive_raw(client, packet),
             }
@@ -463,6 +477,7 @@ impl Sim {
         let Some(connection) = self.connections.all.get_mut(&number) else { return false };
         if let Packet::Connect(connect) = packet {
             connection.level.get_or_insert(connect.level);
+            connection.is_of_bridge |= connect.bridge;
         }
         let mut bytes = BytesMut::with_capacity(USUAL_PACKET_BYTES);
         codec::write(packet, connection.level.unwrap_or_default(), &mut bytes);
@@ -540,6 +555,7 @@ impl Sim {
             target,
             cable: cable.clone(),
             level: None,
+            is_of_bridge: false,
             tracker: ConnectionTracker::default(),
             queues: Direction::BOTH.map(|direction| PacketQueue::new(number, direction)),
             last: [Duration::ZERO; 2],

@@ -74,7 +74,7 @@ impl Node {
         self.broker.is_some() || self.is_balancing()
     }
 
-    fn is_balancing(&self) -> bool {
+    pub(super) fn is_balancing(&self) -> bool {
         self.balancer.as_ref().is_some_and(|balancer| balancer.is_running)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::broker::event::DropReason;
 use crate::experiment::{Cause, QUEUED};
-use crate::lint::fixes;
+use crate::lint::fix::proposals;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::QoS;
 
@@ -36,7 +36,7 @@ fn find(system: &System, found: &mut Findings) {
                 what,
                 "give the rule QoS 1, and make `max_queued_messages` large enough",
             );
-            for changes in fixes::for_bridge(&link, &[way], cause) {
+            for changes in proposals::for_bridge(&link, &[way], cause) {
                 found.propose(changes);
             }
         }

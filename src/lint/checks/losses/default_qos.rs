@@ -1,7 +1,7 @@
 //! Finds rules without a QoS.
 
-use crate::lint::cure::Change;
-use crate::lint::fixes::keep_session;
+use crate::lint::fix::{BridgeOption, Change};
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::QoS;
 
@@ -15,20 +15,26 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links() {
+    // A service that has only QoS 0 leaves no choice.
+    let has_choice =
+        |link: &Link<'_>| link.service().is_none_or(|(own, _)| own.max_qos() > QoS::AtMostOnce);
+    for link in system.links().filter(has_choice) {
         for (at, (rule, line)) in link.rules().enumerate().filter(|(_, (_, line))| !line.has_qos) {
             let what = format!(
                 "this rule gives no QoS, so all messages are forwarded with QoS 0 (`{rule}`)"
             );
-            let best = link.service().map_or(QoS::ExactlyOnce, |(service, _)| service.max_qos());
-            let better = rule.to_string().replacen(" 0", &format!(" {}", best.level()), 1);
+            let better = rule.to_string().replacen(" 0", " 1", 1);
             let fix = format!("add a QoS: `{better}`, or 0 if messages may be lost");
             found.add(Severity::Warning, link.at(line.line), what, fix);
-            for qos in [QoS::ExactlyOnce, QoS::AtLeastOnce] {
+            // The second one is for a program that is known to publish with QoS 2.
+            for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
                 found.propose([Change::qos(&link, at, qos)]);
             }
             if link.settings.cleansession {
-                found.propose([Change::qos(&link, at, QoS::AtLeastOnce), keep_session(&link)]);
+                found.propose([
+                    Change::qos(&link, at, QoS::AtLeastOnce),
+                    Change::Bridge(link.number, BridgeOption::PersistentSession),
+                ]);
             }
         }
     }

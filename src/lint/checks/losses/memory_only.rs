@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::broker::Settings;
+use crate::conf::site::Source;
 use crate::experiment::{Cause, Ending, of_broker};
-use crate::lint::fixes;
+use crate::lint::fix::proposals;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::QoS;
 
@@ -57,18 +58,25 @@ fn find(system: &System, found: &mut Findings) {
                 "messages that are queued for bridge {} are lost when this broker {when}",
                 link.settings.name
             );
+            let plugin = conf.persistence_plugin_line();
             let line = conf
                 .lines
                 .options
                 .get("persistence")
+                // The main file of Debian's package is not among the user's files.
+                .filter(|_| conf.site().is_none_or(|site| site.source != Source::Package))
                 .or((node == link.local_node).then_some(&link.lines.connection));
             found.add(
                 Severity::Note,
-                conf.at(line.copied().unwrap_or(1)),
+                line.or(plugin.as_ref()).map_or(conf.beginning(), |line| conf.at(*line)),
                 what,
-                "write `persistence true`, `autosave_on_changes true` and `autosave_interval 1`",
+                if plugin.is_some() {
+                    "see the options of the persistence plugin"
+                } else {
+                    "write `persistence true`, `autosave_on_changes true` and `autosave_interval 1`"
+                },
             );
-            for changes in fixes::for_broker(system, node, Ending::Kill, cause) {
+            for changes in proposals::for_broker(system, node, Ending::Kill, cause) {
                 found.propose(changes);
             }
         }

@@ -1,8 +1,8 @@
 //! Finds bridges whose session ends with the connection.
 
 use crate::experiment::Cause;
-use crate::lint::cure::Change;
-use crate::lint::fixes;
+use crate::lint::fix::Change;
+use crate::lint::fix::proposals;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 
@@ -30,10 +30,11 @@ fn find(system: &System, found: &mut Findings) {
             (false, true) => "what is published here while it is disconnected",
             (false, false) => continue,
         };
-        let lacks_expiry = fixes::lacks_expiry(&link) && loses_incoming;
-        let cures = fixes::for_bridge(&link, &ways, Cause::CleanSession);
-        let Some(Change::Bridge(_, first, _)) = cures[0].first() else { continue };
-        let line = link.lines.line_or_start(first.split(' ').next().unwrap_or(first));
+        let lacks_expiry = proposals::lacks_expiry(&link) && loses_incoming;
+        let all = proposals::for_bridge(&link, &ways, Cause::CleanSession);
+        let Some(Change::Bridge(_, first)) = all[0].first() else { continue };
+        let (option, value) = first.line();
+        let line = link.lines.line_or_start(option);
         let why = if lacks_expiry {
             ", because with MQTT 5 that needs `bridge_session_expiry_interval`"
         } else {
@@ -41,9 +42,9 @@ fn find(system: &System, found: &mut Findings) {
         };
         let what =
             format!("bridge {} has no persistent session{why}: {what} is lost", settings.name);
-        found.add(Severity::Warning, link.at(line), what, format!("write `{first}`"));
-        for cure in cures {
-            found.propose(cure);
+        found.add(Severity::Warning, link.at(line), what, format!("write `{option} {value}`"));
+        for changes in all {
+            found.propose(changes);
         }
     }
 }

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::conf::mosquitto::{Config, is_new_in_2_1};
 use crate::conf::site::Image;
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{Direction, QoS};
 
@@ -14,6 +15,7 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          start with options that are new in 2.1. After a cut, its bridges deliver the first 20 queued messages of \
          QoS 2, and then no more until the next connection. Before 2.0.15, a bridge with `cleansession true` is \
          never saved. From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
+         Before 2.0.12, a `mount_point` stays in the topics that clients receive. \
          If a compose file names a version with one of these bugs, the finding is a warning. Twinboard does not \
          simulate these bugs.",
     find,
@@ -26,15 +28,16 @@ fn find(system: &System, found: &mut Findings) {
     let mut add = |at, what: String, fix: &str| {
         found.add(Severity::Note, at, what, fix);
     };
-    let of_nodes = system.nodes.iter().map(|node| (&node.conf, &node.conf.lines.options));
-    let of_bridges = system.links().map(|link| (link.conf, &link.lines.options));
-    for (conf, options) in of_nodes.chain(of_bridges) {
+    let of_nodes = confs(system).map(|conf| (conf, &conf.lines.options));
+    let of_bridges = links(system).map(|link| (link.conf, &link.lines.options));
+    // The reader has a finding for an image that is too old.
+    for (conf, options) in of_nodes.chain(of_bridges).filter(|(conf, _)| conf.image().is_none()) {
         for (option, line) in options.iter().filter(|(option, _)| is_new_in_2_1(option)) {
             let what = format!("mosquitto 2.0 does not know `{option}`{DOES_NOT_START}");
             add(conf.at(*line), what, "leave it out, or install mosquitto 2.1");
         }
     }
-    for link in system.links() {
+    for link in links(system) {
         for (rule, line) in link.rules().filter(|(rule, _)| rule.pattern().contains(' ')) {
             let what = format!(
                 "mosquitto 2.0 does not accept a topic with a space, such as `{}`{DOES_NOT_START}",
@@ -50,19 +53,37 @@ fn find(system: &System, found: &mut Findings) {
     find_faults(system, found);
 }
 
+/// Whether mosquitto can run with this file.
+fn may_be_mosquitto(conf: &Config) -> bool {
+    conf.origins.other_broker.is_none() && !conf.is_only_for_twinboard()
+}
+
+fn confs(system: &System) -> impl Iterator<Item = &Config> {
+    system.nodes.iter().map(|node| &node.conf).filter(|conf| may_be_mosquitto(conf))
+}
+
+fn links(system: &System) -> impl Iterator<Item = Link<'_>> {
+    let brokers: Vec<_> = system.nodes.iter().map(|node| may_be_mosquitto(&node.conf)).collect();
+    system.links().filter(move |link| brokers[link.local_node])
+}
+
 /// Finds settings with which some versions 2.0.x lose or hold back messages.
 fn find_faults(system: &System, found: &mut Findings) {
     // `patches` are the patch numbers of the versions with the fault.
     let mut add = |conf: &Config, line, patches: RangeInclusive<u8>, what: String, fix: &str| {
-        let image = conf.site().and_then(|site| site.container.as_ref()?.image);
-        let severity = match image {
+        let severity = match conf.image() {
             Some(Image::V2_0(own)) if patches.contains(&own) => Severity::Warning,
             Some(_) => return,
             None => Severity::Note,
         };
         found.add(severity, conf.at(line), what, fix);
     };
-    for conf in system.nodes.iter().map(|node| &node.conf) {
+    for conf in confs(system) {
+        if let Some(line) = conf.lines.options.get("mount_point") {
+            let what = "mosquitto 2.0.0 to 2.0.11 do not remove the `mount_point` from the topics of the messages that \
+                        they deliver";
+            add(conf, *line, 0..=11, what.to_owned(), "install mosquitto 2.0.12 or newer");
+        }
         if let Some(line) = conf.origins.per_listener {
             let what = "with `per_listener_settings true`, mosquitto 2.0.12 to 2.0.22 queue no messages for a \
                  client or a bridge that is offline";
@@ -75,7 +96,7 @@ fn find_faults(system: &System, found: &mut Findings) {
             );
         }
     }
-    for link in system.links() {
+    for link in links(system) {
         let (conf, bridge, name) = (link.conf, link.settings, &link.settings.name);
         if let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce) {
             let what = format!(

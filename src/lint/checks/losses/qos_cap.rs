@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::lint::cure::Change;
-use crate::lint::fixes::local_state;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
@@ -43,10 +42,13 @@ fn find(system: &System, found: &mut Findings) {
             Severity::Warning,
             link.rule_at(hop.rule),
             what,
-            format!("give this rule {qos} as well, if the message must not be lost"),
+            "give this rule a higher QoS, if the message must not be lost",
         );
         found.propose([Change::qos(link, hop.rule, *qos)]);
-        found.propose([Change::qos(link, hop.rule, *qos), local_state(link)]);
+        found.propose([
+            Change::qos(link, hop.rule, *qos),
+            Change::Bridge(link.number, BridgeOption::LocalState),
+        ]);
     }
 }
 

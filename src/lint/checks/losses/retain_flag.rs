@@ -1,6 +1,6 @@
 //! Finds bridges that do not forward the retain flag.
 
-use crate::lint::cure::Change;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 use crate::mqtt::packet::ProtocolLevel;
@@ -39,9 +39,7 @@ fn find(system: &System, found: &mut Findings) {
             };
             found.add(Severity::Warning, at, what, fix);
             if link.remote_node.is_some() {
-                found.propose([Change::Bridge(link.number, "try_private true", |bridge| {
-                    bridge.try_private = true;
-                })]);
+                found.propose([Change::Bridge(link.number, BridgeOption::TryPrivate)]);
             }
         }
         if !link.settings.outgoing_retain && loses(Direction::Out) {
@@ -57,9 +55,7 @@ fn find(system: &System, found: &mut Findings) {
             }
             let fix = "remove `bridge_outgoing_retain false`, unless you want that";
             found.add(Severity::Note, at, what, fix);
-            found.propose([Change::Bridge(link.number, "bridge_outgoing_retain true", |bridge| {
-                bridge.outgoing_retain = true;
-            })]);
+            found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(true))]);
         }
     }
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::lint::checks::lines_text;
-use crate::lint::cure::Change;
-use crate::lint::fixes::keep_session;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::QoS;
 
@@ -40,12 +39,14 @@ fn find(system: &System, found: &mut Findings) {
                 all => format!("those of {}", lines_text(all)),
             }
         );
-        let fix = "give the rule QoS 1 or 2, or set `queue_qos0_messages true`";
+        let fix = "give the rule QoS 1";
         found.add(Severity::Warning, link.rule_at(*first), what, fix);
         let raised = lossy.iter().map(|at| Change::qos(&link, *at, QoS::AtLeastOnce));
         found.propose(raised.clone());
         if link.settings.cleansession {
-            found.propose(raised.chain([keep_session(&link)]));
+            found.propose(
+                raised.chain([Change::Bridge(link.number, BridgeOption::PersistentSession)]),
+            );
         }
     }
 }

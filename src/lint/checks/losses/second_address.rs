@@ -1,7 +1,7 @@
 //! Finds bridges of mosquitto that do not stay at their second address.
 
 use crate::broker::differences::Difference;
-use crate::lint::cure::Change;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
@@ -27,9 +27,7 @@ fn find(system: &System, found: &mut Findings) {
             );
             let at = link.at(link.lines.line_or_start("address"));
             found.add(Severity::Note, at, what, "write `round_robin true`");
-            found.propose([Change::Bridge(link.number, "round_robin true", |own| {
-                own.round_robin = true;
-            })]);
+            found.propose([Change::Bridge(link.number, BridgeOption::RoundRobin)]);
         }
     }
 }

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use super::value::{Remarks, decoration};
 use crate::broker::acl::{Acl, Permission, Rule};
 use crate::broker::password::{PasswordHash, Users};
 use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::error::Mistake;
+use crate::conf::mosquitto::value::{Remarks, decoration};
 use crate::mqtt::Filter;
 
 const PERMISSIONS: [(&str, Permission); 4] = [

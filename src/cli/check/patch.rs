@@ -1,0 +1,90 @@
+//! The changes of `--fix` as a patch for `patch -p0` and `git apply -p0 --unidiff-zero`. It has no lines of context,
+//! because those may have passwords.
+
+use std::path::{Path, PathBuf};
+
+use similar::{Algorithm, DiffTag, capture_diff_slices};
+
+use crate::folder::staged::encode;
+use crate::folder::transaction::{Contents, real};
+use crate::text::{is_control, visible};
+
+/// The folder in which the patch applies: the working folder if all files are below it, because both tools refuse other
+/// paths. `folders` are those that the user has named.
+pub(super) fn base(new: &Contents, folders: &[PathBuf]) -> PathBuf {
+    let here = real(Path::new("."));
+    let has_all = |folder: &&Path| new.keys().all(|path| real(path).starts_with(folder));
+    let above = folders.iter().flat_map(|folder| folder.ancestors());
+    [here.as_path()].into_iter().chain(above).find(has_all).unwrap_or(&here).to_owned()
+}
+
+/// The patch that gives the files on the disk these texts.
+///
+/// # Errors
+/// In words, when a file cannot be read.
+pub(super) fn of(new: &Contents, base: &Path) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    for (path, text) in new {
+        let path = real(path);
+        let old = std::fs::read(&path)
+            .map_err(|why| format!("{} cannot be read: {why}", path.display()))?;
+        let name = quoted(path.strip_prefix(base).unwrap_or(&path));
+        bytes.extend(format!("--- {name}\n+++ {name}\n").bytes());
+        bytes.extend(hunks(&old, &encode(&old, text)));
+    }
+    Ok(bytes)
+}
+
+fn hunks(old: &[u8], new: &[u8]) -> Vec<u8> {
+    let [old, new] =
+        [old, new].map(|text| text.split_inclusive(|byte| *byte == b'\n').collect::<Vec<_>>());
+    let place = |lines: std::ops::Range<usize>| match lines.len() {
+        0 => format!("{},0", lines.start),
+        1 => lines.end.to_string(),
+        count => format!("{},{count}", lines.start + 1),
+    };
+    let mut text = Vec::new();
+    for hunk in capture_diff_slices(Algorithm::Patience, &old, &new) {
+        if hunk.tag() != DiffTag::Equal {
+            text.extend(
+                format!("@@ -{} +{} @@\n", place(hunk.old_range()), place(hunk.new_range()))
+                    .bytes(),
+            );
+            text.extend(old[hunk.old_range()].iter().flat_map(|own| line(b'-', own)));
+            text.extend(new[hunk.new_range()].iter().flat_map(|own| line(b'+', own)));
+        }
+    }
+    text
+}
+
+/// A line keeps its bytes, except for control characters that a terminal would obey.
+fn line(sign: u8, whole: &[u8]) -> Vec<u8> {
+    let text = whole.strip_suffix(b"\r\n").or(whole.strip_suffix(b"\n")).unwrap_or(whole);
+    let mut line = vec![sign];
+    for chunk in text.utf8_chunks() {
+        line.extend(chunk.valid().split('\t').map(visible).collect::<Vec<_>>().join("\t").bytes());
+        line.extend(
+            chunk
+                .invalid()
+                .iter()
+                .map(|byte| if is_control(char::from(*byte)) { b'?' } else { *byte }),
+        );
+    }
+    let end = &whole[text.len()..];
+    line.extend(if end.is_empty() { b"\n\\ No newline at end of file\n" } else { end });
+    line
+}
+
+/// A name as git writes it: in the quotes of C if it has other than plain characters.
+fn quoted(path: &Path) -> String {
+    let name = path.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/");
+    let is_odd = |letter: char| is_control(letter) || matches!(letter, '"' | '\\');
+    if !name.contains(|letter| is_odd(letter) || letter == ' ') {
+        return name;
+    }
+    let escaped = name.chars().map(|letter| match letter.to_string() {
+        odd if is_odd(letter) => odd.bytes().map(|byte| format!("\\{byte:03o}")).collect(),
+        plain => plain,
+    });
+    format!("\"{}\"", escaped.collect::<String>())
+}

@@ -1,0 +1,122 @@
+//! A change of a config file: how it is made, and how it is told.
+
+use super::source;
+use crate::conf::mosquitto::{self, Config, Document, Entry, Line};
+use crate::conf::site::Source;
+use crate::text::joined;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Edit {
+    pub file: String,
+    /// 0 stands for the beginning of the file.
+    pub line: usize,
+    action: Action,
+    source: Source,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Action {
+    Write(String),
+    AddBelow(String),
+    Remove,
+    RemoveBridge,
+}
+
+impl Edit {
+    /// `line` is one of the configuration, in which the included files count, too.
+    pub(super) fn new(conf: &Config, line: usize, action: Action) -> Self {
+        let source = source(conf);
+        let (file, line) = match (line, source) {
+            (0, Source::File) => (conf.file.as_str(), 0),
+            (0, Source::Package) => (conf.beginning().0, 0),
+            _ => conf.at(line),
+        };
+        Self { file: file.to_owned(), line, action, source }
+    }
+
+    /// Whether its file has the line as mosquitto reads it. A compose file, for example, has not.
+    pub(super) fn is_in_a_conf_file(&self) -> bool {
+        matches!(self.source, Source::File | Source::Package)
+    }
+
+    /// Whether it changes or removes its line.
+    pub(super) fn rewrites(&self) -> bool {
+        !matches!(self.action, Action::AddBelow(_))
+    }
+
+    /// The text of a file after these edits, which are in the order of their lines.
+    pub(crate) fn apply_all(edits: &[Self], text: &str) -> String {
+        let mut document = Document::new(text);
+        let entries: Vec<_> = document.entries().collect();
+        let text_of = |edit: &Self| match (
+            &edit.action,
+            entries.binary_search_by_key(&edit.line, |own| own.line.number),
+        ) {
+            (Action::Write(new), Ok(at)) => rewritten(&entries[at], new),
+            (Action::Write(new), Err(_)) => new.clone(),
+            _ => String::new(),
+        };
+        let texts: Vec<_> = edits.iter().map(text_of).collect();
+        for (Self { line, action, .. }, text) in edits.iter().zip(texts).rev() {
+            match action {
+                Action::Write(_) => document.rewrite(*line, &text),
+                Action::AddBelow(new) => document.insert(*line, [new]),
+                Action::Remove => document.replace([(*line, Vec::new())]),
+                Action::RemoveBridge => document.edit(|entry| {
+                    (entry.line.number == *line || entry.section == Some(*line)).then(Vec::new)
+                }),
+            }
+        }
+        document.to_string()
+    }
+
+    /// What to do, for a reader who looks at the file `here`.
+    pub(super) fn words(edits: &[Self], here: &str) -> String {
+        let is_one = |one: &Self, other: &Self| {
+            (&one.file, one.line) == (&other.file, other.line)
+                && (!one.rewrites() && !other.rewrites() || !one.is_in_a_conf_file())
+        };
+        let words = edits.chunk_by(is_one).map(|edits| Self::words_for_one_place(edits, here));
+        words.collect::<Vec<_>>().join(", and ")
+    }
+
+    fn words_for_one_place(edits: &[Self], here: &str) -> String {
+        let Self { file, line, action, source } = &edits[0];
+        let added = edits.iter().filter_map(|edit| match &edit.action {
+            Action::AddBelow(new) | Action::Write(new) => Some(format!("`{new}`")),
+            Action::Remove | Action::RemoveBridge => None,
+        });
+        let added = joined(added, "and");
+        let place = if file == here { format!("line {line}") } else { format!("{file}:{line}") };
+        match action {
+            _ if matches!(source, Source::Image | Source::NoConfig) => {
+                format!("give the service in {place} a config file with {added}")
+            }
+            Action::Write(_) | Action::AddBelow(_) if *source == Source::Compose => {
+                format!("write {added} in the config of the service in {place}")
+            }
+            _ if *source == Source::Compose => {
+                format!("remove this rule from the config of the service in {place}")
+            }
+            Action::Write(new) => format!("write `{new}` in {place}"),
+            Action::AddBelow(_) if *line == 0 => format!("add {added} to {file}"),
+            Action::AddBelow(_) => format!("add {added} below {place}"),
+            Action::Remove => format!("remove {place}"),
+            Action::RemoveBridge => format!("remove the bridge that begins in {place}"),
+        }
+    }
+}
+
+/// The new line with the comment of the old one. A rule that gets only another QoS keeps all its other words.
+fn rewritten(old: &Entry<'_>, new: &str) -> String {
+    let value = old.line.value;
+    if old.name() != "topic" {
+        return format!("{new}{}", value.find(" #").map_or("", |at| &value[at..]));
+    }
+    let read = |text: &str| mosquitto::rule(&Line::parse(1, text)?);
+    let same_words = read(new).and_then(|rule| {
+        let text = old.with_value(&mosquitto::with_qos(value, rule.qos())?);
+        (read(&text)? == rule).then_some(text)
+    });
+    same_words.unwrap_or_else(|| format!("{new}{}", mosquitto::comment(&old.line)))
+}

@@ -1,0 +1,215 @@
+//! Fixes: changes of config files that remove a finding or a loss.
+//!
+//! ```text
+//! a check, or `proposals` ---> Change ---> `verify`: is the finding gone? ---> Fix, with its Edits
+//!                                                                                |
+//!                                     `check --fix` <--- `safety`: may it be applied unasked?
+//! ```
+//!
+//! A simulation knows only its model. So a verified fix is advice, and only `safety` decides what is applied.
+
+mod change;
+mod edit;
+pub(super) mod proposals;
+#[cfg(feature = "live")]
+pub(crate) mod safety;
+pub(super) mod verify;
+
+use std::collections::BTreeMap;
+
+pub(super) use self::change::{BridgeOption, BrokerOption, Change};
+use self::edit::Action;
+pub(crate) use self::edit::Edit;
+use super::system::{Link, System};
+use super::{Finding, Severity};
+use crate::conf::mosquitto::{Config, rule_line};
+use crate::conf::site::{Location, Source};
+use crate::mqtt::Topic;
+
+/// Edits that simulation has verified.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Fix {
+    /// In the order of the files and lines.
+    pub edits: Vec<Edit>,
+    /// The change that each edit makes.
+    changes: Vec<Change>,
+    cost: Option<Cost>,
+    /// Whether it changes a broker that has no known folder for its store.
+    lacks_location: bool,
+}
+
+/// What gets worse with a fix, the mildest first.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Cost {
+    FrequentSaves,
+    /// The remote broker is not in the files, and may refuse a bridge that says that it is one.
+    NeedsMosquitto,
+    /// A rule has QoS 1 in place of QoS 2.
+    Duplicates,
+    NoBridgeState,
+    /// A message no longer reaches a broker under this topic.
+    Renames {
+        topic: Topic,
+        to: String,
+    },
+    /// A topic of one broker no longer reaches another one.
+    Stops {
+        topic: Topic,
+        from: String,
+        to: String,
+    },
+}
+
+/// The configurations that changes have made, by the numbers of their brokers.
+pub(super) type Changed = BTreeMap<usize, Config>;
+
+fn source(conf: &Config) -> Source {
+    conf.site().map_or(Source::File, |site| site.source)
+}
+
+impl Fix {
+    /// The fix that these changes would be, and what they make of the system.
+    pub(super) fn new(system: &System, links: &[Link<'_>], changes: &[Change]) -> (Self, Changed) {
+        let mut confs = Changed::new();
+        let edits = changes.iter().map(|change| {
+            let node = change.node(links);
+            let conf = confs.entry(node).or_insert_with(|| system.nodes[node].conf.clone());
+            (change.apply(links, conf), change.clone())
+        });
+        let mut edits: Vec<_> = edits.collect();
+        edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
+        edits.dedup_by(|one, other| one.0 == other.0);
+        let cost = changes.iter().filter_map(|change| change.cost(links)).max();
+        let (edits, changes) = edits.into_iter().unzip();
+        let lacks_location =
+            confs.values().filter_map(Config::site).any(|site| site.location == Location::Unknown);
+        (Self { edits, changes, cost, lacks_location }, confs)
+    }
+
+    /// The lines that the changes would rewrite in rules, without a simulation.
+    fn outline(links: &[Link<'_>], changes: &[Change]) -> Self {
+        let edits = changes.iter().filter_map(|change| match change {
+            Change::Rule(link, at, Some(new)) => {
+                let Link { conf, lines, .. } = links[*link];
+                Some(Edit::new(conf, lines.rules[*at].line, Action::Write(rule_line(new))))
+            }
+            _ => None,
+        });
+        Self { edits: edits.collect(), ..Self::default() }
+    }
+
+    /// The edits whose changes are wanted.
+    fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
+        let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
+        let (edits, changes) = all.filter(|(_, change)| is_wanted(change)).unzip();
+        Self { edits, changes, cost: self.cost.clone(), lacks_location: self.lacks_location }
+    }
+
+    /// What it changes in addition to another fix, if it includes that one and has more.
+    pub(super) fn without(&self, other: &Self) -> Option<Self> {
+        let more = self.part(|change| !other.changes.contains(change));
+        (!more.edits.is_empty() && more.edits.len() + other.edits.len() == self.edits.len())
+            .then_some(more)
+    }
+
+    /// Of two fixes, the one with the lower rank is better.
+    pub(super) fn rank(&self) -> u8 {
+        match self.cost {
+            None | Some(Cost::FrequentSaves | Cost::NeedsMosquitto) => 0,
+            Some(Cost::Duplicates) => 1,
+            Some(Cost::NoBridgeState) => 2,
+            Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
+        }
+    }
+
+    /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
+    pub(super) fn lowers_qos(&self) -> bool {
+        self.cost == Some(Cost::Duplicates)
+    }
+
+    /// What to do, for a reader who looks at the file `here`.
+    pub(crate) fn steps(&self, here: &str) -> String {
+        Edit::words(&self.edits, here)
+    }
+
+    /// The same with its drawback.
+    pub(crate) fn words(&self, here: &str) -> String {
+        let cost = match &self.cost {
+            None => String::new(),
+            Some(Cost::FrequentSaves) => {
+                "; then mosquitto rewrites its whole database file after each change".to_owned()
+            }
+            Some(Cost::NeedsMosquitto) => {
+                "; a remote broker that is not mosquitto may then refuse the bridge".to_owned()
+            }
+            Some(Cost::Duplicates) => {
+                "; with QoS 1 instead of 2, a message can be delivered twice".to_owned()
+            }
+            Some(Cost::NoBridgeState) => {
+                "; then the remote broker no longer gets the state of the bridge".to_owned()
+            }
+            Some(Cost::Renames { topic, to }) => {
+                format!("; then messages no longer arrive at `{to}` under topics such as `{topic}`")
+            }
+            Some(Cost::Stops { topic, from, to }) => {
+                format!(
+                    "; then messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
+                )
+            }
+        };
+        let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
+        let version = if needs_2_1 { "; this needs mosquitto 2.1" } else { "" };
+        let switches_on = self
+            .changes
+            .iter()
+            .any(|own| matches!(own, Change::Broker(_, BrokerOption::Persistence)));
+        let location = if self.lacks_location && switches_on {
+            "; a service or a container also needs a `persistence_location`"
+        } else {
+            ""
+        };
+        format!("{} (verified by simulation){cost}{version}{location}", self.steps(here))
+    }
+}
+
+/// The lines for which an answer already has advice, so that no line gets a second, different one.
+#[derive(Debug, Default)]
+pub(crate) struct Advised(BTreeMap<(String, usize), (&'static str, Option<Edit>)>);
+
+impl Advised {
+    pub(crate) fn of<'a>(found: impl IntoIterator<Item = &'a (Finding, Option<Fix>)>) -> Self {
+        let mut advised = Self::default();
+        found.into_iter().for_each(|(finding, fix)| advised.add(finding, fix.as_ref()));
+        advised
+    }
+
+    /// Adds the line of a mistake, or the lines that the fix of a finding rewrites. The first finding of a line keeps it.
+    fn add(&mut self, finding: &Finding, fix: Option<&Fix>) {
+        for edit in fix.iter().flat_map(|fix| &fix.edits).filter(|edit| edit.rewrites()) {
+            self.0
+                .entry((edit.file.clone(), edit.line))
+                .or_insert((finding.id, Some(edit.clone())));
+        }
+        if let Some(line) = finding
+            .line
+            .filter(|_| finding.severity > Severity::Note && !finding.is_loss() && fix.is_none())
+        {
+            self.0.entry((finding.file.clone(), line)).or_insert((finding.id, None));
+        }
+    }
+
+    /// What to say in place of a fix that rewrites one of these lines in another way.
+    pub(super) fn instead_of(&self, fix: &Fix) -> Option<String> {
+        fix.edits.iter().filter(|edit| edit.rewrites() && edit.is_in_a_conf_file()).find_map(
+            |edit| {
+                let (id, advised) = self.0.get(&(edit.file.clone(), edit.line))?;
+                (advised.as_ref() != Some(edit)).then(|| {
+                    format!(
+                        "first correct the finding `{id}` about {}:{}, and then run `check` again",
+                        edit.file, edit.line
+                    )
+                })
+            },
+        )
+    }
+}

@@ -1,0 +1,116 @@
+//! The changes that may prevent each cause of a loss. The checks and the table of losses propose the same ones.
+
+use super::{BridgeOption, BrokerOption, Change};
+use crate::broker::event::DropReason;
+use crate::conf::mosquitto::Config;
+use crate::conf::site::{Location, StoreFault, StoreRival};
+use crate::experiment::{Cause, Ending, Way};
+use crate::lint::System;
+use crate::lint::system::Link;
+use crate::mqtt::packet::ProtocolLevel;
+use crate::mqtt::{Direction, QoS};
+
+/// Sets of changes, the best one first.
+pub(in crate::lint) type Proposals = Vec<Vec<Change>>;
+
+pub(in crate::lint) fn for_broker(
+    system: &System,
+    node: usize,
+    ending: Ending,
+    cause: Cause,
+) -> Proposals {
+    let conf = &system.nodes[node].conf;
+    let Some(options) = for_store(conf, ending, cause) else { return Vec::new() };
+    let changes: Vec<_> = options.into_iter().map(|option| Change::Broker(node, option)).collect();
+    // A short queue may be the cause, or hide behind it.
+    let with_longer_queue = [changes.clone(), vec![longer_queue(node)]].concat();
+    if cause == Cause::Dropped(DropReason::QueueFull) {
+        vec![with_longer_queue]
+    } else {
+        vec![changes, with_longer_queue]
+    }
+}
+
+/// The lines with which a broker's state survives this ending; none if no line of its config file helps.
+fn for_store(conf: &Config, ending: Ending, cause: Cause) -> Option<Vec<BrokerOption>> {
+    if conf.settings.limits.like_mosquitto && conf.persistence_plugin_line().is_some() {
+        return (cause == Cause::Dropped(DropReason::QueueFull)).then(Vec::new);
+    }
+    let (mut options, site) = (Vec::new(), conf.site());
+    if cause == Cause::NoPersistence {
+        match site.and_then(|site| site.store_fault.as_ref()) {
+            None => options.push(BrokerOption::Persistence),
+            Some(StoreFault::NoLocation(_)) => {}
+            Some(_) => return None,
+        }
+        if let Some(Location::Missing(folder)) = site.map(|site| site.location) {
+            options.push(BrokerOption::Location(folder));
+        }
+        if let Some(StoreRival::NeedsOwnFile(file)) =
+            site.and_then(|site| site.store_rival.as_ref())
+        {
+            options.push(BrokerOption::File(file.clone()));
+        }
+    }
+    if ending == Ending::Kill && conf.settings.limits.like_mosquitto {
+        let autosave = conf.settings.autosave;
+        options.extend((!autosave.on_changes).then_some(BrokerOption::SaveOnChanges));
+        options.extend((autosave.interval != 1).then_some(BrokerOption::SaveInterval));
+    }
+    Some(options)
+}
+
+/// `ways` are those of the bridge that lose messages for this cause.
+pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -> Proposals {
+    let mut rules: Vec<_> = ways.iter().flat_map(|way| way.rules.clone()).collect();
+    rules.sort_unstable();
+    rules.dedup();
+    let qos_1: Vec<_> = rules.iter().map(|at| Change::qos(link, *at, QoS::AtLeastOnce)).collect();
+    let is_incoming = ways.iter().any(|way| way.direction == Direction::In);
+    let with = |first: &[Change], more: &[Change]| [first, more].concat();
+    let local_state = Change::Bridge(link.number, BridgeOption::LocalState);
+    match cause {
+        Cause::ServiceQos0 => Vec::new(),
+        Cause::Qos0 => sessions(link, is_incoming).iter().map(|keep| with(&qos_1, keep)).collect(),
+        Cause::CleanSession => {
+            let more = [Vec::new(), qos_1, vec![local_state]];
+            let sessions = sessions(link, is_incoming);
+            sessions.iter().flat_map(|keep| more.iter().map(|more| with(keep, more))).collect()
+        }
+        // Who has named a topic for the state needs it.
+        Cause::Dropped(DropReason::InFlight) => {
+            let is_needed = link.settings.notification_topic.is_some();
+            [qos_1].into_iter().chain((!is_needed).then(|| vec![local_state])).collect()
+        }
+        _ => vec![
+            ways.iter().filter_map(|way| link.sender(way.direction)).map(longer_queue).collect(),
+        ],
+    }
+}
+
+/// The ways to a persistent session, the best one first. There is at least one, which may be empty.
+fn sessions(link: &Link<'_>, is_incoming: bool) -> Proposals {
+    let mut keep = Vec::new();
+    if link.settings.cleansession {
+        keep.push(Change::Bridge(link.number, BridgeOption::PersistentSession));
+    }
+    if link.settings.local_cleansession && link.lines.options.contains_key("local_cleansession") {
+        keep.push(Change::Bridge(link.number, BridgeOption::PersistentLocalSession));
+    }
+    if !(is_incoming && lacks_expiry(link)) {
+        return vec![keep];
+    }
+    let expiry = Change::Bridge(link.number, BridgeOption::SessionExpiry);
+    // Mosquitto 2.0 has no option for the expiry.
+    let older = Change::Bridge(link.number, BridgeOption::Mqtt311);
+    [expiry, older].map(|last| keep.iter().cloned().chain([last]).collect()).into()
+}
+
+/// Whether the session at the remote broker ends with the connection, whatever `cleansession` says.
+pub(in crate::lint) fn lacks_expiry(link: &Link<'_>) -> bool {
+    link.settings.level == ProtocolLevel::V5 && link.settings.session_expiry_s == 0
+}
+
+fn longer_queue(node: usize) -> Change {
+    Change::Broker(node, BrokerOption::UsualQueue)
+}
