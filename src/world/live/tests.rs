@@ -4,7 +4,7 @@ use std::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::cable::fault::Hold;
-use crate::cable::{CableCommand, Fault};
+use crate::cable::{CableCommand, Direction, Fault};
 use crate::folder::Folder;
 use crate::program::ConnectionState;
 use crate::system::{Action, CableName, NodeName};
@@ -101,7 +101,8 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
     let send = |command| world.commands.send(command).expect("the world runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
-    let hold = CableCommand::Set(Fault::both(Hold::default()));
+    // What board 2 has sent before its end would rightly stay in the cable.
+    let hold = CableCommand::Set(Fault::one_way(Direction::In, Hold::default()));
     send(Command::Cable { cable: CableName::new("bridge_to_broker1"), command: hold });
     send(Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 2.into() });
     wait_until(&world, |snapshot| !snapshot.lab.held.is_empty());
