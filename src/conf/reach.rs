@@ -154,7 +154,7 @@ impl Reach {
             Login::CertificateAndPassword => "certificate and password",
             Login::Plugin => "a plugin or a key",
             Login::Impossible => "refuses all",
-            Login::BrokenTls => "none: its TLS is incomplete",
+            Login::BrokenTls => "not known: its TLS is incomplete",
         };
         let word = |can: bool| if can { "yes" } else { "no" };
         [

@@ -111,6 +111,8 @@ pub(crate) enum Store {
 pub(crate) enum Location {
     /// Its config file or its compose file names it.
     Named,
+    /// Its config file names it, but it is not there.
+    NotFound,
     /// The folder in which somebody starts it.
     WorkingFolder,
     /// It is a service or a container, and lacks a `persistence_location` with this folder.

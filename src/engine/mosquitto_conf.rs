@@ -71,11 +71,14 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
             top.push_str("allow_anonymous true\n");
         }
     }
-    let mut addresses = Vec::new();
+    let (mut addresses, mut is_socket) = (Vec::new(), false);
     document.edit(|entry| {
         let line = entry.line;
+        if entry.name() == "listener" {
+            is_socket = line.is_for_socket();
+        }
         let mut lines = match entry.name() {
-            "listener" if line.is_for_socket() => {
+            "listener" if is_socket => {
                 vec![format!("listener 0 {folder}/{}.sock", line.number)]
             }
             "listener" => vec![format!("listener {} 127.0.0.1", next_port())],
@@ -90,6 +93,8 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
             }
             "address" => vec![format!("{} {}", line.option, addresses.join(" "))],
             _ if has_listener && is_early(entry) => Vec::new(),
+            // Mosquitto 2.0 would open a port of its choice on all addresses.
+            "protocol" if is_socket => Vec::new(),
             "protocol" if entry.word() != "mqtt" => {
                 vec![line.text.to_owned(), ONLY_IPV4.to_owned()]
             }
@@ -195,6 +200,15 @@ socket_domain ipv4
 # Twinboard: in place of `persistence_file ../../x.db`
 persistence_file x.db
 # Twinboard: without `include_dir more`
+",
+        );
+        check(
+            "listener 1\nlistener 0 /run/m.sock\nprotocol websockets\n",
+            "# Twinboard: in place of `listener 1`
+listener 61 127.0.0.1
+# Twinboard: in place of `listener 0 /run/m.sock`
+listener 0 /state/one/2.sock
+# Twinboard: without `protocol websockets`
 ",
         );
     }

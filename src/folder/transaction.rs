@@ -137,7 +137,13 @@ impl Transaction {
             let bytes = staged::encode(old.as_deref().unwrap_or_default(), text);
             let mode = self.mode(path, old.as_deref(), text);
             steps.push(Step { file: file.clone(), old });
-            staged::write(&file, &bytes, mode).map_err(|why| failed(&file, &why))?;
+            staged::write(&file, &bytes, mode).map_err(|why| {
+                let folder = parent(&file).display();
+                format!(
+                    "{} cannot be changed, because no new file can be written in {folder}: {why}",
+                    file.display()
+                )
+            })?;
         }
         let (journal, folder) = (self.folder.join(JOURNAL), real(&self.folder));
         let entries = steps.iter().map(|Step { file, old }| {

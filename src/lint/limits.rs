@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::system::{Link, Node, System};
 use crate::broker::settings::StartType;
 use crate::conf::error::is_about_unreadable;
-use crate::conf::site::{Image, Location, Source};
+use crate::conf::site::{Image, Location, Source, StoreRival};
 use crate::mqtt::QoS;
 use crate::text::{counted, listed};
 
@@ -98,10 +98,18 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
     }
     if site.source == Source::Package {
         add("its main config file is that of Debian's package");
-    } else if conf.settings.persistence && site.location != Location::Named {
+    } else if conf.settings.persistence
+        && !matches!(site.location, Location::Named | Location::NotFound)
+    {
         add(
-            "it may write to its working folder, where it saves its data because there is no `persistence_location`; \
-             a service may not",
+            "the working folder is writable: the data goes there, because there is no `persistence_location`; under \
+             systemd or Docker, it usually is not",
+        );
+    }
+    if site.container.is_none() && matches!(site.store_rival, Some(StoreRival::SharedWith(_))) {
+        add(
+            "each has a folder or a machine of its own; otherwise, they save into the same file and get each other's \
+             messages",
         );
     }
     let has_files = ["password_file", "acl_file", "keyfile"]

@@ -6,7 +6,7 @@ use super::fix::{Advised, Change, Fix, proposals};
 use super::system::{Link, System};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
-use crate::conf::site::{Store, StoreFault};
+use crate::conf::site::{Image, Store, StoreFault};
 use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated are left out, and so
@@ -181,6 +181,17 @@ impl<'a> Losses<'a> {
                 Some(format!("{fault}; fix: {first}{}", fault.advice(Some(container))))
             }
             (None, _) if cause != Cause::EmptyStore => None,
+            (None, Some(folder))
+                if conf.image() == Some(Image::V1) && !folder.to_string_lossy().ends_with('/') =>
+            {
+                let is_mounted = container.source(&folder.to_string_lossy()).is_some();
+                let mount = format!(", and mount a volume there in {file}:{line}");
+                Some(format!(
+                    "{cause}; fix: write `persistence_location {}/`{}",
+                    folder.display(),
+                    if is_mounted { "" } else { &mount }
+                ))
+            }
             (None, Some(folder)) => Some(format!(
                 "{cause}; fix: mount a volume at `{}` in {file}:{line}",
                 folder.display()

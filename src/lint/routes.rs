@@ -294,6 +294,17 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
             {
                 continue;
             }
+            let from_peer = came_over.filter(|over| walker.links[*over].settings.peer);
+            if let Some(over) = from_peer.filter(|_| link.settings.peer && !has_brought) {
+                let (first, last) = (name(walker.remotes[over]), name(other));
+                let why =
+                    "a broker does not pass on to a peer what it has received from another peer";
+                ends.push(End {
+                    fix: Some(format!("add a bridge with `peer true` from {last} to {first}")),
+                    ..End::new(name(site), &link.settings.name, why.to_owned())
+                });
+                continue;
+            }
             let end = end_at(walker, link, site, (direction, topic), has_brought);
             ends.extend(end.map(|end| if is_reached { End { missing: None, ..end } } else { end }));
         }
@@ -389,12 +400,6 @@ fn end_at(
             Some(format!("the new name of `{topic}` would not be a valid topic"))
         }
         _ => walker.refused.get(&link.number).map(ToString::to_string).or_else(|| {
-            if link.settings.peer && !walker.unsubscribed.contains(&link.number) {
-                return Some(
-                    "a broker does not pass on to a peer what it has received from another peer"
-                        .to_owned(),
-                );
-            }
             let is_refused =
                 direction == Direction::In && walker.unsubscribed.contains(&link.number);
             is_refused.then(|| "the remote broker refuses its subscription".to_owned())

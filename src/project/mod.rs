@@ -161,7 +161,8 @@ impl Project {
         project.check(choices)?;
         store::check(&mut project.brokers);
         let leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
-        let rivals = store::rivals(&project.brokers);
+        let rivals =
+            store::rivals(&project.brokers, &trees.iter().flat_map(|(_, only)| only).collect());
         for ((broker, leads), store_rival) in project.brokers.iter_mut().zip(leads).zip(rivals) {
             let (source, container) = (broker.source, broker.paths.container.clone());
             broker.conf.origins.site = Some(Arc::new(Site {

@@ -93,6 +93,7 @@ impl Found {
             || self.source == Source::Package
             || file.is_absolute() && parent(&file) != Path::new("/");
         match &self.paths.container {
+            None if self.lacks_location_folder() => Location::NotFound,
             _ if is_named => Location::Named,
             Some(own) if own.image.is_some() || own.source(DATA).is_some() => {
                 Location::Missing(OF_IMAGE)
@@ -193,6 +194,13 @@ impl Found {
         files.any(|file| file.starts_with(&tree.root) && tree.exists(&file))
     }
 
+    /// Whether another config file lies beside its own. That may be a broker which the user has not named this time.
+    fn has_neighbour(&self) -> bool {
+        let names = self.paths.tree.names_in(parent(&self.path)).unwrap_or_default();
+        let is_conf = |own: &str| own.to_lowercase().ends_with(".conf");
+        names.iter().any(|own| is_conf(own) && own != name(&self.path))
+    }
+
     /// Adds a note if mosquitto 1 saves its data beside the folder that the user means.
     fn check_slash(&mut self) {
         let Some(location) = self.conf.persistence_location.clone() else { return };
@@ -222,8 +230,8 @@ impl Found {
     }
 }
 
-/// For each broker, what else has the file of its store.
-pub(super) fn rivals(brokers: &[Found]) -> Vec<Option<StoreRival>> {
+/// For each broker, what else has the file of its store. `named` are the files that were read without their folders.
+pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Option<StoreRival>> {
     // A broker with persistence may use the volume of one without it.
     let file =
         |broker: &Found| broker.store_on_machine().unwrap_or_else(|| broker.planned_store_file());
@@ -249,7 +257,8 @@ pub(super) fn rivals(brokers: &[Found]) -> Vec<Option<StoreRival>> {
         let has_other = others.any(|other| {
             other.conf.settings.persistence || !other.may_be_included() || broker.may_be_included()
         });
-        (has_other || broker.has_store(name(&file))).then(|| {
+        let may_have_other = named.contains(&broker.path) && broker.has_neighbour();
+        (has_other || may_have_other || broker.has_store(name(&file))).then(|| {
             let stem = unique(broker.name.clone(), |stem| is_taken(&format!("{stem}.db")));
             let file = Path::new(&broker.persistence_file()).with_file_name(stem + ".db");
             StoreRival::NeedsOwnFile(file.display().to_string())

@@ -110,6 +110,13 @@ fn qos_1_is_only_advice_where_it_can_make_something_worse() {
         ("topic t out 0\nmax_queued_messages 100", "", "limits of broker `edge`"),
         ("topic t out 0", "max_queued_bytes 100000", "limits of broker `hub`"),
         ("topic t out\nqueue_qos0_messages true", "", "limits of broker `edge`"),
+        ("topic t out 0", "max_packet_size 200", "broker `hub` limits the size"),
+        ("topic t in 0\nmax_packet_size 200", "", "broker `edge` limits the size"),
+        (
+            "topic t out 0\nbridge_protocol_version mqttv50",
+            "message_size_limit 200",
+            "broker `hub` limits the size",
+        ),
         (
             "topic u out 0\ntopic t both 1",
             "connection back\naddress localhost:1883\ntopic t out 1",
@@ -173,7 +180,20 @@ fn persistence_comes_with_the_folder_and_the_file_that_it_needs() {
         let files: Vec<_> = [(name, format!("{LOCAL}{lines}"))].into_iter().chain(more).collect();
         let (texts, said) = fixed(&files, &[]);
         assert_eq!(texts[0], format!("{on}{added}{autosave}{LOCAL}{lines}"), "{said}");
-        assert_eq!(said.contains("its working folder"), !added.contains("location"), "{said}");
+        assert_eq!(said.contains("the working folder"), !added.contains("location"), "{said}");
+    }
+}
+
+#[test]
+fn brokers_that_are_fixed_one_by_one_do_not_share_a_store() {
+    let other = LOCAL.replace("1883", "1884");
+    let folder = folder(&[("private.conf", LOCAL), ("public.conf", &other)]);
+    for name in ["private", "public"] {
+        let file = folder.path().join(format!("{name}.conf"));
+        let mut check = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+        let output = check.arg("check").arg(&file).arg("--fix").output().expect("it starts");
+        let now = std::fs::read_to_string(file).expect("a file");
+        assert!(now.contains(&format!("\npersistence_file {name}.db\n")), "{now}{output:?}");
     }
 }
 
@@ -187,6 +207,7 @@ fn persistence_is_only_advice_where_it_can_make_something_worse() {
         // It may be a file for `conf.d`, whose main file has a location.
         ("log_dest file /var/log/m.log".to_owned(), "needs a `persistence_location`"),
         ("pid_file /run/m.pid\npersistence true".to_owned(), "needs a `persistence_location`"),
+        ("persistence_location data/".to_owned(), "is not there"),
         ("persistence true\npersistence false".to_owned(), "has the finding `misleading`"),
     ] {
         assert_only_advice(&[("a.conf", format!("{LOCAL}{lines}\n"))], reason);
@@ -194,6 +215,9 @@ fn persistence_is_only_advice_where_it_can_make_something_worse() {
     let saves =
         |port| format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n");
     assert_only_advice(&[("a.conf", saves(1883)), ("b.conf", saves(1884))], "in the same file");
+    let sender = format!("{LOCAL}connection up\naddress localhost:1884\ntopic t out 1\n");
+    let receiver = format!("{}{SAVES}max_packet_size 200\n", LOCAL.replace("1883", "1884"));
+    assert_only_advice(&[("a.conf", sender), ("b.conf", receiver)], "limits the size");
     let service = compose("2.1", &["./a.conf:/mosquitto/config/mosquitto.conf"]);
     let twice = format!("{service}{}", service.replace("services:\n  hub", "  twin"));
     assert_only_advice(

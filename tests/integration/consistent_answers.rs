@@ -139,6 +139,23 @@ fn a_container_gets_the_answer_of_its_version() {
 }
 
 #[test]
+fn the_table_agrees_with_the_findings_about_a_store() {
+    let saves = |port, more| {
+        format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n{more}")
+    };
+    let said = answer(&[("a.conf", &saves(1883, "persistence_location data/\n"))], &["check"]);
+    assert_says(&said, &["so mosquitto saves nothing", "The table assumes"], &[]);
+    let said = answer(&[("a.conf", &saves(1883, "")), ("b.conf", &saves(1884, ""))], &["check"]);
+    assert_says(&said, &["broker `a`, broker `b`: each has a folder or a machine of its own"], &[]);
+
+    let conf = format!("{OPEN}persistence true\npersistence_location /mosquitto/data\n");
+    let volumes = ["./a.conf:/mosquitto/config/mosquitto.conf", "./data:/mosquitto/data"];
+    let said = answer(&[("compose.yml", &compose("1.6", &volumes)), ("a.conf", &conf)], &["check"]);
+    assert_eq!(said.matches("write `persistence_location /mosquitto/data/`").count(), 2, "{said}");
+    assert_says(&said, &[], &["mount a volume"]);
+}
+
+#[test]
 fn a_persistence_plugin_counts_as_persistence() {
     let conf = format!("{OPEN}plugin /usr/lib/mosquitto_persist_sqlite.so\n");
     for place in
@@ -211,7 +228,10 @@ fn a_topic_is_followed_through_a_cluster_and_between_peers() {
     };
     assert_says(
         &about("a/x"),
-        &["does not pass on to a peer what it has received from another"],
+        &[
+            "does not pass on to a peer what it has received from another",
+            "fix: add a bridge with `peer true` from c to a",
+        ],
         &["no `out` rule"],
     );
     assert_says(

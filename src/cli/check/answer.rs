@@ -13,6 +13,7 @@ use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
 
 use super::read::Checked;
 use crate::cli::process::{output, terminal};
+use crate::conf::site::Location;
 use crate::lint::losses::Losses;
 use crate::lint::{self, Advised, Finding, Harm, Severity};
 use crate::report::findings::{self, Entry};
@@ -32,7 +33,13 @@ pub(super) fn print(mut found: Vec<Finding>, advised: &Advised, allowed: usize, 
         output::out_lines(losses::text(&losses, Some(advised)));
         has_table |= !losses.rows.is_empty();
     }
-    if has_table && first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops) {
+    let mut confs = checked.systems.iter().flat_map(|system| &system.nodes).map(|node| &node.conf);
+    let lacks_folder = confs.any(|conf| {
+        conf.settings.persistence
+            && conf.site().is_some_and(|site| site.location == Location::NotFound)
+    });
+    let is_broken = first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops);
+    if has_table && (is_broken || lacks_folder) {
         output::outln!("  The table assumes that the problems above are solved.");
     }
     print_findings(later, checked);

@@ -248,7 +248,14 @@ impl<'a> Reader<'a> {
             _ if self.for_mosquitto => {}
             Support::No if line.value != "false" => return Err(unsupported(line.option)),
             _ => {
-                let what = format!("`{}` is ignored: Twinboard does not support it", line.name());
+                let is_for_store = self.config.origins.plugins.last();
+                let is_for_store = is_for_store.is_some_and(plugin::Plugin::is_for_persistence);
+                let what = if option.loads_plugin() && is_for_store {
+                    "Twinboard does not load this plugin, and saves the broker's state itself"
+                        .to_owned()
+                } else {
+                    format!("`{}` is ignored: Twinboard does not support it", line.name())
+                };
                 let note = Mistake::new(what)
                     .with_help("keep the line: mosquitto uses it")
                     .with_kind(MistakeKind::Unsupported);

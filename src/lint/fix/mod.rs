@@ -34,8 +34,8 @@ pub(crate) struct Fix {
     /// The change that each edit makes.
     changes: Vec<Change>,
     cost: Option<Cost>,
-    /// Whether it changes a broker that has no known folder for its store.
-    lacks_location: bool,
+    /// Set if it changes a broker that has no usable folder for its store.
+    bad_location: Option<Location>,
 }
 
 /// What gets worse with a fix, the mildest first.
@@ -81,9 +81,10 @@ impl Fix {
         edits.dedup_by(|one, other| one.0 == other.0);
         let cost = changes.iter().filter_map(|change| change.cost(links)).max();
         let (edits, changes) = edits.into_iter().unzip();
-        let lacks_location =
-            confs.values().filter_map(Config::site).any(|site| site.location == Location::Unknown);
-        (Self { edits, changes, cost, lacks_location }, confs)
+        let mut locations = confs.values().filter_map(Config::site).map(|site| site.location);
+        let bad_location =
+            locations.find(|own| matches!(own, Location::Unknown | Location::NotFound));
+        (Self { edits, changes, cost, bad_location }, confs)
     }
 
     /// The lines that the changes would rewrite in rules, without a simulation.
@@ -102,7 +103,7 @@ impl Fix {
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
         let (edits, changes) = all.filter(|(_, change)| is_wanted(change)).unzip();
-        Self { edits, changes, cost: self.cost.clone(), lacks_location: self.lacks_location }
+        Self { edits, changes, cost: self.cost.clone(), bad_location: self.bad_location }
     }
 
     /// What it changes in addition to another fix, if it includes that one and has more.
@@ -163,10 +164,10 @@ impl Fix {
             .changes
             .iter()
             .any(|own| matches!(own, Change::Broker(_, BrokerOption::Persistence)));
-        let location = if self.lacks_location && switches_on {
-            "; a service or a container also needs a `persistence_location`"
-        } else {
-            ""
+        let location = match self.bad_location.filter(|_| switches_on) {
+            Some(Location::NotFound) => "; first create the folder in `persistence_location`",
+            Some(_) => "; a service or a container also needs a `persistence_location`",
+            None => "",
         };
         format!("{} (verified by simulation){cost}{version}{location}", self.steps(here))
     }

@@ -22,9 +22,10 @@ use crate::conf::site::{Image, Lead, Location, StoreRival};
 use crate::experiment::{InFlight, Outcome, Retained};
 use crate::folder::transaction::Protection;
 use crate::lint::limits::{gaps_of_bridge, gaps_of_broker};
-use crate::lint::system::{Link, System};
+use crate::lint::system::{Link, Node, System};
 use crate::lint::trial::Walks;
 use crate::lint::{Finding, find_all};
+use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{Direction, QoS, Topic};
 
 /// The limit for all simulations together, in the unit of [`work`].
@@ -55,6 +56,10 @@ pub(crate) enum Risk {
         "with the limits of broker `{0}`, a burst of QoS 1 messages can be dropped or held back"
     )]
     TightQueue(String),
+    #[error(
+        "broker `{0}` limits the size of messages, and the bridge would send a larger one again after each refusal"
+    )]
+    SizeLimit(String),
     #[error("the bridge may lead to another broker, which would then get no retained messages")]
     OtherRemote,
     #[error("mosquitto 1 does not know this option")]
@@ -63,6 +68,8 @@ pub(crate) enum Risk {
         "a service or a container needs a `persistence_location`, and the files do not show where its data belongs"
     )]
     NoLocation,
+    #[error("the folder in `persistence_location` is not there")]
+    NoFolder,
     #[error("broker `{0}` may save its data in the same file")]
     SharedStore(String),
     #[error(
@@ -238,7 +245,22 @@ impl<'a> Judge<'a> {
         };
         let tight =
             || Some(Risk::TightQueue(self.system.nodes[ends(link).find(is_tight)?].name.clone()));
-        self.of_bridge(link).or_else(tight)
+        let too_large = || {
+            let ways = [Direction::Out, Direction::In].into_iter();
+            let mut ways = ways.filter(|way| link.settings.rules[rule].goes(*way));
+            ways.find_map(|way| self.size_limit(link, way))
+        };
+        self.of_bridge(link).or_else(tight).or_else(too_large)
+    }
+
+    /// A receiver ends the connection over a message that is too large. With QoS 1, that message then blocks all others.
+    fn size_limit(&self, link: &Link<'_>, way: Direction) -> Option<Risk> {
+        let node = if way == Direction::Out { link.remote_node? } else { link.local_node };
+        let Node { name, conf, .. } = &self.system.nodes[node];
+        let has_limit = conf.lines.options.contains_key("max_packet_size")
+            || conf.settings.limits.message_size_limit > 0
+                && link.settings.level == ProtocolLevel::V5;
+        has_limit.then(|| Risk::SizeLimit(name.clone()))
     }
 
     fn of_clearing_retain(&self, link: &Link<'_>) -> Option<Risk> {
@@ -264,6 +286,7 @@ impl<'a> Judge<'a> {
         let switches_on = has(|option| *option == BrokerOption::Persistence);
         let of_store = own.conf.site().and_then(|site| match (site.location, &site.store_rival) {
             (Location::Unknown, _) => Some(Risk::NoLocation),
+            (Location::NotFound, _) => Some(Risk::NoFolder),
             // A broker with persistence may have saved data in its working folder, except in mosquitto's plain image.
             (Location::Missing(_), _)
                 if !switches_on && (site.container.is_none() || site.store_fault.is_none()) =>
@@ -300,7 +323,16 @@ impl<'a> Judge<'a> {
             });
             member.map(|client| Risk::SharedSubscription(client.id.clone()))
         };
-        self.of_broker(node).or(of_store).or_else(stale).or_else(group)
+        // Without persistence, a restart frees a bridge that such a message blocks.
+        let too_large = || {
+            let ways = |link| [Direction::Out, Direction::In].map(|way| (link, way));
+            let mut ways = self.links.iter().flat_map(ways).filter(|(link, way)| {
+                link.sender(*way) == Some(node)
+                    && link.rules_for(*way).any(|(rule, _)| rule.qos() > QoS::AtMostOnce)
+            });
+            ways.find_map(|(link, way)| self.size_limit(link, way))
+        };
+        self.of_broker(node).or(of_store).or_else(stale).or_else(group).or_else(too_large)
     }
 
     /// The third test. If the fixes together do harm, each half of them is tried. `accepted` gets the changes of those that pass.
