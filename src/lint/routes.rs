@@ -294,18 +294,8 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
             {
                 continue;
             }
-            let from_peer = came_over.filter(|over| walker.links[*over].settings.peer);
-            if let Some(over) = from_peer.filter(|_| link.settings.peer && !has_brought) {
-                let (first, last) = (name(walker.remotes[over]), name(other));
-                let why =
-                    "a broker does not pass on to a peer what it has received from another peer";
-                ends.push(End {
-                    fix: Some(format!("add a bridge with `peer true` from {last} to {first}")),
-                    ..End::new(name(site), &link.settings.name, why.to_owned())
-                });
-                continue;
-            }
-            let end = end_at(walker, link, site, (direction, topic), has_brought);
+            let end = between_peers(walker, came_over, link)
+                .or_else(|| end_at(walker, link, site, (direction, topic), has_brought));
             ends.extend(end.map(|end| if is_reached { End { missing: None, ..end } } else { end }));
         }
     }
@@ -320,6 +310,18 @@ fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
         ends,
         loops: !walk.loops.is_empty(),
     }
+}
+
+/// The end of a message that has come over the bridge of one peer, at the bridge of another one.
+fn between_peers(walker: &Walker<'_>, came_over: Option<usize>, link: &Link<'_>) -> Option<End> {
+    let first = &walker.links[came_over.filter(|over| *over != link.number)?];
+    let [from, here, to] = [walker.remotes[first.number], first.local_node, link.local_node]
+        .map(|site| &walker.names[site]);
+    let why = "a broker does not pass on to a peer what it has received from another peer";
+    (first.settings.peer && link.settings.peer && here != to).then(|| End {
+        fix: Some(format!("add a bridge with `peer true` from {to} to {from}")),
+        ..End::new(here.clone(), &link.settings.name, why.to_owned())
+    })
 }
 
 /// Whether the remote broker of a bridge subscribes here as a peer.
