@@ -16,7 +16,7 @@ mod system;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use self::play::{Seen, play};
+use self::play::{Seen, Unfinished, play};
 use self::system::System;
 use twinboard::random::Random;
 
@@ -41,6 +41,9 @@ fn number(name: &str) -> Option<u64> {
 /// What differs; none if nothing does.
 fn difference(system: &System, mosquitto: &str) -> Option<String> {
     let (theirs, ours) = (play(system, mosquitto), play(system, &twinboard()));
+    if theirs == Unfinished::BrokeOff.seen() {
+        return Some("    the run with mosquitto broke off\n".to_owned());
+    }
     let mut keys: Vec<_> = theirs.keys().chain(ours.keys()).collect();
     keys.sort();
     keys.dedup();

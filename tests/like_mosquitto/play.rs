@@ -21,8 +21,25 @@ const ENDLESS: Duration = Duration::from_secs(15);
 /// The longest wait for bridges to connect.
 const TIMEOUT: Duration = Duration::from_secs(6);
 
+/// The longest wait for the end of a handshake. A broker may drop a message without an answer.
+const HANDSHAKE: Duration = Duration::from_secs(3);
+
 /// For each client and topic, what arrived, in its order. At the end, the retained messages of each broker.
 pub type Seen = BTreeMap<String, Vec<String>>;
+
+/// Why a script was not played to its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unfinished {
+    Loops,
+    /// For example, another process has taken a port. Such a run says nothing about its program.
+    BrokeOff,
+}
+
+impl Unfinished {
+    pub fn seen(self) -> Seen {
+        Seen::from([("run".to_owned(), vec![format!("{self:?}")])])
+    }
+}
 
 struct Run<'a> {
     system: &'a System,
@@ -34,11 +51,13 @@ struct Run<'a> {
     away: Vec<Option<Client>>,
     /// For each broker, a client that sees the states of its bridges, by their topics.
     watchers: Vec<(Client, BTreeMap<String, String>)>,
+    /// The client that has published in the last step, and how many of its handshakes were open before.
+    publisher: Option<(usize, usize)>,
     seen: Seen,
     _folder: TempDir,
 }
 
-/// Plays the whole script, or says that it could not: another process may have taken a port. `program` is the path of mosquitto, or of Twinboard.
+/// Plays the whole script, or says that it could not: see [`Unfinished`]. `program` is the path of mosquitto, or of Twinboard.
 pub fn play(system: &System, program: &str) -> Seen {
     // As root, mosquitto would change to a user who may not write to this folder.
     let like = if program == crate::twinboard() { "like_mosquitto true\n" } else { "" };
@@ -57,7 +76,7 @@ pub fn play_with(
     prepare: impl FnOnce(&Path, &[u16], &[String]) -> Vec<Process>,
 ) -> Seen {
     let played = std::panic::catch_unwind(AssertUnwindSafe(|| play_all(system, prepare)));
-    played.unwrap_or_else(|_| Seen::from([("run".to_owned(), vec!["broke off".to_owned()])]))
+    played.unwrap_or_else(|why| why.downcast_ref().copied().unwrap_or(Unfinished::BrokeOff).seen())
 }
 
 fn play_all(
@@ -80,6 +99,7 @@ fn play_all(
         clients: Vec::new(),
         away: Vec::new(),
         watchers: Vec::new(),
+        publisher: None,
         seen: Seen::new(),
         _folder: folder,
     };
@@ -152,6 +172,8 @@ impl Run<'_> {
         match step {
             Step::Publish { client, topic, qos, retain, empty } => {
                 let payload = if empty { String::new() } else { number.to_string() };
+                self.publisher =
+                    self.clients[client].as_ref().map(|own| (client, own.unfinished()));
                 if let Some(client) = &mut self.clients[client]
                     && client.publish(topic, &payload, qos, retain).is_err()
                 {
@@ -238,8 +260,18 @@ impl Run<'_> {
     fn settle(&mut self) {
         let started = Instant::now();
         let mut last = Instant::now();
+        let publisher = self.publisher.take();
         loop {
-            assert!(started.elapsed() < ENDLESS, "the messages go round in a loop");
+            if started.elapsed() > ENDLESS {
+                std::panic::resume_unwind(Box::new(Unfinished::Loops));
+            }
+            // A busy broker may answer later than `QUIET`. The next step must not overtake this one.
+            let is_open = |(client, before): (usize, usize)| {
+                self.clients[client].as_ref().is_some_and(|own| own.unfinished() > before)
+            };
+            if started.elapsed() < HANDSHAKE && publisher.is_some_and(is_open) {
+                last = Instant::now();
+            }
             let mut arrived = Vec::new();
             for (number, client) in self.clients.iter_mut().enumerate() {
                 let Some(client) = client else { continue };
