@@ -67,7 +67,7 @@
 //! run/            what can be done with a system: scripts, matrix, explorer, timeline, saved runs, lessons
 //! world/          runs a system: live/ in real time, sim/ in simulated time; snapshots
 //! verdict/        reads the trace: tracker/ follows sessions, protocol/ checks rules, ledger/ knows what is owed,
-//!                 clients/ finds the mistakes of the user's clients
+//!                 clients/ finds the mistakes of the user's clients, journey/ tells of one message
 //! trace/          what happened, entry by entry
 //! lint/           `twinboard check`: checks, findings, fixes
 //! experiment/     what a failure loses, found with the cores of brokers
@@ -105,6 +105,15 @@
 //!    board 2. That program publishes all six states on `sensors/all`, and the bridge takes them back.
 //! 6. Each cable reported every packet. The trace has them in order, the ledger checks that every
 //!    acknowledged message arrived once, and the Lab window shows the verdict.
+//!
+//! # What has become of a message
+//!
+//! One type answers that for the callouts, the lessons, the map, *Packets*, the console and `trace --paths`:
+//!
+//! 1. `verdict/ledger/journeys.rs` builds the `Journey` of a message from the ledger. Each snapshot can do that.
+//! 2. `world/follower.rs` adds what no packet shows, such as a cable that holds the message.
+//! 3. `verdict/journey/text.rs` has the words for each state of a hop.
+//! 4. For a click, `run/story/fate.rs` finds its message, and `way.rs` the hop that keeps it from a display.
 //!
 //! # A system: hosts, nodes, cables
 //!

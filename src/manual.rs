@@ -1,5 +1,10 @@
-//! For tests: compares the tables of the manual with those of the code. With `TWINBOARD_WRITE_MANUAL=1`, the manual
-//! gets those of the code.
+//! For tests: compares the tables of the manual, and the golden files, with what the code generates. With
+//! `TWINBOARD_WRITE_MANUAL=1`, these files are written anew.
+
+/// Asserts that a file in `tests/golden` has this text.
+pub(crate) fn assert_golden(name: &str, text: &str) {
+    assert_unchanged(&format!("../../tests/golden/{name}"), |_| text.to_owned());
+}
 
 /// Asserts that a page of the manual ends with a text that the code generates, from its first heading on.
 pub(crate) fn assert_ends_with(page: &str, text: &str) {

@@ -132,6 +132,29 @@ impl Event {
             | Self::Standby { .. } => None,
         }
     }
+
+    /// The same event with another name for its client, for its sentence.
+    pub(crate) fn with_client(&self, name: impl FnOnce(&ClientId) -> String) -> Self {
+        let mut event = self.clone();
+        if let Self::Connected { client, .. }
+        | Self::Disconnected { client, .. }
+        | Self::SessionExpired { client }
+        | Self::TakenOut { client, .. }
+        | Self::Queued { client, .. }
+        | Self::Sent { client, .. }
+        | Self::Delivered { client, .. }
+        | Self::Dropped { client, .. }
+        | Self::Outdated { client, .. }
+        | Self::TooSlow { client }
+        | Self::Subscribed { client, .. }
+        | Self::Unsubscribed { client, .. }
+        | Self::Refused { client: Some(client), .. }
+        | Self::Published { client: Some(client), .. } = &mut event
+        {
+            *client = ClientId::new(&name(client));
+        }
+        event
+    }
 }
 
 /// The packet that a message came in.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use toml::{Spanned, Value};
 
+use super::SensorName;
 use super::kind::{Kind, Source};
 use super::{ConnectOptions, KINDS};
 use crate::mqtt::packet::ProtocolLevel;
@@ -38,6 +39,8 @@ pub struct Keys {
     places: BTreeMap<String, usize>,
     mistakes: Vec<KeyMistake>,
     pub(super) source: Source,
+    /// The key that each sensor has in messages.
+    pub(super) of_sensors: BTreeMap<SensorName, String>,
 }
 
 impl Keys {
@@ -49,6 +52,7 @@ impl Keys {
             places,
             mistakes: Vec::new(),
             source: Source::BuiltIn,
+            of_sensors: BTreeMap::new(),
         }
     }
 

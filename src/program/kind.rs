@@ -1,6 +1,7 @@
 //! What the program knows of a kind of programs: one [`Kind`] value in the kind's own file. `scenario.toml`, both
 //! worlds, the windows, the map, the terminal and the reports take all from it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,6 +98,7 @@ pub struct Setup {
     keys: Vec<(String, Value)>,
     start: Start,
     source: Source,
+    sensor_keys: Arc<BTreeMap<SensorName, String>>,
 }
 
 /// Who has written a program.
@@ -115,7 +117,14 @@ impl Setup {
         line: Arc<Line>,
         (facts, start): (Facts, Start),
     ) -> Self {
-        Self { kind, facts: facts.into(), keys: Vec::new(), start, source: Source::Console(line) }
+        Self {
+            kind,
+            facts: facts.into(),
+            keys: Vec::new(),
+            start,
+            source: Source::Console(line),
+            sensor_keys: Arc::default(),
+        }
     }
 
     /// False for the user's own programs, and for the clients of the console.
@@ -134,6 +143,11 @@ impl Setup {
         Some(settings)
     }
 
+    /// The key of a sensor in messages; none in the kinds whose sensors are built in.
+    pub(crate) fn key_of(&self, sensor: &SensorName) -> Option<&str> {
+        self.sensor_keys.get(sensor).map(String::as_str)
+    }
+
     /// Its line, if it is a client of the console.
     pub(crate) fn line(&self) -> Option<&Arc<Line>> {
         let Source::Console(line) = &self.source else { return None };
@@ -146,6 +160,8 @@ impl Setup {
         if let Some(line) = self.line() {
             session.keep_alive = line.keep_alive;
             session.expiry_s = line.session_expiry_s.unwrap_or(session.expiry_s);
+            session.receive_maximum = line.receive_maximum();
+            session.reader = line.reader();
         }
         session
     }
@@ -162,6 +178,7 @@ impl Setup {
         keys.refuse_unknown(kind);
         let found = (kind.read)(&mut keys);
         let source = std::mem::take(&mut keys.source);
+        let sensor_keys = Arc::new(std::mem::take(&mut keys.of_sensors));
         let mistakes = keys.into_mistakes();
         let found = found.filter(|_| mistakes.is_empty());
         let setup = found.map(|(facts, start)| Self {
@@ -170,6 +187,7 @@ impl Setup {
             keys: written,
             start,
             source,
+            sensor_keys,
         });
         (setup, mistakes)
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::console::Reader;
 use super::limits::{KEEP_ALIVE, MAX_IN_FLIGHT};
 use super::{ConnectOptions, Input, Link, Output, Token};
 use crate::mqtt::packet::{
@@ -32,6 +33,8 @@ pub struct Session {
     pub is_stopped: bool,
     /// The keep-alive interval of a program.
     pub(crate) keep_alive: Duration,
+    /// Set for a `mosquitto_sub` of the console.
+    pub(super) reader: Option<Reader>,
     /// The broker's Receive Maximum.
     window: usize,
     /// Whether it has a connection, with or without CONNACK.
@@ -85,6 +88,7 @@ impl Session {
             is_program: true,
             is_stopped: false,
             keep_alive: KEEP_ALIVE,
+            reader: None,
             window: usize::MAX,
             dialled: false,
             online: false,
@@ -149,6 +153,16 @@ impl Session {
         self.todo.clear();
         self.events.clear();
         self.last_id = 0;
+        self.reader.iter_mut().for_each(Reader::restart);
+    }
+
+    /// The DISCONNECT with which it leaves.
+    pub(crate) fn farewell(&self) -> Packet {
+        let is_interrupted = self.reader.as_ref().is_some_and(|reader| !reader.has_enough());
+        let keeps_will = is_interrupted && self.options.level == ProtocolLevel::V5;
+        Packet::Disconnect(
+            if keeps_will { Reason::DisconnectWithWill } else { Reason::Success }.into(),
+        )
     }
 
     /// Whether nothing waits to be sent or acknowledged.
@@ -265,6 +279,10 @@ impl Session {
                 self.window = window.map_or(usize::MAX, usize::from);
                 self.accepted(answer.session_present)
             }
+            // The real tool has ended before it reads this one, so the broker keeps it.
+            Packet::Publish(_) if self.reader.as_ref().is_some_and(Reader::has_enough) => {
+                Vec::new()
+            }
             Packet::Publish(publish) => self.receive(publish),
             // A refusal: it publishes again on the next connection.
             Packet::PubAck(ack) | Packet::PubRec(ack)
@@ -342,8 +360,9 @@ impl Session {
             }
             (QoS::ExactlyOnce, Some(id)) => {
                 self.open_inbound_ids.insert(id);
-                let receive_maximum =
-                    self.receive_maximum.filter(|_| self.options.level == ProtocolLevel::V5);
+                let receive_maximum = self
+                    .receive_maximum
+                    .filter(|_| self.options.level == ProtocolLevel::V5 && self.reader.is_none());
                 let limit = receive_maximum.map_or(usize::MAX, usize::from);
                 assert!(
                     self.open_inbound_ids.len() <= limit,
@@ -363,6 +382,9 @@ impl Session {
     }
 
     fn store_message(&mut self, publish: Publish) {
+        if let Some(reader) = &mut self.reader {
+            reader.read(&publish.topic, publish.retain);
+        }
         if !self.is_program {
             self.received.push(publish.clone());
         }

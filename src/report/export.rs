@@ -10,7 +10,6 @@ use super::history::RunHistory;
 use super::pcapng::PcapNg;
 use super::{ExpectationReport, Report, VerdictReport, html};
 use crate::trace::{Event, remark};
-use crate::world::wills::Wills;
 use crate::world::{Snapshot, truth};
 
 const COLUMNS: [&str; 10] =
@@ -93,8 +92,7 @@ pub(crate) fn report(snapshot: &Snapshot) -> String {
 
 /// One row for each PUBLISH on a cable, as CSV. [RFC 4180] The note of the first row says what the file covers.
 pub(crate) fn messages(snapshot: &Snapshot) -> String {
-    let (wills, offset) =
-        (Wills::among(&snapshot.system, snapshot.entries.iter()), snapshot.epoch.offset());
+    let offset = snapshot.epoch.offset();
     let time = |at: Duration| match snapshot.run_status {
         Some(_) => format!("{:.6}", at.as_secs_f64()),
         None => format!(
@@ -124,7 +122,7 @@ pub(crate) fn messages(snapshot: &Snapshot) -> String {
                 },
                 str::to_owned,
             );
-        notes.extend(wills.has_entry(entry).then(|| "will message".to_owned()));
+        notes.extend(snapshot.lab.journeys.is_will(entry).then(|| "will message".to_owned()));
         notes.retain(|note| !note.is_empty());
         let texts = [packet.sender().name(), packet.receiver().name(), topic.as_str(), &payload]
             .map(cell)

@@ -1,4 +1,4 @@
-//! The path of a message through all brokers, as a tree of text.
+//! The journey of a message through all brokers, as a tree of text with all its packets.
 //!
 //! ```text
 //! message 3: count = 3 (QoS 2) at board1, 12:00:00.120
@@ -20,7 +20,7 @@
 //!
 //! A delivery that no broker has reported, and that the ledger has found by matching packets, is marked as inferred.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,28 +28,22 @@ use std::time::Duration;
 use time::UtcOffset;
 
 use crate::broker::{Event as BrokerEvent, MessageId};
-use crate::mqtt::{ClientId, Packet, QoS, Topic};
+use crate::mqtt::{ClientId, QoS, Topic};
 use crate::program::fence::is_internal;
 use crate::report::entry_text::{clock, event_text};
 use crate::system::name::HostName;
 use crate::text::visible;
 use crate::trace::{Entry, Event, payload_preview};
-use crate::verdict::ledger::DeliveryStatus;
-use crate::verdict::ledger::{Delivery, DeliveryProgress, Ledger, Message, MessageKey};
+use crate::verdict::journey::{Hop, HopState, Journey, Receiver, Visit, text::label};
+use crate::verdict::ledger::{Ledger, Message, MessageKey};
 
 /// The path of a message from the broker that it entered first. `key` may name it at any of its
 /// brokers. Returns none if the ledger does not remember it. `offset` is the distance of local time
 /// from UTC.
 pub fn text(ledger: &Ledger, key: MessageKey, offset: UtcOffset) -> Option<String> {
-    let mut first = ledger.message(key)?;
-    // `seen` makes sure that the search ends.
-    let mut seen = BTreeSet::from([key]);
-    while let Some(parent) = first.parent.and_then(|key| ledger.message(key))
-        && seen.insert(parent.key)
-    {
-        first = parent;
-    }
-    Some(tree(ledger, &queue_reports(ledger), first, offset))
+    let journeys = ledger.journeys();
+    let journey = journeys.get(journeys.key_of_message(key)?)?;
+    Some(trees(&journey, &queue_reports(ledger), offset, |_| true).concat())
 }
 
 /// The paths of all messages that clients published to topics that `wanted` accepts, oldest first.
@@ -58,18 +52,15 @@ pub fn texts<'a>(
     offset: UtcOffset,
     wanted: impl Fn(&Topic) -> bool + 'a,
 ) -> impl Iterator<Item = String> + 'a {
-    let reports = queue_reports(ledger);
+    let (reports, journeys) = (queue_reports(ledger), ledger.journeys());
     let forgotten = (ledger.counts().published + ledger.counts().bridged)
         .saturating_sub(ledger.messages().count() as u64);
     let note = (forgotten > 0).then(|| {
         format!("{forgotten} older messages are left out: there are too many to remember.\n")
     });
-    ledger
-        .messages()
-        .filter(|message| message.parent.and_then(|key| ledger.message(key)).is_none())
-        .filter(move |message| wanted(&message.topic))
-        .map(move |message| tree(ledger, &reports, message, offset))
-        .chain(note)
+    let keys: Vec<_> = journeys.since(0).map(|own| own.key).collect();
+    let all = keys.into_iter().filter_map(move |key| journeys.get(key));
+    all.flat_map(move |journey| trees(&journey, &reports, offset, &wanted)).chain(note)
 }
 
 /// When and why native brokers queued messages, from their own events.
@@ -88,147 +79,142 @@ fn queue_reports(ledger: &Ledger) -> QueueReports {
     first
 }
 
-fn tree(ledger: &Ledger, reports: &QueueReports, message: &Message, offset: UtcOffset) -> String {
-    let came = message.incoming_packets.first().map(|entry| entry.at);
-    let (text, start, seen) = (String::new(), came.unwrap_or_default(), BTreeSet::new());
-    let mut tree = Tree { ledger, reports, text, start, seen };
-    let Message { key, topic, payload, qos, broker, publisher, .. } = message;
-    let (number, payload) = (key.0, payload_preview(payload));
-    let retained = if message.retain { ", retained" } else { "" };
-    let came = came.map_or_else(String::new, |at| format!(", {}", clock(at, offset)));
-    tree.line(
-        "",
-        format_args!("message {number}: {topic} = {payload} ({qos}{retained}) at {broker}{came}"),
-    );
-    let by = &publisher.client;
-    match &publisher.rule {
-        Some((rule, before)) => {
-            tree.line(
-                "  ",
-                format_args!(
-                    "brought in by the bridge `{by}` (rule `{rule}`); its original topic was \
-                 {before}"
-                ),
-            );
-        }
-        None if is_internal(topic) => {
-            tree.line(
-                "  ",
-                format_args!("published by {by}; Twinboard uses this topic internally"),
-            );
-        }
-        None => tree.line("  ", format_args!("published by {by}")),
-    }
-    tree.packets(&message.incoming_packets, "  ");
-    tree.message(message, "  ");
-    tree.text
+/// One tree for each message that has not come from another one. A will message, for example, becomes one only behind a bridge.
+fn trees(
+    journey: &Journey,
+    reports: &QueueReports,
+    offset: UtcOffset,
+    wanted: impl Fn(&Topic) -> bool,
+) -> Vec<String> {
+    let roots = journey.visits.iter().enumerate().filter(|(_, visit)| {
+        let before = visit.hop.and_then(|hop| journey.visit_of(&journey.hops[hop]));
+        before.is_none_or(|before| before.message.is_none()) && wanted(&visit.topic)
+    });
+    let trees = roots.filter_map(|(index, visit)| {
+        let mut tree = Tree { journey, reports, text: String::new(), start: visit.at };
+        tree.root(index, visit.message.as_ref()?, offset);
+        Some(tree.text)
+    });
+    trees.collect()
 }
 
 struct Tree<'a> {
-    ledger: &'a Ledger,
+    journey: &'a Journey,
     reports: &'a QueueReports,
     text: String,
     start: Duration,
-    /// The messages that are in the tree. A loop comes back to one of them.
-    seen: BTreeSet<MessageKey>,
 }
 
 impl Tree<'_> {
+    fn root(&mut self, visit: usize, message: &Message, offset: UtcOffset) {
+        let Message { key, topic, payload, qos, broker, publisher, .. } = message;
+        let (number, payload) = (key.0, payload_preview(payload));
+        let retained = if message.retain { ", retained" } else { "" };
+        let came = clock(self.start, offset);
+        self.line(
+            "",
+            format_args!(
+                "message {number}: {topic} = {payload} ({qos}{retained}) at {broker}, {came}"
+            ),
+        );
+        let by = &publisher.client;
+        let origin = match &publisher.rule {
+            Some((rule, before)) => format!(
+                "brought in by the bridge `{by}` (rule `{rule}`); its original topic was {before}"
+            ),
+            None if is_internal(topic) => {
+                format!("published by {by}; Twinboard uses this topic internally")
+            }
+            None => format!("published by {by}"),
+        };
+        self.line("  ", format_args!("{origin}"));
+        let first = self.journey.visits[visit]
+            .hop
+            .map(|hop| &self.journey.hops[hop])
+            .filter(|hop| hop.visit.is_none());
+        self.packets(first.map_or(&message.incoming_packets, |hop| &hop.entries), "  ");
+        self.visit(visit, message, "  ");
+    }
+
     fn line(&mut self, indent: &str, what: std::fmt::Arguments<'_>) {
         self.text += visible(format_args!("{indent}{what}")).trim_end();
         self.text.push('\n');
     }
 
-    fn message(&mut self, message: &Message, indent: &str) {
-        self.seen.insert(message.key);
-        let broker = &message.broker;
-        if let Some(why) = message.refused {
-            self.line(indent, format_args!("{broker} refused it: {why}"));
-        } else if message.qos > QoS::AtMostOnce && !message.promised {
-            self.line(indent, format_args!("{broker} has not acknowledged it"));
+    fn visit(&mut self, visit: usize, message: &Message, indent: &str) {
+        let hops = self.journey.hops.iter().enumerate().filter(|(_, hop)| hop.visit == Some(visit));
+        let (ends, mut hops): (Vec<_>, Vec<_>) =
+            hops.partition(|(_, hop)| hop.to == Receiver::Nobody);
+        hops.retain(|(_, hop)| !(is_internal(&message.topic) && hop.state.is_unwanted()));
+        let is_refused = ends.iter().any(|(_, hop)| hop.state.is_loss());
+        if message.qos > QoS::AtMostOnce && !message.promised && !is_refused {
+            self.line(indent, format_args!("{} has not acknowledged it", message.broker));
         }
-        // A refused message has only the deliveries that were begun before.
-        let is_sent = |delivery: &&Delivery| {
-            message.refused.is_none() || delivery.progress != DeliveryProgress::NotSent
-        };
-        let mut deliveries = message.deliveries.iter().filter(is_sent).peekable();
-        if deliveries.peek().is_none() && message.refused.is_none() {
-            self.line(indent, format_args!("no session was subscribed to it"));
+        for (_, hop) in ends {
+            self.line(indent, format_args!("at {}: {}", message.broker, label(&hop.state)));
         }
-        while let Some(delivery) = deliveries.next() {
-            let is_last = deliveries.peek().is_none();
-            let (branch, below) = if is_last { ("`- ", "   ") } else { ("|- ", "|  ") };
-            let (branch, below) = (format!("{indent}{branch}"), format!("{indent}{below}"));
-            self.delivery(message, delivery, &branch, &below);
+        for (count, (index, _)) in hops.iter().enumerate() {
+            let (branch, below) =
+                if count + 1 == hops.len() { ("`- ", "   ") } else { ("|- ", "|  ") };
+            self.hop(message, *index, &format!("{indent}{branch}"), &format!("{indent}{below}"));
         }
     }
 
-    fn delivery(&mut self, message: &Message, delivery: &Delivery, branch: &str, below: &str) {
-        let ledger = self.ledger;
-        let (to, bridge) = match ledger.behind_bridge(&delivery.to) {
-            Some((remote, cable)) => (remote.to_string(), format!(" over the bridge `{cable}`")),
-            None => (delivery.to.client.to_string(), String::new()),
+    fn hop(&mut self, message: &Message, index: usize, branch: &str, below: &str) {
+        let hop = &self.journey.hops[index];
+        let (to, bridge) = match &hop.to {
+            Receiver::Bridge { cable, to, .. } => {
+                (to.to_string(), format!(" over the bridge `{cable}`"))
+            }
+            other => (other.session().map(ToString::to_string).unwrap_or_default(), String::new()),
         };
-        let mut words =
-            format!("to {to} ({}{}){bridge}", delivery.qos, changed_flags(message, delivery));
-        if let Some(rule) = &delivery.rule {
+        let mut words = format!("to {to} ({}{}){bridge}", hop.qos, changed_flags(message, hop));
+        if let Some(rule) = &hop.rule {
             write!(words, " (rule `{rule}`)").expect("writing to a string cannot fail");
         }
-        if delivery.topic != message.topic {
-            write!(words, ", as {}", delivery.topic).expect("writing to a string cannot fail");
+        if hop.topic != message.topic {
+            write!(words, ", as {}", hop.topic).expect("writing to a string cannot fail");
         }
-        let how = if delivery.exact { "" } else { " [inferred from the packets]" };
-        let is_lost = ledger.delivery_status(message, delivery) == DeliveryStatus::Lost;
-        let waited = self.waited(message, delivery).filter(|_| !is_lost);
-        let does_not_wait = delivery.qos == QoS::AtMostOnce && waited.is_none();
-        let progress = match delivery.progress {
-            DeliveryProgress::NotSent if is_lost => "lost: the broker never sent it".to_owned(),
-            DeliveryProgress::NotSent if does_not_wait => {
-                "lost: QoS 0 messages are not queued".to_owned()
-            }
-            progress => progress_text(progress),
-        };
-        self.line(branch, format_args!("{words}: {progress}{how}"));
-        if let Some(waited) = waited {
+        let retained = if hop.is_retained { ", as the retained message" } else { "" };
+        let how = if hop.is_inferred { " [inferred from the packets]" } else { "" };
+        self.line(branch, format_args!("{words}: {}{retained}{how}", label(&hop.state)));
+        if let Some(waited) =
+            self.waited(message, hop).filter(|_| !hop.state.is_loss() && !hop.is_retained)
+        {
             self.line(below, format_args!("      {waited}"));
         }
-        self.packets(&delivery.packets, below);
-        let next = delivery.child.and_then(|key| ledger.message(key));
-        let Some(next) = next.filter(|next| !self.seen.contains(&next.key)) else { return };
-        let Message { key, broker, topic, qos, publisher, .. } = next;
-        if let Some((rule, before)) = &publisher.rule {
-            let renamed = if before == topic { String::new() } else { format!(" as {topic}") };
-            self.line(below, format_args!("{broker} received it{renamed} (rule `{rule}`)"));
+        self.packets(&hop.entries, below);
+        for (next, Visit { message, .. }) in
+            self.journey.visits.iter().enumerate().filter(|(_, own)| own.hop == Some(index))
+        {
+            let Some(message) = message.as_deref() else { continue };
+            let Message { key, broker, topic, qos, publisher, .. } = message;
+            if let Some((rule, before)) = &publisher.rule {
+                let renamed = if before == topic { String::new() } else { format!(" as {topic}") };
+                self.line(below, format_args!("{broker} received it{renamed} (rule `{rule}`)"));
+            }
+            self.line(below, format_args!("at {broker}, it is message {}: {topic} ({qos})", key.0));
+            self.visit(next, message, &format!("{below}  "));
         }
-        self.line(below, format_args!("at {broker}, it is message {}: {topic} ({qos})", key.0));
-        self.message(next, &format!("{below}  "));
     }
 
     /// Why and how long a message waited; none if it did not wait.
-    fn waited(&self, message: &Message, delivery: &Delivery) -> Option<String> {
-        let sent = delivery.packets.iter().find(|entry| matches!(entry.event, Event::Packet(_)));
-        let mut numbers = message.number.iter().chain(&message.other_numbers);
-        let report = delivery.to.broker.as_board().and_then(|board| {
-            numbers.find_map(|number| {
-                self.reports.get(&(board.clone(), *number, delivery.to.client.clone()))
-            })
-        });
-        if let Some((since, why)) = report {
-            return Some(match sent {
-                Some(sent) => format!("queued for {:.1} ms: {why}", ms_between(*since, sent.at)),
-                None => format!("still queued: {why}"),
-            });
+    fn waited(&self, message: &Message, hop: &Hop) -> Option<String> {
+        let (board, client) = message.broker.as_board().zip(hop.to.session()).unzip();
+        let report = message
+            .number
+            .iter()
+            .chain(&message.other_numbers)
+            .find_map(|number| self.reports.get(&(board?.clone(), *number, client?.clone())));
+        match (report, hop.publishes().next()) {
+            (Some((since, why)), Some((sent, _))) => {
+                Some(format!("queued for {:.1} ms: {why}", ms_between(*since, sent.at)))
+            }
+            (Some((_, why)), None) => Some(format!("still queued: {why}")),
+            // Without such an event, only a message that still waits is known to wait.
+            (None, _) => (hop.state == HopState::Queued)
+                .then(|| "still queued: it is not connected".to_owned()),
         }
-        // Without such an event, only a message that still waits is known to wait.
-        let is_waiting = delivery.progress == DeliveryProgress::NotSent && sent.is_none();
-        if !is_waiting || delivery.qos == QoS::AtMostOnce {
-            return None;
-        }
-        let broker = self.ledger.broker(&delivery.to.broker)?;
-        let session = broker.sessions.get(&delivery.to.client);
-        let is_connected = session.is_some_and(|session| session.connection.is_some());
-        let why = if is_connected { "it was not sent yet" } else { "it is not connected" };
-        Some(format!("still queued: {why}"))
     }
 
     fn packets(&mut self, entries: &[Arc<Entry>], indent: &str) {
@@ -244,16 +230,9 @@ fn ms_between(from: Duration, to: Duration) -> f64 {
 }
 
 /// How QoS and retain flag changed on the way to a session.
-fn changed_flags(message: &Message, delivery: &Delivery) -> String {
-    let qos =
-        if delivery.qos == message.qos { String::new() } else { format!(", was {}", message.qos) };
-    let retain = delivery.packets.iter().find_map(|entry| match &entry.event {
-        Event::Packet(event) => match event.packet() {
-            Some(Packet::Publish(publish)) => Some(publish.retain),
-            _ => None,
-        },
-        _ => None,
-    });
+fn changed_flags(message: &Message, hop: &Hop) -> String {
+    let qos = if hop.qos == message.qos { String::new() } else { format!(", was {}", message.qos) };
+    let retain = hop.publishes().find_map(|(_, packet)| Some(packet.publish()?.retain));
     let retain = match (message.retain, retain) {
         (true, Some(true)) => ", retained",
         (true, Some(false)) => ", no longer flagged as retained",
@@ -261,21 +240,6 @@ fn changed_flags(message: &Message, delivery: &Delivery) -> String {
         (_, _) => "",
     };
     qos + retain
-}
-
-fn progress_text(progress: DeliveryProgress) -> String {
-    match progress {
-        DeliveryProgress::NotSent => "not sent yet".to_owned(),
-        DeliveryProgress::Sent => "sent, but it has not arrived".to_owned(),
-        DeliveryProgress::Arrived => "arrived".to_owned(),
-        DeliveryProgress::Done => "delivered".to_owned(),
-        DeliveryProgress::Refused(why) => format!("refused: {why}"),
-        DeliveryProgress::SessionEnded => "not delivered: the session ended first".to_owned(),
-        DeliveryProgress::Lost => "lost on the way".to_owned(),
-        DeliveryProgress::Unknown => {
-            "not known, because packets came too fast to be recorded".to_owned()
-        }
-    }
 }
 
 #[cfg(test)]
@@ -320,7 +284,7 @@ mod tests {
         }
         let text: String =
             texts(&ledger, UtcOffset::UTC, |topic| topic.as_str() == "a/long/name").collect();
-        assert_eq!(text.matches("board1 refused it: quota exceeded (0x97)").count(), 1);
+        assert_eq!(text.matches("at board1: refused: quota exceeded (0x97)").count(), 1);
         assert!(!text.contains("has not acknowledged"), "the other one was taken: {text}");
     }
 

@@ -146,64 +146,28 @@ mod tests {
         }
     }
 
+    /// The words for these reasons are in `tests/golden/lessons.txt`.
     #[test]
-    fn a_lost_message_ends_with_its_reason() {
-        for (name, parts, expected) in [
-            (
-                "first-message",
-                2,
-                "garden \"wet\": not delivered by the broker. No client subscribes to garden.",
-            ),
-            (
-                "topics",
-                1,
-                "not sent to `carla`. The topic does not match that client's subscription to House/kitchen/temperature.",
-            ),
-            (
-                "lower-qos",
-                1,
-                "10 numbers (2 to 11) on careful: dropped by the broker. A broker does not queue QoS 0 messages, and `anna` is offline.",
-            ),
-            (
-                "who-remembers",
-                1,
-                "10 numbers (2 to 11) on count: lost for `clean`. The broker queues nothing for `clean`, which is offline and has a clean session.",
-            ),
-            (
-                "who-remembers",
-                2,
-                "30 numbers (33 to 62) on count: dropped by the broker. The queue of `persistent` is full.",
-            ),
-            (
-                "last-will",
-                3,
-                "`late` subscribes to pump/state and receives nothing. The broker has no retained message for this subscription.",
-            ),
-            ("same-id", 1, "Another client has connected with the same client id."),
-            (
-                "too-late",
-                1,
-                "bell \"rings\": dropped by the broker. It has expired in the queue of `phone`.",
-            ),
-            (
-                "passwords",
-                2,
-                "window \"open\": refused by the broker. The ACL does not allow this topic for the client.",
-            ),
-            (
-                "renamed",
-                2,
-                "temperature \"19\": not forwarded by the bridge. No rule matches it in this direction.",
-            ),
+    fn a_lost_message_ends_with_one_reason() {
+        for (name, parts, place, tone) in [
+            ("first-message", 2, "board", Tone::Ends),
+            ("topics", 1, "board", Tone::Ends),
+            ("lower-qos", 1, "board", Tone::Lost),
+            ("who-remembers", 1, "broker", Tone::Lost),
+            ("who-remembers", 2, "broker", Tone::Lost),
+            ("last-will", 3, "board", Tone::Ends),
+            ("same-id", 1, "board", Tone::Lost),
+            ("too-late", 1, "board", Tone::Lost),
+            ("passwords", 2, "board", Tone::Lost),
+            ("renamed", 2, "bridge", Tone::Ends),
         ] {
             let story = course(name).story(parts).expect("a run");
             let ends = story.scenes.iter().filter(|scene| {
                 matches!(scene.caption.tone, Tone::Lost | Tone::Ends) && !scene.is_packet()
             });
-            let ends: Vec<_> = ends
-                .map(|own| format!("{}{}. {}", own.subject(), own.predicate(), own.caption.why))
-                .collect();
-            assert!(matches!(&ends[..], [only] if only.contains(expected)), "{name}: {ends:?}");
+            let ends: Vec<_> =
+                ends.map(|scene| (scene.caption.place.id(), scene.caption.tone)).collect();
+            assert_eq!(ends, [(place, tone)], "{name}");
         }
     }
 

@@ -114,11 +114,22 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
     pub fn play(
         &mut self,
         steps: Vec<Step>,
+        on_step: impl FnMut(&Step, usize, Duration, Option<String>),
+    ) -> Result<(), S::Error> {
+        self.play_and_watch(steps, on_step, |_| {})
+    }
+
+    /// The same. `watch` gets each snapshot on which the script acts.
+    pub(crate) fn play_and_watch(
+        &mut self,
+        steps: Vec<Step>,
         mut on_step: impl FnMut(&Step, usize, Duration, Option<String>),
+        mut watch: impl FnMut(&Snapshot),
     ) -> Result<(), S::Error> {
         let mut script = Script::new(steps, self.commands_sent);
         let known_loop = self.snapshot.found_loop.clone();
         loop {
+            watch(&self.snapshot);
             let new_loop =
                 self.snapshot.found_loop.as_ref().filter(|new| Some(*new) != known_loop.as_ref());
             self.ended_by = new_loop.filter(|_| self.snapshot.system.fuse.is_none()).cloned();

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::conf::scenario::{Step, StepAction};
+use crate::conf::scenario::{Condition, Step, StepAction};
 use crate::program::ConnectionState;
 use crate::program::console::Work;
 use crate::system::command::{Command, to_command};
-use crate::world::condition::{holds, unmet_reason};
+use crate::world::condition::{holds, unmet_in_titles, unmet_reason};
 use crate::world::snapshot::{RunState, Snapshot};
 
 pub use crate::system::command::to_step_action;
@@ -152,21 +152,27 @@ impl Script {
 
     /// Why the condition of this step was not met in time; empty if the step has no condition.
     pub fn timeout_reason(&self, step: usize, snapshot: &Snapshot) -> String {
-        match &self.steps[step].action {
-            StepAction::WaitUntil { condition, within } => {
-                let why = unmet_reason(condition, snapshot).unwrap_or_default();
-                format!("the condition did not become true within {} s: {why}", within.as_secs())
-            }
-            _ => String::new(),
-        }
+        timeout(&self.steps[step], |condition| unmet_reason(condition, snapshot))
+            .unwrap_or_default()
     }
+}
+
+/// The same with the titles of the parts, for a window; none if the step has no condition.
+pub(crate) fn timeout_in_titles(step: &Step, snapshot: &Snapshot) -> Option<String> {
+    timeout(step, |condition| unmet_in_titles(condition, snapshot))
+}
+
+fn timeout(step: &Step, why: impl Fn(&Condition) -> Option<String>) -> Option<String> {
+    let StepAction::WaitUntil { condition, within } = &step.action else { return None };
+    let why = why(condition).unwrap_or_default();
+    Some(format!("the condition did not become true within {} s: {why}", within.as_secs()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::cable;
-    use crate::conf::scenario::{Condition, StepTarget};
+    use crate::conf::scenario::StepTarget;
     use crate::mqtt::{ClientId, Message, QoS, Topic};
     use crate::program::SensorName;
     use crate::system::{Action, BridgeName, CableName, DiskFault, HostName, NodeName};

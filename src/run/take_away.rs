@@ -19,6 +19,7 @@ use crate::system::{NodeName, Role, System};
 use crate::trace::Entry;
 use crate::trace::Event;
 use crate::trace::action_text::MarkEffect;
+use crate::trace::names;
 use crate::world::Snapshot;
 use crate::world::history::What;
 use std::collections::BTreeSet;
@@ -355,7 +356,9 @@ pub(crate) fn origins(story: &Story) -> Vec<String> {
             .into_iter()
             .map(|(origin, sensors)| format!("{} {origin}", list(sensors)))
             .collect();
-        (!parts.is_empty()).then(|| format!("{}: {}.", program.name, parts.join("; ")))
+        (!parts.is_empty()).then(|| {
+            format!("{}: {}.", names::part(&story.system, program.name.as_str()), parts.join("; "))
+        })
     });
     lines.collect()
 }

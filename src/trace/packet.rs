@@ -62,9 +62,16 @@ impl PacketEvent {
         self.decoded.packet.as_ref().ok()
     }
 
+    pub(crate) fn publish(&self) -> Option<&Publish> {
+        match self.packet()? {
+            Packet::Publish(publish) => Some(publish),
+            _ => None,
+        }
+    }
+
     /// The message, unless it has a topic that brokers and programs use only for themselves.
     pub fn message(&self) -> Option<&Publish> {
-        let Packet::Publish(publish) = self.packet()? else { return None };
+        let publish = self.publish()?;
         (!is_internal(self.topic()?)).then_some(publish)
     }
 

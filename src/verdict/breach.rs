@@ -105,7 +105,7 @@ pub(super) fn forgotten_session(ledger: &Ledger, forgotten: &Anomaly<usize>) -> 
 /// A message that a broker should not have sent, or not in this way.
 pub(super) fn wrong_delivery(ledger: &Ledger, wrong: &Anomaly<WrongDeliveryKind>) -> Breach {
     let sent = match &wrong.entry.event {
-        Event::Packet(event) => format!("{} sent {}", event.sender(), event.describe()),
+        Event::Packet(event) => format!("`{}` sent {}", event.sender(), event.describe()),
         event => event.describe(),
     };
     let to = session_name(ledger, &wrong.session);

@@ -134,7 +134,7 @@ impl Causes {
             self.add(Cause::OldName, session, || {
                 let broker = &session.broker;
                 format!(
-                    "at {broker}, {old} arrives as {new}, but its payload still contains the topic `{named}`"
+                    "at `{broker}`, {old} arrives as {new}, but its payload still contains the topic `{named}`"
                 )
             });
         }

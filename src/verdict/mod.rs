@@ -11,11 +11,13 @@
 //! certain before the gap.
 //!
 //! `tracker` follows connections and sessions, `protocol` reports broken rules, `clients` finds the mistakes of the
-//! user's own clients, and `ledger` knows what is owed. Each may use those before it.
+//! user's own clients, and `ledger` knows what is owed. Each may use those before it. `journey` is what the ledger
+//! tells of one message.
 
 mod breach;
 mod causes;
 mod clients;
+pub(crate) mod journey;
 pub mod ladder;
 pub mod ledger;
 pub mod protocol;

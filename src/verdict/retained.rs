@@ -41,7 +41,7 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
             }
             let [ours, theirs] = from_difference([ours, theirs]);
             let differ = format!(
-                "{} retains {}, but {} retains {}",
+                "`{}` retains {}, but `{}` retains {}",
                 bridge.local,
                 describe(&local, ours.as_ref()),
                 bridge.remote,
@@ -209,7 +209,7 @@ pub fn stale_retained(
                     allowed.last().map_or_else(String::new, |payload| payload_preview(payload));
                 let found = describe(topic, Some(&found).filter(|found| !found.is_empty()));
                 let description = format!(
-                    "{broker} retains {found}, although the last message that it acknowledged was {last}"
+                    "`{broker}` retains {found}, although the last message that it acknowledged was {last}"
                 );
                 let (kind, rule) = if is_durable {
                     (BreachKind::Conduct, " [MQTT-3.3.1-5]")

@@ -8,6 +8,7 @@ use super::truth::disagreement;
 use crate::broker::status::Role;
 use crate::conf::scenario::{Condition, Counts};
 use crate::program::SensorState;
+use crate::trace::names;
 
 /// Whether the condition holds.
 pub fn holds(condition: &Condition, snapshot: &Snapshot) -> bool {
@@ -17,6 +18,11 @@ pub fn holds(condition: &Condition, snapshot: &Snapshot) -> bool {
 /// Why the condition does not hold; `None` if it holds.
 pub fn unmet_reason(condition: &Condition, snapshot: &Snapshot) -> Option<String> {
     reason(condition, &Views::of(snapshot))
+}
+
+/// The same with the titles of the parts in place of their ids, for a window.
+pub(crate) fn unmet_in_titles(condition: &Condition, snapshot: &Snapshot) -> Option<String> {
+    reason(condition, &Views { has_titles: true, ..Views::of(snapshot) })
 }
 
 /// The same for many conditions, without searching the snapshot for each of them.
@@ -36,6 +42,7 @@ struct Views<'a> {
     bridges: BTreeMap<&'a str, &'a BridgeState>,
     disagreement: OnceCell<Option<String>>,
     unsettled: OnceCell<Option<String>>,
+    has_titles: bool,
 }
 
 impl<'a> Views<'a> {
@@ -48,7 +55,13 @@ impl<'a> Views<'a> {
             bridges: bridges.map(|bridge| (bridge.name.as_str(), &bridge.state)).collect(),
             disagreement: OnceCell::new(),
             unsettled: OnceCell::new(),
+            has_titles: false,
         }
+    }
+
+    /// What the reasons call a part.
+    fn name(&self, id: &str) -> String {
+        if self.has_titles { names::place(&self.snapshot.system, id) } else { id.to_owned() }
     }
 }
 
@@ -59,13 +72,13 @@ fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
             let found = sensors.find(|known| known.name == *sensor);
             let holds = found.map_or(shown == "unknown", |known| known.shows(shown));
             let is = found.map_or("unknown", SensorState::words);
-            (!holds).then(|| format!("{name} shows {} as {is}", sensor.title()))
+            (!holds).then(|| format!("{} shows {} as {is}", views.name(name), sensor.title()))
         }
         Condition::Online(program) => {
-            (!online(program, views)).then(|| format!("{program} is not connected"))
+            (!online(program, views)).then(|| format!("{} is not connected", views.name(program)))
         }
         Condition::Offline(program) => {
-            online(program, views).then(|| format!("{program} is connected"))
+            online(program, views).then(|| format!("{} is connected", views.name(program)))
         }
         Condition::Connected(bridge) => match bridge_state(bridge, views) {
             Some(BridgeState::Connected { .. }) => None,
@@ -81,6 +94,7 @@ fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
         }
         Condition::Standby(board) => {
             let host = views.hosts.get(board.as_str()).copied();
+            let board = views.name(board);
             match host.and_then(HostView::broker).and_then(|broker| broker.role) {
                 Some(Role::Standby { can_take_over: true }) => None,
                 Some(role) => Some(format!("{board} is not ready to take over: {role}")),
@@ -94,14 +108,16 @@ fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
         Condition::NotReceived { program, topic, payload } => {
             let is_missing = not_received(program, topic, payload.as_deref(), views).is_some();
             (!is_missing).then(|| {
-                let (program, topic, payload) = (program.clone(), topic.clone(), payload.clone());
+                let (program, topic, payload) =
+                    (views.name(program), topic.clone(), payload.clone());
                 Condition::Received { program, topic, payload }.to_string()
             })
         }
         Condition::Counted { program, counts } => miscounted(program, counts, views),
-        Condition::Agree => {
-            views.disagreement.get_or_init(|| disagreement(views.snapshot, true)).clone()
-        }
+        Condition::Agree => views
+            .disagreement
+            .get_or_init(|| disagreement(views.snapshot, true, |id| views.name(id)))
+            .clone(),
         Condition::Quiet => {
             views.unsettled.get_or_init(|| unsettled_reason(views.snapshot)).clone()
         }
@@ -121,7 +137,7 @@ fn bridge_state<'a>(name: &str, views: &Views<'a>) -> Option<&'a BridgeState> {
 }
 
 fn unpublished(name: &str, count: u64, views: &Views<'_>) -> Option<String> {
-    let program = program(name, views);
+    let (program, name) = (program(name, views), views.name(name));
     let acknowledged = program.and_then(|program| program.state.shown.number("acknowledged"));
     let acknowledged = acknowledged.unwrap_or_default();
     (acknowledged < count).then(|| {
@@ -135,7 +151,7 @@ fn not_received(
     payload: Option<&str>,
     views: &Views<'_>,
 ) -> Option<String> {
-    let program = program(name, views);
+    let (program, name) = (program(name, views), views.name(name));
     let mut received = program.iter().flat_map(|program| &program.state.shown.messages);
     let last = received.clone().next();
     let found = received.any(|message| {
@@ -150,7 +166,8 @@ fn not_received(
 }
 
 fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> {
-    let Some(shown) = program(name, views).map(|program| &program.state.shown) else {
+    let (program, name) = (program(name, views), views.name(name));
+    let Some(shown) = program.map(|program| &program.state.shown) else {
         return Some(format!("{name} has counted nothing yet"));
     };
     if !shown.subscribed {

@@ -18,7 +18,9 @@ const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
 /// nothing is under way, false acknowledgements, and lost sensor states.
 pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     // An unknown sensor is no breach: its board may not be part of the scenario.
-    let shows = is_at_rest(snapshot).then(|| disagreement(snapshot, false)).flatten();
+    let shows = is_at_rest(snapshot)
+        .then(|| disagreement(snapshot, false, |id| format!("`{id}`")))
+        .flatten();
     let shows = shows.map(|difference| {
         let description =
             format!("everything is connected and no message is in flight, but {difference}");
@@ -76,7 +78,7 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
                 let (name, title) = (&program.name, sensor.name.title());
                 if published.next_back() == Some(false) {
                     let description = format!(
-                        "{name} showed {title} as OK after its start, although it had published KO before, and {} \
+                        "`{name}` showed {title} as OK after its start, although it had published KO before, and `{}` \
                          had acknowledged that",
                         board.name,
                     );
@@ -99,7 +101,7 @@ pub fn false_claims<'a>(
         let arrived = ledger.anomalies().answered.get(name).copied().unwrap_or_default();
         if claimed > arrived {
             let description = format!(
-                "{name} counts {claimed} messages as acknowledged, but only {arrived} acknowledgements arrived"
+                "`{name}` counts {claimed} messages as acknowledged, but only {arrived} acknowledgements arrived"
             );
             breaches.push(Breach::without_entries(BreachKind::Claims, description));
         }

@@ -13,7 +13,7 @@ use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
-use crate::cable::CableCommand;
+use crate::cable::{CableCommand, Fault};
 use crate::folder::Folder;
 use crate::mqtt::Message;
 use crate::program::count::{COUNTER, TALLY};
@@ -227,6 +227,30 @@ fn program(
     ProgramView { name, setup, uses_own_broker: true, run, state }
 }
 
+/// The boards `east` and `west` have a sensor `door` and a sensor `gate`, each with its own topic and only `true` or `false`
+/// as its payload. Both have a bridge to `hub` with this rule, and `hub` shows all four sensors.
+pub(crate) fn doors(rule: &str) -> Folder {
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    let conf =
+        |port| format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n");
+    let mut scenario = "title = 'Doors'\n[[board]]\nname = 'hub'\nconf = 'hub.conf'\n".to_owned();
+    folder.files = [("hub.conf".to_owned(), conf(1883))].into();
+    for (board, port) in [("east", 1884), ("west", 1885)] {
+        let bridge = format!("connection {board}_up\naddress localhost:1883\n{rule}\n");
+        folder.files.insert(format!("{board}.conf"), conf(port) + &bridge);
+        scenario += &format!(
+            "[[board]]\nname = '{board}'\nconf = '{board}.conf'\n\
+             [[board.program]]\nname = '{board}_sensors'\nkind = 'sensors'\n\
+             sensors = [{{ name = 'door' }}, {{ name = 'gate' }}]\n\
+             topics = [{{ topic = '{board}/{{sensor}}', publish = true, payload = 'plain' }}]\n"
+        );
+    }
+    folder.files.insert("scenario.toml".to_owned(), scenario);
+    let all = folder.shown_sensors("hub").into_iter().map(|(sensor, _)| sensor).collect();
+    folder.show_sensors("hub", &all).expect("a display");
+    folder
+}
+
 /// A simulated world that comes to rest after each command.
 #[derive(Clone)]
 pub(crate) struct SimLab(pub World);
@@ -255,6 +279,18 @@ impl SimLab {
 
     pub(crate) fn click(&mut self, program: &str, sensor: u8) -> &mut Self {
         self.execute(Command::Toggle { program: NodeName::new(program), sensor: sensor.into() })
+    }
+
+    pub(crate) fn toggle(&mut self, program: &str, sensor: &str) -> &mut Self {
+        let sensor = serde_json::from_value(sensor.into()).expect("a name");
+        self.execute(Command::Toggle { program: NodeName::new(program), sensor })
+    }
+
+    /// Lets a cable drop the next PUBLISH.
+    pub(crate) fn drop_next(&mut self, cable: &str) -> &mut Self {
+        let selector = toml::from_str("packet = 'PUBLISH'").expect("a selector");
+        let command = CableCommand::Set(Fault::both(crate::cable::fault::Drop(selector)));
+        self.execute(Command::Cable { cable: CableName::new(cable), command })
     }
 
     pub(crate) fn cut(&mut self, cable: &str) -> &mut Self {

@@ -17,7 +17,7 @@ use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 
 /// How many changes a lane keeps.
 pub(crate) const MAX_CHANGES: usize = 500;
-/// A longer value or text is shortened.
+/// A longer value is shortened.
 const MAX_CHARS: usize = 200;
 /// Problems of one part that follow each other within this time are one change.
 const BURST: Duration = Duration::from_secs(1);
@@ -43,8 +43,15 @@ pub(crate) enum What {
     Disconnected,
     /// A command that breaks or repairs the part.
     Command(Arc<Entry>),
-    /// Something was lost or refused, in words.
-    Problem(Arc<str>),
+    /// Something was lost or refused.
+    Problem(Problem),
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Problem {
+    /// The name of a packet. Its entry may be large.
+    LostPacket(&'static str),
+    Reported(Arc<Entry>),
 }
 
 impl Change {
@@ -130,16 +137,14 @@ impl History {
             }
             Event::Program {
                 program,
-                event: event @ (ProgramEvent::Ignored { .. } | ProgramEvent::Odd { .. }),
+                event: ProgramEvent::Ignored { .. } | ProgramEvent::Odd { .. },
             } => {
-                self.add_problem(program.as_str(), entry, || event.to_string());
+                self.add_problem(program.as_str(), entry, Problem::Reported(Arc::clone(entry)));
             }
-            Event::Broker { board, event } if is_problem(event) => {
-                self.add_problem(board.as_str(), entry, || event.to_string());
+            Event::Broker { event, .. } if !is_problem(event) => {}
+            Event::Broker { board, .. } | Event::EngineDrops { board, .. } => {
+                self.add_problem(board.as_str(), entry, Problem::Reported(Arc::clone(entry)));
             }
-            Event::EngineDrops { board, client } => self.add_problem(board.as_str(), entry, || {
-                format!("drops messages for {client}: its queue is full")
-            }),
             _ => {}
         }
     }
@@ -148,7 +153,7 @@ impl History {
         let Connection { cable, number, dialer, .. } = &*packet.connection;
         match packet.packet() {
             Some(own) if !packet.outcome.arrived() && !own.kind().is_ping() => {
-                self.add_problem(cable.as_str(), entry, || format!("lost a {}", own.name()));
+                self.add_problem(cable.as_str(), entry, Problem::LostPacket(own.name()));
             }
             Some(Packet::Publish(publish)) => {
                 let is_own = !publish.dup
@@ -169,12 +174,12 @@ impl History {
         }
     }
 
-    fn add_problem(&mut self, part: &str, entry: &Entry, words: impl FnOnce() -> String) {
+    fn add_problem(&mut self, part: &str, entry: &Entry, problem: Problem) {
         let is_burst = self.part(part).back().is_some_and(|last| {
             matches!(last.what, What::Problem(_)) && entry.at < last.at + BURST
         });
         if !is_burst {
-            self.add(part, entry, What::Problem(shortened(&words(), MAX_CHARS).into()));
+            self.add(part, entry, What::Problem(problem));
         }
     }
 

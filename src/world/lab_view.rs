@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crossbeam_channel::Sender;
 
-use super::console::LineView;
+use super::console::Run;
 use super::history::History;
 use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
@@ -15,6 +15,7 @@ use crate::system::consent::Code;
 use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
+use crate::verdict::journey::Journeys;
 use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Breach, Client, Diagnosis};
 
@@ -26,6 +27,8 @@ pub struct LabView {
     /// The topics of the brokers that run.
     pub(crate) topics: BTreeMap<HostName, TopicTable>,
     pub(crate) history: History,
+    /// [`Snapshot::follower`](super::Snapshot::follower) completes them.
+    pub(crate) journeys: Journeys,
     /// The last bridge that was cut because of a loop, until it is mended.
     pub(crate) loop_cable: Option<CableName>,
     /// The first packet that a cable holds, for each connection and direction.
@@ -37,7 +40,7 @@ pub struct LabView {
     /// The usual mistakes that these clients have made; for a program, since its last start.
     pub(crate) mistakes: Arc<[Diagnosis]>,
     /// The last lines of the console, oldest first.
-    pub(crate) console: Vec<LineView>,
+    pub(crate) console: Vec<Arc<Run>>,
     /// None in simulated time.
     pub(crate) live: Option<LiveView>,
 }

@@ -13,6 +13,7 @@ pub(crate) mod console;
 pub(crate) mod crossing;
 #[cfg(test)]
 pub(crate) mod fixtures;
+pub(crate) mod follower;
 pub(crate) mod history;
 pub(crate) mod lab_view;
 #[cfg(feature = "live")]
@@ -28,7 +29,6 @@ pub(crate) mod truth;
 mod view;
 #[cfg(feature = "live")]
 pub mod watch;
-pub(crate) mod wills;
 
 pub(crate) use consistency::is_at_rest;
 pub use consistency::{check_programs, false_claims};

@@ -1,7 +1,7 @@
 //! Compares what programs show of a sensor with the state of that sensor at its own board. The verdict of the command
 //! line and the windows both use it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::snapshot::{ProgramView, RunState, Snapshot};
@@ -48,17 +48,21 @@ fn are_equal(one: &SensorState, other: &SensorState) -> bool {
     (one.state, &one.text) == (other.state, &other.text)
 }
 
-/// The name of a sensor, and its board if several boards have a sensor with this name.
+/// The name of a sensor at its own board, and that board if several boards have a sensor with this name.
 type SensorId<'a> = (&'a SensorName, Option<String>);
 
 /// All sensors that programs have or show, in the order of the system.
 fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState)> {
-    let mut owners: BTreeMap<&SensorName, usize> = BTreeMap::new();
-    for (_, program) in snapshot
-        .programs()
-        .filter(|(_, own)| own.setup.kind.name == "sensors" || own.setup.command().is_some())
-    {
-        program.setup.facts.buttons().for_each(|name| *owners.entry(name).or_default() += 1);
+    let (mut owners, mut named, mut by_key) =
+        (BTreeMap::<_, usize>::new(), BTreeSet::new(), BTreeMap::new());
+    for (host, program) in snapshot.programs() {
+        let is_counted = program.setup.kind.name == "sensors" || program.setup.command().is_some();
+        for name in program.setup.facts.buttons() {
+            let board = host.name.as_str().to_lowercase();
+            *owners.entry(name).or_default() += usize::from(is_counted);
+            by_key.extend(program.setup.key_of(name).map(|key| ((board.clone(), key), name)));
+            named.insert((board, name));
+        }
     }
     // The key `of` may have the name of a board, or its title.
     let titles = snapshot.hosts.iter().map(|host| (host.title.as_str(), host.name.as_str()));
@@ -66,11 +70,17 @@ fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState
     let mut all = Vec::new();
     for (host, program) in snapshot.programs() {
         for sensor in program.state.sensors() {
-            let board = (owners.get(&sensor.name) > Some(&1)).then(|| {
-                let of = sensor.of.as_deref().map(|of| titles.get(of).copied().unwrap_or(of));
-                of.unwrap_or(host.name.as_str()).to_lowercase()
-            });
-            all.push(((&sensor.name, board), program, sensor));
+            let of = sensor.of.as_deref().map(|of| titles.get(of).copied().unwrap_or(of));
+            let board = of.unwrap_or(host.name.as_str()).to_lowercase();
+            // A tile can have another name than its sensor. Then the key in the messages shows which one it is.
+            let key = program
+                .setup
+                .key_of(&sensor.name)
+                .filter(|_| !named.contains(&(board.clone(), &sensor.name)));
+            let name = key
+                .and_then(|key| by_key.get(&(board.clone(), key)).copied())
+                .unwrap_or(&sensor.name);
+            all.push(((name, (owners.get(name) > Some(&1)).then_some(board)), program, sensor));
         }
     }
     all
@@ -94,13 +104,17 @@ pub(crate) fn tiles(snapshot: &Snapshot) -> Vec<Tile<'_>> {
 }
 
 /// The first sensor that two programs show differently. With `all_known`, a sensor that a program does not know counts
-/// too.
-pub(super) fn disagreement(snapshot: &Snapshot, all_known: bool) -> Option<String> {
+/// too. `name_of` gives the name of a program in the sentence.
+pub(super) fn disagreement(
+    snapshot: &Snapshot,
+    all_known: bool,
+    name_of: impl Fn(&str) -> String,
+) -> Option<String> {
     let mut first = BTreeMap::new();
     for (id, program, sensor) in sensors(snapshot) {
-        let (title, name) = (sensor.name.title(), &program.name);
+        let (title, name) = (sensor.name.title(), program.name.as_str());
         if all_known && sensor.state.is_none() {
-            return Some(format!("{name} does not know {title}"));
+            return Some(format!("{} does not know {title}", name_of(name)));
         }
         // The lab knows the sensors of a command only from its messages.
         if sensor.state.is_none() && program.setup.command().is_some() {
@@ -108,9 +122,33 @@ pub(super) fn disagreement(snapshot: &Snapshot, all_known: bool) -> Option<Strin
         }
         let (other, expected) = *first.entry(id).or_insert((name, sensor));
         if !are_equal(sensor, expected) {
-            let (ours, theirs) = (sensor.words(), expected.words());
+            let (name, other, ours, theirs) =
+                (name_of(name), name_of(other), sensor.words(), expected.words());
             return Some(format!("{name} shows {title} as {ours}, {other} shows it as {theirs}"));
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::fixtures::{SimLab, doors};
+
+    #[test]
+    fn a_tile_finds_its_sensor_by_board_and_key() {
+        let mut lab = SimLab::of(&doors("topic # out 2"));
+        assert_eq!(disagreement(&lab.snapshot(), true, str::to_owned), None);
+        let snapshot = lab
+            .cut("east_up")
+            .toggle("east_sensors", "door")
+            .toggle("west_sensors", "gate")
+            .snapshot();
+        let all = tiles(&snapshot);
+        let wrong = all.iter().filter(|tile| tile.is_wrong());
+        let wrong: Vec<_> =
+            wrong.map(|tile| (tile.shown.name.to_string(), tile.owner.name.as_str())).collect();
+        assert_eq!((all.len(), wrong), (4, vec![("east door".to_owned(), "east_sensors")]));
+        assert!(disagreement(&snapshot, false, str::to_owned).is_some());
+    }
 }

@@ -327,7 +327,7 @@ fn a_remote_broker_is_used_and_never_stopped() {
     assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");
     world.execute_ok(Command::Judge);
     let (expected, notes) =
-        (", but board1 retains sensors/all = other", &world.snapshot().verdict.notes);
+        (", but `board1` retains sensors/all = other", &world.snapshot().verdict.notes);
     assert!(notes.iter().any(|note| note.contains(expected)), "{notes:?}");
     world.end();
     TcpStream::connect(remote.address()).expect("the remote broker still runs");

@@ -89,8 +89,10 @@ impl LiveTarget<'_> {
         &mut self,
         lines: &Receiver<String>,
         seen: &mut Arc<Snapshot>,
+        mut watch: impl FnMut(&Snapshot),
     ) -> anyhow::Result<Option<String>> {
         loop {
+            watch(seen);
             select! {
                 recv(lines) -> line => return Ok(line.ok()),
                 recv(self.live.snapshots) -> snapshot => {

@@ -2,6 +2,7 @@
 //!
 //! It owns the run and its output files. It may use `process`, and no command.
 
+mod console_output;
 pub(super) mod live_target;
 pub(super) mod real_system;
 pub(super) mod report_args;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 
+use super::console_output::ConsoleOutput;
 use crate::cli::process::output::errln;
 use crate::conf::scenario::{BreachKind, Expectation, Step};
 use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
@@ -23,6 +24,7 @@ pub(in crate::cli) struct ScriptRun<'a, T: ScriptTarget> {
     started_at: Duration,
     /// Shows the present step. If there is none, steps are not printed to standard error either.
     spinner: Option<ProgressBar>,
+    console: ConsoleOutput,
 }
 
 impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
@@ -32,7 +34,13 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         spinner: Option<ProgressBar>,
     ) -> Result<Self, T::Error> {
         let started_at = target.now();
-        Ok(Self { player: ScriptPlayer::new(target)?, steps: Vec::new(), started_at, spinner })
+        Ok(Self {
+            player: ScriptPlayer::new(target)?,
+            steps: Vec::new(),
+            started_at,
+            spinner,
+            console: ConsoleOutput::default(),
+        })
     }
 
     /// Seconds since the start of the run, in the world's time.
@@ -50,7 +58,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             }
         };
         show_next(0);
-        self.player.play(steps, |step, index, now, failed| {
+        let on_step = |step: &Step, index: usize, now: Duration, failed: Option<String>| {
             let (what, at_seconds) =
                 (step.action.to_string(), now.saturating_sub(started_at).as_secs_f64());
             if let Some(spinner) = &spinner {
@@ -68,11 +76,21 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             }
             show_next(index + 1);
             played.push(StepReport { number: index + 1, what, at_seconds, failed });
-        })?;
+        };
+        let watch = |snapshot: &Snapshot| {
+            print_console(&mut self.console, spinner.as_ref(), snapshot, false)
+        };
+        self.player.play_and_watch(steps, on_step, watch)?;
         if let (Some(found), Some(spinner)) = (&self.player.ended_by, &self.spinner) {
             spinner.suspend(|| errln!("           ENDED: the script stops here, because {found}"));
         }
         Ok(())
+    }
+
+    /// The player, and a function that prints the news of the console in a snapshot.
+    pub(in crate::cli) fn watched(&mut self) -> (&mut ScriptPlayer<'a, T>, impl FnMut(&Snapshot)) {
+        let Self { player, console, spinner, .. } = self;
+        (player, |snapshot: &Snapshot| print_console(console, spinner.as_ref(), snapshot, false))
     }
 
     /// Makes the report on a run of this system, with its expectations.
@@ -92,6 +110,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             spinner.set_prefix("wait for the last messages");
         }
         let outcome = self.player.conclude(expectations, settle)?;
+        print_console(&mut self.console, self.spinner.as_ref(), &outcome.snapshot, true);
         if let Some(spinner) = &self.spinner {
             spinner.finish_and_clear();
         }
@@ -124,6 +143,19 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             verdict,
             detail: None,
         })
+    }
+}
+
+/// Prints the news of the console among the steps.
+fn print_console(
+    console: &mut ConsoleOutput,
+    spinner: Option<&ProgressBar>,
+    snapshot: &Snapshot,
+    is_last: bool,
+) {
+    let Some(spinner) = spinner else { return };
+    for line in console.news(snapshot, is_last) {
+        spinner.suspend(|| errln!("           {line}"));
     }
 }
 

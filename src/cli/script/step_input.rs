@@ -80,8 +80,8 @@ impl StepInput {
             errln!("Write one step per line; `help` lists them, `quit` ends the run.");
         }
         while let Some(line) = {
-            let player = &mut script_run.player;
-            player.target.line(&self.lines, &mut player.snapshot)?
+            let (player, watch) = script_run.watched();
+            player.target.line(&self.lines, &mut player.snapshot, watch)?
         } {
             match line.trim() {
                 "" => {}

@@ -157,6 +157,36 @@ impl StepAction {
         console::typed_line(name)
     }
 
+    /// The name of the part or the board on which it acts.
+    pub(crate) fn subject_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Stop(target)
+            | Self::Start(target)
+            | Self::Restart(target)
+            | Self::Kill(target)
+            | Self::Freeze(target)
+            | Self::Thaw(target) => {
+                let (StepTarget::Program(name)
+                | StepTarget::Broker(name)
+                | StepTarget::Bridge(name)
+                | StepTarget::Balancer(name)) = target;
+                Some(name)
+            }
+            Self::Toggle { program: name, .. }
+            | Self::Set { program: name, .. }
+            | Self::Publish { program: name, .. }
+            | Self::Message { program: name, .. }
+            | Self::Cable { cable: name, .. }
+            | Self::PowerOff(name)
+            | Self::PowerOn(name)
+            | Self::DiskFull(name)
+            | Self::DiskOk(name)
+            | Self::DiskSlow { board: name, .. }
+            | Self::EndSession { board: name, .. } => Some(name),
+            Self::Wait(_) | Self::WaitUntil { .. } => None,
+        }
+    }
+
     /// The cable on which it acts, if that is one of the scenario.
     pub(crate) fn cable(&self) -> Option<&str> {
         let Self::Cable { cable, .. } = self else { return None };

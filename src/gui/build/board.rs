@@ -99,7 +99,7 @@ impl BoardForm {
             let name = program::name(keys);
             for (key, value) in program::show(ui, keys) {
                 result = files
-                    .change(&format!("Changed {name}"), outbox, |folder| {
+                    .change(&format!("Changed {}", names::in_words(name)), outbox, |folder| {
                         program::check(key, &value)?;
                         folder.set_program_key(name, key, value)
                     })

@@ -6,7 +6,8 @@ use egui::{Label, RichText, Ui};
 use crate::experiment::Failure;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{dialog, names, theme};
+use crate::gui::widgets::part_text;
+use crate::gui::widgets::{dialog, theme};
 use crate::system::command::to_command;
 use crate::system::run_control::{FailureOutcome, RunControl, RunStatus};
 use crate::system::{Command, System};
@@ -59,7 +60,8 @@ fn show_outcome(
         ui.add(Label::new(RichText::new(text).color(colour)).wrap());
     };
     let same = failures.iter().find(|own| to_command(&own.steps()[0]) == outcome.command);
-    let failure = same.map_or_else(|| outcome.failure.clone(), |own| names::failure(system, own));
+    let failure =
+        same.map_or_else(|| outcome.failure.clone(), |own| part_text::failure(system, own));
     let outcome = &FailureOutcome { failure, ..outcome.clone() };
     let row = ui.horizontal_top(|ui| {
         let hint = "Cause this failure in your run, until you repair it. The run after this moment is discarded.";

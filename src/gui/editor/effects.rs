@@ -4,6 +4,7 @@
 use egui::{Grid, Label, RichText, TextStyle, Ui};
 
 use super::reading::Loss;
+use crate::gui::widgets::part_text;
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, dialog, findings, names, theme};
 use crate::lint::{Finding, Route};
@@ -91,8 +92,10 @@ pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
     for Loss { row, advice, on_mosquitto } in losses {
         let rules = row.rules.as_ref().map(|rules| format!(" ({rules})")).unwrap_or_default();
         let outcome = row.outcome.map_or("it forwards nothing".to_owned(), |own| own.to_string());
-        let text =
-            RichText::new(format!("{}{rules}: {outcome}", names::failure(system, &row.failure)));
+        let text = RichText::new(format!(
+            "{}{rules}: {outcome}",
+            part_text::failure(system, &row.failure)
+        ));
         let text = match (row.outcome, on_mosquitto) {
             (Some(outcome), _) if outcome.is_loss() => text.color(palette.bad),
             (Some(_), None) => text.color(palette.good),

@@ -17,9 +17,8 @@ use crate::conf::scenario::{Step, StepAction};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
-use crate::run::script::{Script, ScriptAction};
+use crate::run::script::{Script, ScriptAction, timeout_in_titles};
 use crate::system::Command;
 use crate::system::command::to_command;
 use crate::system::run_control::{RunControl, Speed};
@@ -97,12 +96,11 @@ impl Demos {
     /// The sentence of the demo, with its buttons. `verdict` is the text in the header.
     pub(super) fn notice(&self, snapshot: &Snapshot, verdict: &str) -> Option<Notice> {
         let demo = self.demo.as_ref()?;
-        let sentence = names::in_text(&snapshot.system, &demo.sentence);
+        let sentence = demo.sentence.clone();
         let notice = match &demo.problem {
             Some(problem) => {
                 let text = format!(
-                    "{}. If you have changed the files, click \"Reset\" and play it again.",
-                    names::in_text(&snapshot.system, problem)
+                    "{problem}. If you have changed the files, click \"Reset\" and play it again."
                 );
                 Notice::new(Level::Bad, text).titled("The demo stops here:")
             }
@@ -158,10 +156,7 @@ impl Demos {
         let told = steps.iter().take(done + 1).rposition(|step| step.say.is_some())?;
         let title =
             if done == all { "The demo is over.".to_owned() } else { progress(steps, told) };
-        Some(
-            Notice::new(Level::Normal, names::in_text(&snapshot.system, steps[told].say.as_ref()?))
-                .titled(title),
-        )
+        Some(Notice::new(Level::Normal, steps[told].say.clone()?).titled(title))
     }
 }
 
@@ -273,7 +268,7 @@ impl Demo {
                     return;
                 }
                 ScriptAction::TimedOut(step) => {
-                    self.problem = Some(self.script.timeout_reason(step, snapshot));
+                    self.problem = timeout_in_titles(&self.script.steps()[step], snapshot);
                 }
                 ScriptAction::Wait { until: None } => return,
                 ScriptAction::Done => {

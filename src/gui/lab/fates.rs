@@ -13,6 +13,7 @@ use crate::gui::widgets::{scene_text, text};
 use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::{CableName, NodeName};
+use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::truth::Tile;
 
@@ -61,8 +62,12 @@ impl Fates {
         } else if subjects[0] == self.subjects[0] && now < self.read.1 + READ_EVERY {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(READ_EVERY));
         }
-        self.known =
-            subjects.iter().flatten().filter_map(|subject| Fate::of(snapshot, subject)).collect();
+        let (follower, tiles) = (snapshot.follower(), crate::world::truth::tiles(snapshot));
+        self.known = subjects
+            .iter()
+            .flatten()
+            .filter_map(|subject| Fate::of(&follower, &tiles, subject))
+            .collect();
         // One cause needs one callout.
         self.known.dedup_by(|one, other| one.caption == other.caption);
         self.closed.retain(|began| self.known.iter().any(|fate| fate.began == *began));
@@ -92,7 +97,7 @@ impl Lab {
             else {
                 continue;
             };
-            let mut callout = callout(snapshot, fate);
+            let mut callout = callout(fate);
             let waited = clock.now().saturating_sub(fate.since).as_secs();
             if fate.caption.tone == Tone::Waits && waited > 0 {
                 callout.title += &format!(", for {}", text::duration(waited));
@@ -117,7 +122,7 @@ impl Lab {
         else {
             return;
         };
-        let Callout { place, title, text, .. } = callout(snapshot, fate);
+        let Callout { place, title, text, .. } = callout(fate);
         self.line.explain(ui, format!("{title}."), text);
         let node = NodeName::new(&place);
         self.select(if snapshot.node(&node).is_some() {
@@ -151,20 +156,19 @@ fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
     Some(Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text.to_owned()))
 }
 
-fn callout(snapshot: &Snapshot, fate: &Fate) -> Callout {
-    let (system, caption) = (&snapshot.system, &fate.caption);
-    let title = scene_text::title(system, &fate.subject, &caption.words);
-    let mut callout =
-        Callout::new(caption.place.id(), caption.tone, title, scene_text::why(system, caption));
+fn callout(fate: &Fate) -> Callout {
+    let caption = &fate.caption;
+    let title = scene_text::title(&fate.subject, &caption.words);
+    let mut callout = Callout::new(caption.place.id(), caption.tone, title, caption.why.clone());
     callout.close = Some(Request::Close(fate.began));
-    match &fate.stalled {
-        Some(cable) => {
+    match &fate.state {
+        Some(HopState::Stalled(cable)) => {
             let hint = "End the connection once, so that a new one begins";
             callout.with(
                 Button::new("Reconnect").icon(Icon::RefreshCw).hint(hint),
                 Request::Reconnect(cable.clone()),
             )
         }
-        None => callout,
+        _ => callout,
     }
 }

@@ -1,38 +1,36 @@
-//! Finds a message that is missing or came twice although no promise was broken. It reads only the trace.
+//! Finds a message that is missing or came twice although no promise was broken.
 
-use crate::broker::Event as BrokerEvent;
-use crate::broker::event::DropReason;
 use crate::mqtt::QoS;
-use crate::mqtt::packet::Publish;
-use crate::program::Event as ProgramEvent;
-use crate::program::count::CountMessage;
-use crate::trace::{EntryLog, Event, PacketEvent};
+use crate::verdict::journey::{Beginning, Hop, HopState, Journey};
+use crate::world::Snapshot;
 
-/// The number of the entry with the last packet of the newest such message; none if the log does not have it any more.
-pub(super) fn last_packet(log: &EntryLog, has_repeats: bool) -> Option<u64> {
-    let publish_before = |end: u64, fits: &dyn Fn(&PacketEvent, &Publish) -> bool| {
-        let mut earlier = log.iter().rev().filter(|entry| entry.number < end);
-        let found = earlier.find(|entry| {
-            matches!(&entry.event, Event::Packet(event) if event.message().is_some_and(|publish| fits(event, publish)))
-        });
-        found.map(|entry| entry.number)
+/// So many of the newest messages are searched.
+const MAX_JOURNEYS: usize = 5_000;
+
+/// The number of the entry with the last PUBLISH of the newest such message; none if the trace does not have it any more.
+pub(super) fn last_packet(snapshot: &Snapshot) -> Option<u64> {
+    let (follower, first) = (snapshot.follower(), snapshot.entries.first_number());
+    let newest =
+        snapshot.lab.journeys.since(first).rev().filter(Beginning::is_message).take(MAX_JOURNEYS);
+    newest.filter_map(|own| follower.journey(own.key)).find_map(|journey| {
+        let lost = journey.stops().find(|hop| hop.state.is_loss());
+        let hop = lost.or_else(|| journey.hops.iter().rfind(|hop| is_repeated(&journey, hop)))?;
+        hop.publishes()
+            .next_back()
+            .map(|(entry, _)| entry.number)
+            .or(journey.visit_of(hop).map(|visit| visit.entry))
+    })
+}
+
+/// Whether the receiver of a hop has got the message twice. With QoS 2, it recognizes a repeated PUBLISH.
+fn is_repeated(journey: &Journey, hop: &Hop) -> bool {
+    let same = journey
+        .hops
+        .iter()
+        .filter(|own| own.to == hop.to && own.state == HopState::Delivered && !own.is_retained);
+    let arrivals = |own: &Hop| match own.qos {
+        QoS::ExactlyOnce => 1,
+        _ => own.publishes().filter(|(_, packet)| packet.outcome.arrived()).count(),
     };
-    let found = log.iter().rev().find_map(|entry| match &entry.event {
-        Event::Packet(event) => (event.message()?.qos == QoS::AtMostOnce
-            && !event.outcome.arrived())
-        .then_some(entry.number),
-        Event::Broker {
-            event: BrokerEvent::Dropped { reason: DropReason::Away, topic, .. },
-            ..
-        } => publish_before(entry.number, &|event, _| event.topic() == Some(topic))
-            .or(Some(entry.number)),
-        Event::Program { event: ProgramEvent::Odd { odd, .. }, .. } => {
-            let is_it = |count: CountMessage| count.n == odd.numbers.0 && count.run == odd.run;
-            publish_before(entry.number, &|_, publish| {
-                CountMessage::parse(&publish.payload).is_ok_and(is_it)
-            })
-        }
-        _ => None,
-    });
-    found.or_else(|| publish_before(u64::MAX, &|_, publish| has_repeats && publish.dup))
+    same.map(arrivals).sum::<usize>() > 1
 }

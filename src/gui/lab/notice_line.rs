@@ -122,7 +122,7 @@ impl Line {
     }
 
     /// The first of these errors or notes that the user has not dismissed.
-    fn error(&self, snapshot: &Snapshot, all: &[(Kind, String)]) -> Option<Notice> {
+    fn error(&self, all: &[(Kind, String)]) -> Option<Notice> {
         let mut left = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
         let ((kind, text), more) = (left.next()?, left.count());
         let level = match kind {
@@ -130,7 +130,7 @@ impl Line {
             Kind::Error | Kind::NotPossible | Kind::Failed(_) => Level::Bad,
         };
         let more = if more > 0 { format!(" (and {more} more)") } else { String::new() };
-        let notice = Notice::new(level, names::in_text(&snapshot.system, text));
+        let notice = Notice::new(level, text.clone());
         let notice = notice.titled(format!("{}{more}:", kind.title()));
         Some(notice.closable(format!("Dismiss {}", kind.title()), Action::Dismiss(text.clone())))
     }
@@ -214,13 +214,12 @@ impl Lab {
         // If an error goes away and comes again, it is shown again.
         self.line.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
         if self.is_teaching() {
-            return self.line.error(snapshot, &all);
+            return self.line.error(&all);
         }
         let (ports, errors): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
         if let Some(message) = self.rules.take_message() {
-            let text = names::in_text(&snapshot.system, &message.text);
-            self.line.confirm_change(ui, text, message.can_undo);
+            self.line.confirm_change(ui, message.text, message.can_undo);
         }
         let (restored, command) =
             (self.restored(snapshot, &ports), self.line.command(ui, snapshot));
@@ -233,7 +232,7 @@ impl Lab {
         let drawing = self.map.new_bridge.is_open().then(|| {
             Notice::new(Level::Normal, "Click the board to which the new bridge should connect.")
         });
-        let urgent = (self.line.error(snapshot, &errors).or(drawing))
+        let urgent = (self.line.error(&errors).or(drawing))
             .or_else(|| self.line.confirmation(ui))
             .or_else(|| self.line.mistake(snapshot))
             .or_else(|| self.unplaced(false))
@@ -243,18 +242,15 @@ impl Lab {
         if urgent.is_some() {
             return urgent;
         }
-        let mut notice =
-            restored.or_else(|| self.line.error(snapshot, &ports)).unwrap_or_else(|| {
-                self.demos.script_notice(snapshot).unwrap_or_else(|| {
-                    // In slow motion, the commands are those of the map.
-                    let command =
-                        command.filter(|_| !self.map.has_slow_motion()).unwrap_or_default();
-                    let hint = self.hints.notice(snapshot).map(|hint| hint.titled(&command));
-                    let last_hop =
-                        Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
-                    hint.or(self.unplaced(true)).unwrap_or(last_hop.titled(command))
-                })
-            });
+        let mut notice = restored.or_else(|| self.line.error(&ports)).unwrap_or_else(|| {
+            self.demos.script_notice(snapshot).unwrap_or_else(|| {
+                // In slow motion, the commands are those of the map.
+                let command = command.filter(|_| !self.map.has_slow_motion()).unwrap_or_default();
+                let hint = self.hints.notice(snapshot).map(|hint| hint.titled(&command));
+                let last_hop = Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
+                hint.or(self.unplaced(true)).unwrap_or(last_hop.titled(command))
+            })
+        });
         if self.next_step(true).is_some() {
             notice.buttons.insert(
                 0,
@@ -394,7 +390,7 @@ fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
     }
     let is_listed = |text: &String| {
         all.iter().any(|(_, reason)| text.contains(reason.as_str()))
-            || snapshot.lab.console.last().is_some_and(|own| own.run.has_error(text))
+            || snapshot.lab.console.last().is_some_and(|own| own.has_error(text))
     };
     if let Some(text) = snapshot.last_error.as_ref().filter(|text| !is_listed(text)) {
         all.insert(0, (Kind::Error, text.clone()));

@@ -258,13 +258,11 @@ impl Lab {
                 self.line.explain(
                     ui,
                     "Cause:",
-                    format!("{}.", names::in_text(&snapshot.system, &description)),
+                    format!("{}.", names::unquoted(&snapshot.system, &description)),
                 );
                 entry.filter(|number| snapshot.entries.get(*number).is_some())
             }
-            Cause::Missing => {
-                missing::last_packet(&snapshot.entries, snapshot.verdict.counts.repeats > 0)
-            }
+            Cause::Missing => missing::last_packet(snapshot),
             Cause::Timeline => {
                 let counts = &snapshot.verdict.counts;
                 let published = counts.published.saturating_sub(snapshot.lab.history.fences);

@@ -27,7 +27,7 @@ use super::widgets::comparison::Comparison;
 use super::widgets::outbox::Outbox;
 use super::widgets::scene_text;
 use super::widgets::tokens::{bold_family, space};
-use super::widgets::{controls, dialog, names, theme};
+use super::widgets::{controls, dialog, theme};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::folder::Folder;
 use crate::run::course::Course;
@@ -155,7 +155,7 @@ impl LessonPage {
                     self.page.playback.as_ref().and_then(Playback::scene),
                     page.checked_sub(1).map(|at| course.lesson.parts.get(at)),
                 ) {
-                    (Some((scene, _)), part) => show_scene(ui, part.flatten(), scene, lab.snapshot),
+                    (Some((scene, _)), part) => show_scene(ui, part.flatten(), scene),
                     (None, None) => {
                         ui.heading(&course.lesson.title);
                         show_text(ui, &course.lesson.introduction);
@@ -322,9 +322,7 @@ impl LessonPage {
             _ if tries.is_shown => {
                 Some((task::right_sentence(snapshot, &task.answer), palette.accent))
             }
-            (.., Some(why)) if is_goal => {
-                Some((format!("Not yet: {}.", names::in_text(&snapshot.system, why)), palette.bad))
-            }
+            (.., Some(why)) if is_goal => Some((format!("Not yet: {why}."), palette.bad)),
             _ if is_goal => {
                 let more =
                     if self.page.run.is_none() { " That was in an earlier try." } else { "" };
@@ -482,7 +480,7 @@ impl LessonPage {
 }
 
 /// Says what the map shows now, below the question.
-fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene, snapshot: &Snapshot) {
+fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene) {
     if let Some(part) = part {
         if ui.available_height() > ROOM_FOR_TITLE {
             ui.heading(&part.title);
@@ -491,6 +489,6 @@ fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene, snapshot: &Snapsh
     }
     theme::strip(theme::palette(ui).accent_fill).show(ui, |ui| {
         ui.set_min_width(ui.available_width());
-        ui.add(Label::new(scene_text::sentence(&snapshot.system, scene)).wrap());
+        ui.add(Label::new(scene_text::sentence(scene)).wrap());
     });
 }

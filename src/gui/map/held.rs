@@ -19,7 +19,7 @@ use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::theme::packet_colour;
 use crate::mqtt::{Packet, PacketKind, QoS};
-use crate::run::story::{Tone, has_persistent_session, payload_text};
+use crate::run::story::{Tone, payload_text};
 use crate::system::{CableName, Command};
 use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
@@ -173,7 +173,7 @@ fn if_dropped(snapshot: &Snapshot, packet: &PacketEvent) -> &'static str {
         Some(Packet::Publish(publish)) if publish.qos == QoS::AtMostOnce => {
             "If you drop it, it is lost."
         }
-        _ if !has_persistent_session(snapshot, packet.connection.cable.as_str()) => {
+        _ if !snapshot.follower().has_persistent_session(packet.connection.cable.as_str()) => {
             "If you drop it, it is not sent again: the session is clean."
         }
         Some(Packet::Publish(_)) => "If you drop it, it is sent again only on a new connection.",

@@ -43,7 +43,6 @@ use self::layout::{Conditions, Layout, Places};
 use self::new_bridge::NewBridge;
 pub(crate) use self::picture::Picture;
 use self::traffic::Traffic;
-pub(crate) use self::traffic::way;
 use super::widgets::clock::Clock;
 use super::widgets::outbox::Outbox;
 use super::widgets::rule_switch::Switch;
@@ -453,7 +452,7 @@ impl Map {
     }
 
     /// Lights up the hops of a message.
-    pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[&PacketEvent]) {
+    pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[PacketEvent]) {
         self.traffic.show_hops(ui, snapshot, hops);
     }
 }

@@ -24,7 +24,7 @@ impl Canvas<'_> {
         (cards, places): (&Cards, &Places),
         routes: &Routes,
     ) {
-        let (caption, system) = (&scene.caption, &self.snapshot.system);
+        let caption = &scene.caption;
         let (_, colour) = scene_text::tint(self.palette, caption.tone);
         if let Place::Way(cable, direction, _) = &caption.place
             && let Some(route) = routes.get(cable)
@@ -36,12 +36,12 @@ impl Canvas<'_> {
                 self.packet(at, DOT, colour, caption.tone == Tone::Lost);
             }
         }
-        let mut title = scene_text::title(system, &scene.subject(), &scene.predicate());
-        if let (Tone::Delivered, Some([_, to])) = (caption.tone, scene_text::ends(system, scene)) {
+        let mut title = scene_text::title(&scene.subject(), &scene.predicate());
+        if let (Tone::Delivered, Some([_, to])) = (caption.tone, scene.ends()) {
             title = format!("Delivered to {to}: {title}");
         }
         let mut callout =
-            Callout::new(caption.place.id(), caption.tone, title, scene_text::why(system, caption));
+            Callout::new(caption.place.id(), caption.tone, title, caption.why.clone());
         if !self.callout(&callout, cards, places) {
             // The page of the lesson has all of the text.
             callout.text.clear();

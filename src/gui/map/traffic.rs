@@ -17,22 +17,20 @@ use crate::cable::Direction;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::theme::packet_colour;
 use crate::gui::widgets::{names, restore_text};
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{Packet, PacketKind, Topic};
+use crate::mqtt::{PacketKind, Topic};
 use crate::program;
 use crate::program::count::CountMessage;
-use crate::program::fence::{is_fence, is_internal};
+use crate::program::fence::is_internal;
 use crate::program::sensor::Kept;
 use crate::program::{Origin, SensorName, SensorState};
 use crate::run::story::Tone;
 use crate::run::story::payload_text;
 use crate::system::{Action, CableName, NodeName, System};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
+use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
-use crate::world::snapshot::ProgramView;
-use crate::world::wills::Wills;
+use crate::world::follower::Follower;
 use lucide_icons::Icon;
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// How long a packet moves, in seconds.
@@ -70,9 +68,6 @@ pub(crate) struct Traffic {
     received: BTreeMap<CableName, Received>,
     /// How many messages each cable has lost.
     lost: BTreeMap<CableName, u64>,
-    /// When clients published each message last, and when each one connected.
-    published: BTreeMap<(Topic, Bytes), Duration>,
-    connected: BTreeMap<CableName, Duration>,
     /// The last hop of a message, in words.
     pub last_hop: String,
     /// When a message that is shown again arrives, in egui's time. Before that, the map does not say who got it.
@@ -96,9 +91,31 @@ pub(crate) struct Received {
     topic: Topic,
     payload: Bytes,
     how: &'static str,
+    /// The packets by which it came.
+    way: Vec<PacketEvent>,
 }
 
 impl Received {
+    /// `entry` has the PUBLISH.
+    fn of(follower: &Follower<'_>, entry: &Entry) -> Option<Self> {
+        let journey = follower.journey_with(entry)?;
+        let hop = journey.hop_with(entry.number)?;
+        let was_queued = journey.way_to(hop).iter().any(|hop| hop.delay == Some(HopState::Queued));
+        let how = match (hop.is_retained, journey.is_will()) {
+            (true, true) => "retained will message",
+            (false, true) => "will message",
+            (true, false) => "retained",
+            (false, false) if was_queued => "queued",
+            (false, false) => "live",
+        };
+        Some(Self {
+            topic: hop.topic.clone(),
+            payload: journey.payload.clone(),
+            how,
+            way: journey.packets_to(hop),
+        })
+    }
+
     /// "garden/door open, live", and the same in fewer words.
     pub(super) fn texts(&self) -> [String; 3] {
         let message = message_text(&self.topic, &self.payload);
@@ -157,13 +174,15 @@ impl Traffic {
         (self.seen, self.now) = (Some(last), now);
         let is_new = before.is_some();
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
-        let (mut last_hop, wills) = (None, LazyCell::new(|| Wills::of(snapshot)));
+        let (mut last_hop, mut received) = (None, BTreeMap::new());
         for entry in snapshot.entries.since(since + 1) {
             match &entry.event {
                 Event::Packet(event) => {
-                    let is_will = event.message().is_some() && wills.has_entry(entry);
-                    if self.note(snapshot, (entry.at, is_will), event) {
-                        last_hop = Some((event, is_will));
+                    if event.message().is_some() && event.outcome.arrived() {
+                        last_hop = Some((entry, event));
+                        received.extend(news_for(snapshot, event).map(|program| (program, entry)));
+                    } else if event.message().is_some() {
+                        *self.lost.entry(event.connection.cable.clone()).or_default() += 1;
                     }
                     // What happened before the window opened is over.
                     if is_new && !slow.contains(&event.connection.cable) {
@@ -172,6 +191,7 @@ impl Traffic {
                 }
                 Event::Node { node, action: Action::Start | Action::Restart } => {
                     self.received.remove(&CableName::new(node.as_str()));
+                    received.remove(node);
                 }
                 Event::Program { program, event: program::Event::Sensor { sensor, .. } } => {
                     self.earlier.remove(&(program.clone(), sensor.clone()));
@@ -179,8 +199,15 @@ impl Traffic {
                 _ => {}
             }
         }
-        if let Some((event, is_will)) = last_hop {
-            self.last_hop = hop_text(snapshot, event) + if is_will { ", will message" } else { "" };
+        if let Some((entry, event)) = last_hop {
+            let will = if snapshot.lab.journeys.is_will(entry) { ", will message" } else { "" };
+            self.last_hop = hop_text(snapshot, event) + will;
+        }
+        if !received.is_empty() {
+            let follower = snapshot.follower();
+            self.received.extend(received.into_iter().filter_map(|(program, entry)| {
+                Some((CableName::new(program.as_str()), Received::of(&follower, entry)?))
+            }));
         }
     }
 
@@ -203,57 +230,6 @@ impl Traffic {
     /// How many messages a cable has lost.
     pub(crate) fn lost(&self, cable: &CableName) -> u64 {
         self.lost.get(cable).copied().unwrap_or_default()
-    }
-
-    /// Returns whether a message has arrived.
-    fn note(
-        &mut self,
-        snapshot: &Snapshot,
-        (at, is_will): (Duration, bool),
-        event: &PacketEvent,
-    ) -> bool {
-        let cable = &event.connection.cable;
-        let publish = match event.packet() {
-            Some(Packet::Connect(_)) => {
-                self.connected.insert(cable.clone(), at);
-                return false;
-            }
-            _ => event.message(),
-        };
-        let topic = event.topic().filter(|topic| !is_fence(topic.as_str()));
-        let Some((publish, topic)) = publish.zip(topic) else { return false };
-        if !event.outcome.arrived() {
-            *self.lost.entry(cable.clone()).or_default() += 1;
-            return false;
-        }
-        let Publish { payload, retain, .. } = publish;
-        let message = (topic.clone(), payload.clone());
-        if event.direction == Direction::Out {
-            if self.published.len() > 2_000 {
-                self.published.clear();
-            }
-            self.published.insert(message.clone(), at);
-        } else {
-            let connected = self.connected.get(cable);
-            let is_older =
-                self.published.get(&message).zip(connected).is_some_and(|(sent, at)| sent < at);
-            let how = match (retain, is_older) {
-                (true, _) if is_will => "retained will message",
-                _ if is_will => "will message",
-                (true, _) => "retained",
-                (false, true) => "queued",
-                (false, false) => "live",
-            };
-            // A board reads its own retained messages, too; that is no news.
-            let is_own = |(_, program): (_, &ProgramView)| {
-                program.setup.facts.publishes.iter().any(|(own, _)| own == topic)
-            };
-            if !snapshot.program(&NodeName::new(cable.as_str())).is_some_and(is_own) {
-                let (topic, payload) = message;
-                self.received.insert(cable.clone(), Received { topic, payload, how });
-            }
-        }
-        true
     }
 
     /// Paints all packets that are on their way. Returns the callout of the newest one that is shown again.
@@ -313,25 +289,24 @@ impl Traffic {
     /// Shows this packet and those that followed it again, one after the other.
     pub(crate) fn show_from(&mut self, ui: &Ui, snapshot: &Snapshot, first: &Entry) {
         let mut events: Vec<&PacketEvent> = Vec::new();
-        let payload = |entry: &Entry| match &entry.event {
-            Event::Packet(event) => event.message().map(|publish| publish.payload.clone()),
-            _ => None,
-        };
-        let message = payload(first);
+        let journeys = &snapshot.lab.journeys;
         // Counters publish many numbers at once: only the way of this one is shown.
-        let is_number =
-            message.as_ref().is_some_and(|payload| CountMessage::parse(payload).is_ok());
+        let is_number = matches!(&first.event, Event::Packet(event)
+            if event.message().is_some_and(|publish| CountMessage::parse(&publish.payload).is_ok()));
+        let number = journeys.key_of(first).filter(|_| is_number);
         // The cable may have reported the first packet before the program reported the click.
         let from = first.number.saturating_sub(REORDERED);
         let is_after = |entry: &&Arc<Entry>| entry.at + SAME_MOMENT >= first.at;
         let mut before = first.at;
         for entry in snapshot.entries.since(from).filter(is_after) {
             let Event::Packet(event) = &entry.event else { continue };
-            let own = payload(entry);
-            let is_same = own.is_some() && own == message;
             let follows = entry.at.saturating_sub(before).as_secs_f64() <= PAUSE;
             let is_shown = event.topic().is_some_and(|topic| !is_internal(topic));
-            let is_part = if is_number { is_same } else { follows && is_shown };
+            let is_part = if number.is_some() {
+                journeys.key_of(entry) == number
+            } else {
+                follows && is_shown
+            };
             if entry.number == first.number || is_part {
                 before = entry.at;
                 events.push(event);
@@ -450,18 +425,17 @@ impl Traffic {
     /// Lights up the whole way of the message that a program received last, hop by hop.
     pub(crate) fn show_way(&mut self, ui: &Ui, snapshot: &Snapshot, program: &CableName) {
         let Some(received) = self.received.get(program).cloned() else { return };
-        let end = Endpoint::Program(NodeName::new(program.as_str()));
-        self.show_hops(ui, snapshot, &way(snapshot, &end, &received.topic, &received.payload));
+        self.show_hops(ui, snapshot, &received.way);
     }
 
     /// Lights up these hops, one after the other.
-    pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[&PacketEvent]) {
+    pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[PacketEvent]) {
         let mut start = ui.input(|input| input.time) - self.paused;
         self.stop();
         for event in hops {
             let Some(mut dot) = Dot::new(event) else { continue };
             (dot.label, dot.text) = (hop_label(event), Some(hop_text(snapshot, event)));
-            dot.packet = Some((*event).clone());
+            dot.packet = Some(event.clone());
             (dot.start, dot.takes, dot.lit) = (start, SLOWLY.1, LIT.1);
             start += dot.takes;
             self.dots.push(dot);
@@ -489,44 +463,11 @@ fn stopped_callout(snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
     }
 }
 
-/// The hops by which the last message that begins with `payload` came to `receiver`, as far as the trace has them.
-pub(crate) fn way<'a>(
-    snapshot: &'a Snapshot,
-    receiver: &Endpoint,
-    topic: &Topic,
-    payload: &[u8],
-) -> Vec<&'a PacketEvent> {
-    let mut hops: Vec<&PacketEvent> = Vec::new();
-    let crossings = snapshot.crossings();
-    // The topic at the receiver of the next hop back.
-    let mut topic = topic.clone();
-    for entry in snapshot.entries.iter().rev() {
-        let Event::Packet(event) = &entry.event else { continue };
-        let is_it = event.message().is_some_and(|publish| publish.payload.starts_with(payload));
-        if !is_it
-            || !event.outcome.arrived()
-            || event.receiver() != hops.last().map_or(receiver, |next| next.sender())
-        {
-            continue;
-        }
-        let crossing = crossings.iter().find(|crossing| {
-            crossing.bridge.name == event.connection.cable.as_str()
-                && Some(crossing.to) == event.receiver().as_board()
-        });
-        let before = crossing
-            .and_then(|crossing| crossing.backward(&topic))
-            .unwrap_or_else(|| topic.clone());
-        if ![Some(&topic), Some(&before)].contains(&event.topic()) {
-            continue;
-        }
-        topic = before;
-        hops.push(event);
-        if event.sender().as_board().is_none() || hops.len() == MAX_SHOWN_AGAIN {
-            break;
-        }
-    }
-    hops.reverse();
-    hops
+/// The program that a message has reached. A board reads its own retained messages, too; that is no news.
+fn news_for<'a>(snapshot: &Snapshot, event: &'a PacketEvent) -> Option<&'a NodeName> {
+    let Endpoint::Program(name) = event.receiver() else { return None };
+    let (_, program) = snapshot.program(name)?;
+    program.setup.facts.publishes.iter().all(|(own, _)| Some(own) != event.topic()).then_some(name)
 }
 
 /// "garden/door open, QoS 2"; none if it is no message.

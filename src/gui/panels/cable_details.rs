@@ -17,7 +17,9 @@ use crate::gui::widgets::{controls, names, theme};
 use crate::mqtt::BridgeRule;
 use crate::mqtt::{Packet, PacketKind};
 use crate::system::{CableName, Command};
+use crate::trace::Endpoint;
 use crate::trace::{Event, PacketEvent};
+use crate::verdict::UnfinishedMessage;
 use crate::world::Snapshot;
 use crate::world::snapshot::CableView;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, HostView, RunState};
@@ -185,7 +187,8 @@ pub(crate) fn faults(
     }
     let unfinished = cable.map_or(&[][..], |cable| &cable.unfinished);
     for message in unfinished {
-        ui.add(Label::new(names::in_text(&snapshot.system, &message.to_string())).wrap());
+        let sender = Endpoint::Outside(names::endpoint(&snapshot.system, &message.sender));
+        ui.add(Label::new(UnfinishedMessage { sender, ..message.clone() }.to_string()).wrap());
     }
 }
 

@@ -1,14 +1,11 @@
 //! Two stories side by side, or one below the other on a phone. The scenes of the second one come one by one.
 
-use std::sync::Arc;
-
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
 
 use super::tokens::NARROW;
-use super::{names, symbol, theme};
 use super::{scene_text, text};
+use super::{symbol, theme};
 use crate::run::story::{Scene, Story, Tone};
-use crate::system::System;
 
 /// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
 const FIRST_SCENES: usize = 4;
@@ -26,7 +23,6 @@ pub(crate) struct Comparison {
 #[derive(Debug)]
 struct Side {
     title: String,
-    system: Arc<System>,
     /// Each with whether only this side has it.
     scenes: Vec<(Scene, bool)>,
     states: Vec<String>,
@@ -44,7 +40,6 @@ impl Comparison {
             let (own, other) = (stories[at], stories[1 - at]);
             Side {
                 title: titles[at].to_owned(),
-                system: Arc::clone(&own.system),
                 scenes: own.scenes.iter().cloned().zip(own.own_scenes(other)).collect(),
                 states: own.own_states(other),
                 remarks: remarks(own),
@@ -123,7 +118,7 @@ impl Side {
                     if is_first {
                         ui.colored_label(palette.warn, "First packet that differs");
                     }
-                    show_scene(ui, &self.system, scene, progress.clamp(0.0, 1.0));
+                    show_scene(ui, scene, progress.clamp(0.0, 1.0));
                 },
             );
             progress -= 1.0;
@@ -138,10 +133,10 @@ impl Side {
         } else {
             format!("At the end\n{}", self.states.join("\n"))
         };
-        let end = Label::new(names::in_text(&self.system, &end)).wrap();
+        let end = Label::new(end).wrap();
         theme::strip(palette.accent_fill).show(ui, |ui| ui.add(end));
         for remark in &self.remarks {
-            ui.add(Label::new(names::in_text(&self.system, remark)).wrap());
+            ui.add(Label::new(remark).wrap());
         }
     }
 }
@@ -153,9 +148,9 @@ fn left_out(ui: &mut Ui, from: usize, to: usize) {
     }
 }
 
-fn show_scene(ui: &mut Ui, system: &System, scene: &Scene, done: f32) {
+fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
     let (_, colour) = scene_text::tint(theme::palette(ui), scene.caption.tone);
-    if let Some([from, to]) = scene_text::ends(system, scene) {
+    if let Some([from, to]) = scene.ends() {
         ui.spacing_mut().interact_size.y = 0.0;
         ui.horizontal_wrapped(|ui| {
             ui.label(text::capitalized(&from));
@@ -169,7 +164,7 @@ fn show_scene(ui: &mut Ui, system: &System, scene: &Scene, done: f32) {
             ui.label(to);
         });
     }
-    ui.add(Label::new(RichText::new(scene_text::text(system, scene)).color(colour)).wrap());
+    ui.add(Label::new(RichText::new(scene_text::text(scene)).color(colour)).wrap());
 }
 
 #[cfg(test)]
@@ -196,7 +191,7 @@ mod tests {
             let scenes: Vec<_> = side
                 .shown(false)
                 .iter()
-                .map(|at| scene_text::sentence(&side.system, &side.scenes[*at].0))
+                .map(|at| scene_text::sentence(&side.scenes[*at].0))
                 .collect();
             assert!(scenes.iter().any(|scene| scene.contains(wanted)), "{lesson}: {scenes:?}");
         }
@@ -205,6 +200,6 @@ mod tests {
     #[test]
     fn the_end_has_no_message_of_an_earlier_question() {
         let [Side { states, .. }, _] = sides("topics", 2);
-        assert!(states.contains(&"anna: received nothing".to_owned()), "{states:?}");
+        assert!(states.contains(&"Anna: received nothing".to_owned()), "{states:?}");
     }
 }

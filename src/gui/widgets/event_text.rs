@@ -11,6 +11,7 @@ use crate::broker;
 use crate::broker::event::DropReason;
 use crate::program::Event as ProgramEvent;
 use crate::program::fence::is_fence;
+use crate::system::System;
 use crate::trace::Entry;
 use crate::trace::Event;
 use crate::world::Snapshot;
@@ -32,22 +33,33 @@ pub(crate) struct EventText {
 impl EventText {
     /// The text of `event`, with the names of the parts of `snapshot`.
     pub(crate) fn of(snapshot: &Snapshot, event: &Event) -> Self {
-        let system = &*snapshot.system;
+        Self::in_system(&snapshot.system, event)
+    }
+
+    pub(crate) fn in_system(system: &System, event: &Event) -> Self {
         let lab = || "Lab".to_owned();
         let (subject, (text, level)) = match event {
-            Event::Broker { board, event } => {
-                (names::part(system, board.as_str()), broker_text(event))
-            }
+            Event::Broker { board, event } => (
+                names::part(system, board.as_str()),
+                broker_text(&event.with_client(|id| names::client(system, id.as_str()))),
+            ),
             Event::Program { program, event } => {
                 (names::part(system, program.as_str()), program_text(event))
             }
             Event::Packet(packet) => {
-                let text = format!("{} to {}", packet.describe(), packet.receiver());
+                let text = format!(
+                    "{} to {}",
+                    packet.describe(),
+                    names::endpoint(system, packet.receiver())
+                );
                 let level = if packet.outcome.arrived() { Level::Normal } else { Level::Bad };
                 (names::endpoint(system, packet.sender()), (text, level))
             }
             Event::ConnectionEnded { connection, reason } => {
-                let text = format!("connection to {} ended: {reason}", connection.target);
+                let text = format!(
+                    "connection to {} ended: {reason}",
+                    names::endpoint(system, &connection.target)
+                );
                 (names::endpoint(system, &connection.dialer), (text, Level::Warn))
             }
             Event::EngineSays { board, line } => {
@@ -56,6 +68,7 @@ impl EventText {
                 return Self { subject, text: line.clone(), level: Level::Normal };
             }
             Event::EngineDrops { board, client } => {
+                let client = names::client(system, client.as_str());
                 let text = format!("drops messages for {client}: its queue is full");
                 (names::board(system, board.as_str()), (text, Level::Bad))
             }
@@ -76,7 +89,7 @@ impl EventText {
                 None => (lab(), (event.describe(), Level::Normal)),
             },
         };
-        Self { subject, text: names::in_text(system, &text), level }
+        Self { subject, text, level }
     }
 }
 

@@ -8,7 +8,6 @@ pub(super) mod controls;
 pub(super) mod dialog;
 pub(super) mod event_text;
 pub(super) mod findings;
-pub(super) mod names;
 pub(super) mod outbox;
 pub(super) mod part_text;
 pub(super) mod restore_text;
@@ -22,3 +21,5 @@ pub(super) mod truth;
 
 /// Whether this is a web page. A browser has no files, no other windows and no real brokers.
 pub(super) const IN_BROWSER: bool = cfg!(target_arch = "wasm32");
+
+pub(super) use crate::trace::names;

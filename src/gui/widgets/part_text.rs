@@ -1,6 +1,15 @@
-//! Short texts about bridges and queues, for the map and for the panels.
+//! Short texts about bridges, queues and failures, for the map and for the panels.
 
+use super::names;
+use crate::experiment::Failure;
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS};
+use crate::system::System;
+
+/// "Board 1's broker is killed".
+pub(crate) fn failure(system: &System, failure: &Failure) -> String {
+    let name = if matches!(failure, Failure::PowerLoss(_)) { names::board } else { names::part };
+    format!("{} {}", name(system, failure.part()), failure.predicate())
+}
 
 /// Where a rule forwards messages: "from Board 1 to Board 2". `here` has the bridge.
 pub(crate) fn way(direction: Direction, [here, remote]: [&str; 2]) -> String {

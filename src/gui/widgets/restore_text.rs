@@ -272,23 +272,18 @@ pub(crate) fn kept_messages<'a>(
     start: &Entry,
 ) -> impl Iterator<Item = (Kept, &'a PacketEvent)> + use<'a> {
     let until = start.at + RECONNECT_TIME;
-    let mut new = BTreeSet::new();
-    let entries = snapshot
-        .entries
-        .since(start.number)
-        .take(MAX_ENTRIES)
-        .take_while(move |entry| entry.at < until);
+    let first = start.number;
+    let entries =
+        snapshot.entries.since(first).take(MAX_ENTRIES).take_while(move |entry| entry.at < until);
     entries.filter_map(move |entry| {
         let Event::Packet(event) = &entry.event else { return None };
         let publish = event.message().filter(|_| event.outcome.arrived())?;
-        let is_new = new.contains(&(event.sender(), &publish.payload));
-        new.insert((event.receiver(), &publish.payload));
         event.sender().as_board()?;
         // Between brokers, live messages keep their retain flag, too.
         if publish.retain && event.receiver().as_board().is_none() {
             return Some((Kept::Retained, event));
         }
-        (!is_new).then_some((Kept::Session, event))
+        (snapshot.lab.journeys.came_with(entry)? < first).then_some((Kept::Session, event))
     })
 }
 

@@ -1,43 +1,30 @@
-//! The sentences and colours of scenes, with the names of the parts. Lessons, the map and the timeline share them.
+//! The sentences and colours of scenes. Lessons, the map and the timeline share them.
 
 use egui::Color32;
 
-use super::names;
 use super::text::capitalized;
 use super::tokens::Palette;
-use crate::run::story::{Caption, Scene, Tone};
-use crate::system::System;
-
-fn named(system: &System, text: &str) -> String {
-    names::in_text(system, &names::unquoted(system, text))
-}
+use crate::run::story::{Scene, Tone};
 
 /// `door "open": queued at the broker`. The subject is the user's text, and stays as it is.
-pub(crate) fn title(system: &System, subject: &str, predicate: &str) -> String {
-    let predicate = named(system, predicate);
-    if subject.is_empty() { capitalized(&predicate) } else { format!("{subject}{predicate}") }
-}
-
-pub(crate) fn why(system: &System, caption: &Caption) -> String {
-    capitalized(&named(system, &caption.why))
-}
-
-/// The names of the sender and the receiver, if the scene is a packet.
-pub(crate) fn ends(system: &System, scene: &Scene) -> Option<[String; 2]> {
-    Some(scene.ends()?.each_ref().map(|end| names::unquoted(system, end)))
+pub(crate) fn title(subject: &str, predicate: &str) -> String {
+    if subject.is_empty() { capitalized(predicate) } else { format!("{subject}{predicate}") }
 }
 
 /// What happens, and why.
-pub(crate) fn text(system: &System, scene: &Scene) -> String {
-    let (title, why) =
-        (title(system, &scene.subject(), &scene.predicate()), why(system, &scene.caption));
-    if why.is_empty() { title } else { format!("{title}. {why}") }
+pub(crate) fn text(scene: &Scene) -> String {
+    let title = title(&scene.subject(), &scene.predicate());
+    if scene.caption.why.is_empty() {
+        title
+    } else {
+        format!("{title}. {}", capitalized(&scene.caption.why))
+    }
 }
 
 /// The same with the ends of its way.
-pub(crate) fn sentence(system: &System, scene: &Scene) -> String {
-    let way = ends(system, scene).map(|[from, to]| format!("From {from} to {to}: "));
-    way.unwrap_or_default() + &text(system, scene)
+pub(crate) fn sentence(scene: &Scene) -> String {
+    let way = scene.ends().map(|[from, to]| format!("From {from} to {to}: "));
+    way.unwrap_or_default() + &text(scene)
 }
 
 /// The colours of the background and of the text.
@@ -48,5 +35,32 @@ pub(crate) fn tint(palette: &Palette, tone: Tone) -> (Color32, Color32) {
         Tone::Delivered => (palette.good_fill, palette.good),
         Tone::Waits | Tone::Ends => (palette.warn_fill, palette.warn),
         Tone::Lost => (palette.bad_fill, palette.bad),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conf::builtin::LESSONS;
+    use crate::folder::Folder;
+    use crate::run::lesson;
+
+    #[test]
+    fn the_lessons_have_the_words_of_the_golden_file() {
+        let mut text = String::new();
+        for (name, _) in LESSONS {
+            let course =
+                lesson::course(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
+            for part in 1..=course.lesson.parts.len() {
+                let Ok(story) = course.story(part) else { continue };
+                text += &format!("\n# {name}, part {part}\n");
+                for (mark, scenes) in [("", &story.played), ("result: ", &story.result)] {
+                    for scene in scenes {
+                        text += &format!("{mark}{}\n", sentence(scene));
+                    }
+                }
+            }
+        }
+        crate::manual::assert_golden("lessons.txt", text.trim_start());
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Line, Work};
+use super::{Line, Reader, Work};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::program::state::ReceivedMessage;
 use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Token};
@@ -16,7 +16,7 @@ pub(super) struct Client {
     line: Arc<Line>,
     state: ProgramState,
     published: u64,
-    printed: u64,
+    reader: Option<Reader>,
     /// When the next message is published, or when a subscriber ends.
     due: Option<Duration>,
     is_finished: bool,
@@ -28,7 +28,7 @@ impl Client {
         if let Work::Publish { count, .. } = line.work {
             state.shown.unsent = count;
         }
-        Self { line, state, published: 0, printed: 0, due: None, is_finished: false }
+        Self { reader: line.reader(), line, state, published: 0, due: None, is_finished: false }
     }
 
     fn publish(&mut self, message: Message) -> Vec<Output> {
@@ -83,10 +83,9 @@ impl Program for Client {
                 self.is_finished = subscriber.count == Some(0);
             }
             (Work::Subscribe(subscriber), Input::Message { topic, payload, retain }) => {
-                self.is_finished = subscriber.only_retained && !retain;
-                if subscriber.prints(&topic, retain) {
-                    self.printed += 1;
-                    self.is_finished = subscriber.count == Some(self.printed);
+                let prints = self.reader.as_mut().is_some_and(|reader| reader.read(&topic, retain));
+                self.is_finished = self.reader.as_ref().is_some_and(Reader::has_enough);
+                if prints {
                     ReceivedMessage::push(
                         &mut self.state.shown.messages,
                         now,

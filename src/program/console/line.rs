@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::Tool;
 use super::flags::Flags;
+use super::{Reader, Tool};
 use crate::mqtt::packet::{ProtocolLevel, Publish};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::limits::KEEP_ALIVE;
@@ -126,10 +126,19 @@ impl Line {
         }
     }
 
-    /// Whether a subscriber that ends by itself after so many messages does that because of `-W`.
-    pub(crate) fn times_out_after(&self, messages: u64) -> bool {
-        matches!(&self.work, Work::Subscribe(own)
-            if own.timeout.is_some() && !own.only_retained && own.count.is_none_or(|count| messages < count))
+    /// None if it publishes.
+    pub(crate) fn reader(&self) -> Option<Reader> {
+        match &self.work {
+            Work::Subscribe(subscriber) => Some(Reader::new(subscriber.clone())),
+            Work::Publish { .. } => None,
+        }
+    }
+
+    /// The real tool asks for no more messages at once than it is going to print, if that is less than its usual limit.
+    pub(in crate::program) fn receive_maximum(&self) -> Option<u16> {
+        const USUAL: u16 = 20;
+        let Work::Subscribe(subscriber) = &self.work else { return None };
+        u16::try_from(subscriber.count?).ok().filter(|count| (1..USUAL).contains(count))
     }
 
     pub(super) fn client_id(&self, number: u64) -> String {
@@ -171,7 +180,7 @@ impl Subscriber {
     }
 
     /// Whether it prints a message, and counts it for `-C`.
-    pub(crate) fn prints(&self, topic: &Topic, retain: bool) -> bool {
+    pub(super) fn prints(&self, topic: &Topic, retain: bool) -> bool {
         let is_hidden = if retain { self.hides_retained } else { self.only_retained };
         !is_hidden && !self.hidden.iter().any(|filter| filter.matches(topic))
     }

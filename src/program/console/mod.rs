@@ -10,6 +10,7 @@
 mod client;
 mod flags;
 mod line;
+mod reader;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,7 @@ use std::sync::Arc;
 use self::client::Client;
 pub(crate) use self::flags::{help, is_tool, replace_passwords, without_passwords};
 pub(crate) use self::line::{Line, Work};
+pub(crate) use self::reader::Reader;
 use super::kind::{Facts, Kind, Window, start};
 use super::{ConnectOptions, Link, Setup};
 use crate::mqtt::ClientId;

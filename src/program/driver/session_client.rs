@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::client::{ClientEvent, UNANSWERED, describe_io};
 use super::{Connection, Outbox};
+use crate::mqtt::Packet;
 use crate::mqtt::codec::{self, MAX_PACKET_SIZE, Reader};
-use crate::mqtt::packet::{Connect, Notice, ProtocolLevel};
-use crate::mqtt::{Packet, Reason};
+use crate::mqtt::packet::{Connect, ProtocolLevel};
 use crate::program::Output;
 use crate::program::session::Session;
 
@@ -235,6 +235,6 @@ impl Outbox for SessionOutbox {
     }
 
     fn disconnect(&self) -> bool {
-        self.packets.send(Packet::Disconnect(Notice::from(Reason::Success))).is_ok()
+        self.packets.send(self.session.farewell()).is_ok()
     }
 }

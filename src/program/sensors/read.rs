@@ -156,6 +156,8 @@ pub(in crate::program) fn sensors(keys: &mut Keys) -> Option<Vec<Sensor>> {
             keys.refuse("sensors", format!("there are two sensors `{}`", sensor.name), None);
         }
     }
+    keys.of_sensors =
+        sensors.iter().map(|sensor| (sensor.name.clone(), sensor.key.clone())).collect();
     Some(sensors)
 }
 

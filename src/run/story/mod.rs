@@ -1,12 +1,13 @@
 //! A short simulated run, told scene by scene, and what is different in another one. It knows no window.
 //!
 //! ```text
-//! System, steps ---> World ---> trace ---> scenes ---> Story ---> compared with another Story
-//!                     Snapshot ------> scenes ---> the Fate of one click
+//! System, steps ---> World ---> trace, journeys ---> scenes ---> Story ---> compared with another Story
+//!                     Snapshot ---> journeys ---> the Fate of one click
 //! ```
 
 mod fate;
-mod readers;
+#[cfg(test)]
+mod fate_tests;
 mod scene;
 mod selection;
 mod teller;
@@ -17,15 +18,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use fate::{Fate, Subject};
-pub(crate) use readers::has_persistent_session;
-pub(crate) use scene::{Caption, Place, Scene, Tone, payload_text};
+pub(crate) use scene::{Place, Scene, Tone, payload_text};
 pub(crate) use teller::{Focus, HANDSHAKE, tell_part};
 
 use super::lesson::{SEED, SETTLE};
 use super::player::ScriptPlayer;
+use super::script::timeout_in_titles;
 use crate::conf::scenario::{Expectation, Step};
 use crate::system::System;
+use crate::trace::names;
 use crate::world::Snapshot;
+use crate::world::condition::unmet_in_titles;
 use crate::world::sim::World;
 use crate::world::snapshot::BridgeState;
 
@@ -59,16 +62,22 @@ impl Story {
         for (steps, expectations) in acts {
             (first, since, unmet) = (done.len(), player.snapshot.entries.last_number() + 1, None);
             while let Some(left @ [_, ..]) = steps.get(done.len() - first..) {
+                let mut has_failed = false;
                 let Ok(()) = player.play(left.to_vec(), |step, _, now, why| {
                     done.push(Step { at: Some(now), ..step.clone() });
-                    unmet = unmet.take().or(why);
+                    has_failed = why.is_some();
                 });
+                let failed = done.last().filter(|_| has_failed);
+                unmet = unmet.or_else(|| timeout_in_titles(failed?, &player.snapshot));
                 if player.ended_by.is_some() {
                     break;
                 }
             }
-            let Ok(left) = player.wait_for(expectations, SETTLE);
-            unmet = left.into_iter().next().map(|(_, why)| why).or(unmet);
+            let Ok(_) = player.wait_for(expectations, SETTLE);
+            let first = expectations
+                .iter()
+                .find_map(|own| unmet_in_titles(&own.condition, &player.snapshot));
+            unmet = first.or(unmet);
         }
         world.run_until(world.now() + LAST_PACKETS);
         let mut end = world.snapshot();
@@ -104,7 +113,7 @@ impl Story {
         let own = Vec::from_iter(own);
         let lines = own.chunk_by(|one, next| one.0.0 == next.0.0).map(|states| {
             let words: Vec<_> = states.iter().map(|(_, state)| state.as_str()).collect();
-            format!("{}: {}", states[0].0.0, words.join(", "))
+            format!("{}: {}", names::part(&self.system, states[0].0.0), words.join(", "))
         });
         lines.collect()
     }

@@ -1,6 +1,4 @@
 //! One scene of a story: a step, a message on its way, or the place where a message waits or ends.
-//!
-//! Its sentences have the ids of parts in backticks, so that the windows can replace them by names.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -9,10 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::cable::Direction;
-use crate::mqtt::Topic;
+use crate::mqtt::{ClientId, Topic};
 use crate::program::count::CountMessage;
-use crate::system::CableName;
+use crate::system::{CableName, System};
 use crate::trace::payload_preview;
+use crate::verdict::journey::text::{self, Words};
+use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Place {
@@ -49,8 +49,6 @@ pub(crate) enum Tone {
 pub(super) enum Stop {
     /// It is in a session.
     Queued(String),
-    /// It was dropped on an open connection, and is sent again on the next one.
-    Stalled(String),
     /// This program or bridge does not get it.
     Missed(String),
     /// Nobody gets it from this broker.
@@ -89,6 +87,34 @@ impl Caption {
         Self::new(Place::At(id.to_string()), tone, words)
     }
 
+    /// A hop that has no packet to show, in one of its states.
+    pub(super) fn of_hop(journey: &Journey, hop: &Hop, state: &HopState, system: &System) -> Self {
+        let (broker, cable) =
+            (journey.visit_of(hop).map(|visit| visit.broker.name()), hop.to.cable());
+        let place = match state {
+            HopState::Held(cable) | HopState::Stalled(cable) => Some(cable.as_str()),
+            HopState::NoRule { .. } | HopState::Silenced | HopState::Lost(Loss::OnCable) => {
+                cable.or(broker)
+            }
+            _ => broker.or(cable),
+        };
+        let is_retained = journey.visit_of(hop).is_some_and(|visit| visit.retain);
+        let tone = match state {
+            HopState::Lost(Loss::NoSession { .. }) if is_retained => Tone::Waits,
+            HopState::Stalled(_) | HopState::Silenced => Tone::Lost,
+            state if state.is_loss() => Tone::Lost,
+            state if state.is_unwanted() => Tone::Ends,
+            _ => Tone::Waits,
+        };
+        let name = cable.or(hop.to.session().map(ClientId::as_str)).map(str::to_owned);
+        let stop = name.map_or(
+            Stop::Here,
+            if *state == HopState::Queued { Stop::Queued } else { Stop::Missed },
+        );
+        let Words { what, why } = text::words(journey, hop, state, system);
+        Self::at(place.unwrap_or_default(), tone, format!(": {what}")).because(why).stops(stop)
+    }
+
     pub(super) fn because(self, why: impl Into<String>) -> Self {
         Self { why: why.into(), ..self }
     }
@@ -109,6 +135,8 @@ pub(crate) struct Scene {
     pub(super) message: Option<Told>,
     /// The payloads of the burst, or an empty text for each time.
     pub(super) payloads: Vec<String>,
+    /// The messages with these payloads.
+    pub(super) journeys: Vec<JourneyKey>,
 }
 
 /// A message, as far as all of its burst are equal.
@@ -128,8 +156,7 @@ impl Scene {
         let last = &self.payloads[count - 1];
         match &self.message {
             None => String::new(),
-            Some(Told::Text(topic, payload)) if payload.is_empty() => format!("{topic} {first}"),
-            Some(Told::Text(topic, _)) => format!("{topic} \"{first}\""),
+            Some(Told::Text(topic, payload)) => subject(topic, payload),
             Some(Told::Numbers(topic, _)) if first == last => format!("Number {first} on {topic}"),
             Some(Told::Numbers(topic, _)) => {
                 format!("{count} numbers ({first} to {last}) on {topic}")
@@ -180,13 +207,16 @@ impl Scene {
 
     /// Whether it is about the first message of another scene, under any topic.
     pub(super) fn is_about(&self, other: &Self) -> bool {
-        match (&self.message, &other.message) {
-            (Some(Told::Text(_, own)), Some(Told::Text(_, payload))) => own == payload,
-            (Some(Told::Numbers(_, own)), Some(Told::Numbers(_, burst))) => {
-                own == burst && self.payloads.contains(&other.payloads[0])
-            }
-            _ => false,
-        }
+        other.journeys.first().is_some_and(|first| self.journeys.contains(first))
+    }
+}
+
+/// `door "open"`, or "Number 3 on count".
+pub(super) fn subject(topic: &Topic, payload: &[u8]) -> String {
+    match (CountMessage::parse(payload), payload_text(payload)) {
+        (Ok(_), number) => format!("Number {number} on {topic}"),
+        (_, text) if payload.is_empty() => format!("{topic} {text}"),
+        (_, text) => format!("{topic} \"{text}\""),
     }
 }
 

@@ -4,6 +4,7 @@ use super::scene::{Detail, Scene, Stop, Told, Tone};
 use super::teller::Focus;
 use crate::conf::scenario::BreachKind;
 use crate::system::CableName;
+use crate::trace::names;
 use crate::world::Snapshot;
 
 /// Less important scenes are left out until there are no more than these.
@@ -181,11 +182,16 @@ pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Ve
     result.truncate(MAX_RESULTS);
     let wrong = snapshot.lab.breaches.iter().find(|breach| breach.kind == BreachKind::Shows);
     if let Some((last, breach)) = result.last_mut().zip(wrong) {
-        (last.caption.tone, last.caption.why) =
-            (Tone::Ends, format!("This state is wrong: {}.", breach.description));
+        (last.caption.tone, last.caption.why) = (
+            Tone::Ends,
+            format!(
+                "This state is wrong: {}.",
+                names::unquoted(&snapshot.system, &breach.description)
+            ),
+        );
     }
     let is_final = |at: usize| match &played[at].caption.stop {
-        Some(Stop::Missed(name) | Stop::Stalled(name)) => !played[at..].iter().any(|later| {
+        Some(Stop::Missed(name)) => !played[at..].iter().any(|later| {
             later.has_arrived() && later.caption.place.id() == name && later.is_about(&played[at])
         }),
         _ => true,

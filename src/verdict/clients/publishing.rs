@@ -171,7 +171,7 @@ impl Publishing {
                 None => "is probably too large for `max_packet_size`".to_owned(),
             };
             format!(
-                "sent {size} bytes on {topic}, and {broker} did not accept them. The packet {why}"
+                "sent {size} bytes on {topic}, and `{broker}` did not accept them. The packet {why}"
             )
         });
     }

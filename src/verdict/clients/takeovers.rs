@@ -45,7 +45,7 @@ pub(super) fn report(session: &SessionKey, clients: &str, causes: &mut Causes) {
     let SessionKey { broker, client } = session;
     causes.add(Cause::SameId, session, || {
         format!(
-            "two clients have the same id `{client}` at {broker}, and each ends the connection of the other: {clients}"
+            "two clients have the same id `{client}` at `{broker}`, and each ends the connection of the other: {clients}"
         )
     });
 }

@@ -89,14 +89,7 @@ impl Ledger {
                 let topic = event.topic().unwrap_or(&publish.topic);
                 let arrived = event.outcome.arrived();
                 let packet = PublishPacket { publish, topic, entry, connection: number, arrived };
-                let delivery = sender.and_then(|end| self.sent_publish(&end.session, &packet));
-                if arrived {
-                    if let Some(end) = receiver {
-                        self.publish_arrived(&end, &packet, delivery);
-                    }
-                } else if publish.qos == QoS::AtMostOnce {
-                    self.counts.lost_on_the_way += 1;
-                }
+                self.publish(sender.as_ref(), receiver.as_ref(), &packet);
             }
             (Packet::PubAck(_) | Packet::PubRec(_) | Packet::PubRel(_) | Packet::PubComp(_), _)
                 if event.outcome.arrived() =>
@@ -106,6 +99,27 @@ impl Ledger {
             _ => {}
         }
         self.update_queues(number);
+    }
+
+    /// Records a PUBLISH. An end is none if it is a client.
+    fn publish(
+        &mut self,
+        sender: Option<&ConnectionEnd>,
+        receiver: Option<&ConnectionEnd>,
+        packet: &PublishPacket<'_>,
+    ) {
+        let delivery = sender.and_then(|end| self.sent_publish(&end.session, packet));
+        if let Some((message, _)) = delivery {
+            self.tag_with_message(packet.entry, message);
+        }
+        match (sender, receiver) {
+            (_, Some(end)) if packet.arrived => self.publish_arrived(end, packet, delivery),
+            (None, Some(end)) => self.follow_attempt(&end.session, packet),
+            _ => {}
+        }
+        if !packet.arrived && packet.publish.qos == QoS::AtMostOnce {
+            self.counts.lost_on_the_way += 1;
+        }
     }
 
     /// Records a packet that was lost between a client and a balancer.
@@ -152,7 +166,7 @@ impl Ledger {
         {
             self.causes.add(Cause::NoExpiry, key, || {
                 format!(
-                    "`{client}` asks {broker} to continue its session, but with MQTT 5 a session \
+                    "`{client}` asks `{broker}` to continue its session, but with MQTT 5 a session \
                      without an expiry interval ends with the connection"
                 )
             });

@@ -1,5 +1,7 @@
 //! Whether a broker delivered what it owes.
 
+use std::time::Duration;
+
 use super::message::{Delivery, DeliveryProgress, Message};
 use super::{Ledger, Session};
 use crate::broker::event::DropReason;
@@ -23,29 +25,12 @@ pub enum DeliveryStatus {
 impl Ledger {
     /// The status now, while more packets may come.
     pub fn delivery_status(&self, message: &Message, delivery: &Delivery) -> DeliveryStatus {
-        match delivery.progress {
-            _ if !delivery.owed => return DeliveryStatus::Fulfilled,
-            DeliveryProgress::Refused(reason) => return DeliveryStatus::Dropped(reason),
-            progress if progress.is_fulfilled() => return DeliveryStatus::Fulfilled,
-            _ if !message.promised => return DeliveryStatus::Fulfilled,
-            DeliveryProgress::Lost => return DeliveryStatus::Lost,
-            _ => {}
-        }
-        if message.expires_at.is_some_and(|at| at <= self.now) {
-            return DeliveryStatus::Dropped(DropReason::Expired);
-        }
-        let Some(session) = self.find_session(&delivery.to) else {
-            return DeliveryStatus::Fulfilled;
-        };
-        let dropped = |connection| {
-            self.tracker().connection(connection).is_some_and(|connection| connection.dropped)
-        };
-        match session.connection {
-            _ if session.is_late(message, delivery, self.now) => missing(session, delivery),
-            None => DeliveryStatus::Waiting,
-            Some(connection) if dropped(connection) => DeliveryStatus::Stalled,
-            Some(_) => DeliveryStatus::UnderWay,
-        }
+        // Most deliveries are finished, and need no look at their session.
+        let session =
+            delivery.progress.is_open().then(|| self.find_session(&delivery.to)).flatten();
+        let is_stalled =
+            |connection| self.tracker().connection(connection).is_some_and(|own| own.dropped);
+        status(message, delivery, session, is_stalled, self.now)
     }
 
     /// The status when no more packets are expected.
@@ -56,6 +41,34 @@ impl Ledger {
             return status;
         }
         self.find_session(&delivery.to).map_or(status, |session| missing(session, delivery))
+    }
+}
+
+/// `is_stalled` says whether a packet was dropped on the connection with a number.
+pub(super) fn status(
+    message: &Message,
+    delivery: &Delivery,
+    session: Option<&Session>,
+    is_stalled: impl Fn(u64) -> bool,
+    now: Duration,
+) -> DeliveryStatus {
+    match delivery.progress {
+        _ if !delivery.owed => return DeliveryStatus::Fulfilled,
+        DeliveryProgress::Refused(reason) => return DeliveryStatus::Dropped(reason),
+        progress if progress.is_fulfilled() => return DeliveryStatus::Fulfilled,
+        _ if !message.promised => return DeliveryStatus::Fulfilled,
+        DeliveryProgress::Lost => return DeliveryStatus::Lost,
+        _ => {}
+    }
+    if message.expires_at.is_some_and(|at| at <= now) {
+        return DeliveryStatus::Dropped(DropReason::Expired);
+    }
+    let Some(session) = session else { return DeliveryStatus::Fulfilled };
+    match session.connection {
+        _ if session.is_late(message, delivery, now) => missing(session, delivery),
+        None => DeliveryStatus::Waiting,
+        Some(connection) if is_stalled(connection) => DeliveryStatus::Stalled,
+        Some(_) => DeliveryStatus::UnderWay,
     }
 }
 

@@ -58,7 +58,8 @@ impl Ledger {
             if publish.qos == QoS::AtLeastOnce {
                 self.count_forward(message);
             }
-            return self.add_packet(message, entry);
+            self.add_packet(message, entry);
+            return self.follow_arrival(&end.session, packet, message);
         }
         let (topic, rule) = if end.is_bridge {
             let bridge = self.bridges.local(&end.session);
@@ -73,6 +74,7 @@ impl Ledger {
         };
         let publisher = Publisher { client: end.session.client.clone(), rule };
         let key = self.add_message(&end.session, publish, &topic, publisher, entry, delivery);
+        self.follow_arrival(&end.session, packet, key);
         let session = self.session(&end.session);
         if publish.qos == QoS::ExactlyOnce {
             session.new_qos2_connection = Some(connection);
@@ -120,7 +122,9 @@ impl Ledger {
             });
         if is_echo {
             self.causes.add(Cause::Echo, from, || {
-                format!("{topic} came back to {at} as an echo, so its subscribers receive it twice")
+                format!(
+                    "{topic} came back to `{at}` as an echo, so its subscribers receive it twice"
+                )
             });
         }
         if let Some(before) = before {
@@ -211,7 +215,12 @@ impl Ledger {
     }
 
     /// The sessions that should get a message, or may get it.
-    fn deliveries_for(&self, from: &SessionKey, topic: &Topic, qos: QoS) -> Vec<Delivery> {
+    pub(super) fn deliveries_for(
+        &self,
+        from: &SessionKey,
+        topic: &Topic,
+        qos: QoS,
+    ) -> Vec<Delivery> {
         let Some(broker) = self.brokers.get(&from.broker) else { return Vec::new() };
         let mut deliveries = Vec::new();
         let mut groups: BTreeMap<&Filter, QoS> = BTreeMap::new();
@@ -277,6 +286,7 @@ impl Ledger {
 
     /// Removes the state that sessions and brokers have of a message.
     fn forget(&mut self, message: &Message) {
+        self.journeys.forget(message.key);
         for (at, delivery) in message.deliveries.iter().enumerate() {
             match self.delivery_status(message, delivery) {
                 DeliveryStatus::Lost => self.anomalies.lost.push((message.clone(), at)),
@@ -453,24 +463,23 @@ impl Ledger {
         self.session(to).remove_pending(key, &content);
     }
 
-    /// Records the number that a native broker gave to a message.
+    /// Records the number that a native broker gave to a message. Returns that message.
     pub(super) fn numbered(
         &mut self,
         broker: &Endpoint,
         number: MessageId,
         packet: Option<&IncomingPacket>,
         client: Option<&ClientId>,
-    ) {
-        let (Some(packet), Some(client)) = (packet, client) else { return };
+    ) -> Option<MessageKey> {
+        let (packet, client) = packet.zip(client)?;
         let key = SessionKey { broker: broker.clone(), client: client.clone() };
         let session = self.session(&key);
         let message = match packet.packet_id {
             Some(id) => session.incoming.get(&id).map(|incoming| incoming.message),
             None => session.unnumbered.pop_front(),
-        };
-        if let Some(message) = message {
-            self.messages.set_number(message, number);
-        }
+        }?;
+        self.messages.set_number(message, number);
+        Some(message)
     }
 
     /// Records that a native broker got a retained message from a peer that is not newer than its

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::session::{Content, DeliveryKey, OrderKey, Session};
+use super::shared_map::SharedMap;
 use crate::broker::MessageId;
 use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
@@ -190,8 +191,8 @@ impl Message {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Messages {
-    /// Copies of a world share the messages that do not change any more.
-    by_key: BTreeMap<MessageKey, Arc<Message>>,
+    /// Snapshots and copies of a world share the messages that do not change any more.
+    by_key: SharedMap<Arc<Message>>,
     /// The number comes first, because it is compared faster than a name.
     numbers: BTreeMap<(MessageId, Endpoint), MessageKey>,
     /// All messages of which something may be owed, and some others. So a verdict need not visit all messages.
@@ -211,11 +212,11 @@ impl Messages {
         let key = MessageKey(self.next);
         message.key = key;
         self.bytes += message.payload.len();
-        self.by_key.insert(key, Arc::new(message));
+        self.by_key.insert(key.0, Arc::new(message));
         self.unfulfilled.insert(key);
         if self.unfulfilled.len() > self.max_unfulfilled {
             let Self { by_key, unfulfilled, .. } = self;
-            unfulfilled.retain(|key| by_key.get(key).is_some_and(|known| !known.is_fulfilled()));
+            unfulfilled.retain(|key| by_key.get(key.0).is_some_and(|known| !known.is_fulfilled()));
             self.max_unfulfilled = 2 * self.unfulfilled.len() + MIN_UNFULFILLED;
         }
         key
@@ -227,11 +228,11 @@ impl Messages {
     }
 
     pub(crate) fn get(&self, key: MessageKey) -> Option<&Message> {
-        self.by_key.get(&key).map(Arc::as_ref)
+        self.by_key.get(key.0).map(Arc::as_ref)
     }
 
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut Message> {
-        let message = self.by_key.get_mut(&key).map(Arc::make_mut)?;
+        let message = self.by_key.get_mut(key.0).map(Arc::make_mut)?;
         // The caller may change what is owed.
         self.unfulfilled.insert(key);
         Some(message)
@@ -239,7 +240,7 @@ impl Messages {
 
     /// Sets the number that the native broker gave to the message.
     pub(crate) fn set_number(&mut self, key: MessageKey, number: MessageId) {
-        if let Some(message) = self.by_key.get_mut(&key).map(Arc::make_mut) {
+        if let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) {
             message.number = Some(number);
             self.numbers.insert((number, message.broker.clone()), key);
         }
@@ -248,7 +249,7 @@ impl Messages {
     /// Adds the number that a message got when a bridge rule changed its topic.
     pub(crate) fn add_number(&mut self, at: &Endpoint, number: MessageId, other: MessageId) {
         if let Some(key) = self.key_by_number(at, number)
-            && let Some(message) = self.by_key.get_mut(&key).map(Arc::make_mut)
+            && let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut)
         {
             message.other_numbers.push(other);
             self.numbers.insert((other, at.clone()), key);
@@ -263,6 +264,10 @@ impl Messages {
     /// Oldest first.
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &Message> {
         self.by_key.values().map(Arc::as_ref)
+    }
+
+    pub(super) fn shared(&self) -> SharedMap<Arc<Message>> {
+        self.by_key.clone()
     }
 
     /// Whether no message was forgotten.
@@ -283,7 +288,7 @@ impl Messages {
         session: &Session,
         now: Duration,
     ) {
-        let Some(message) = self.by_key.get_mut(&key).map(Arc::make_mut) else { return };
+        let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) else { return };
         let delivery = &message.deliveries[at];
         if delivery.progress.is_open() {
             let lost =
@@ -306,9 +311,9 @@ impl Messages {
             .take(16)
             .find(|message| message.is_finished())
             .map(|message| message.key);
-        let oldest = || self.by_key.keys().next().copied();
+        let oldest = || self.by_key.values().next().map(|message| message.key);
         let gone = finished.or_else(|| are_over(2).then(oldest).flatten());
-        let gone = self.by_key.remove(&gone?)?;
+        let gone = self.by_key.remove(gone?.0)?;
         self.bytes -= gone.payload.len();
         self.incomplete = true;
         for number in gone.number.iter().chain(&gone.other_numbers) {

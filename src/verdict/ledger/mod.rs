@@ -8,7 +8,7 @@
 //!              |  PUBLISH by a broker: sends a delivery. It is found by its order and content, or
 //!              |                       from the events of a native broker.
 //!              v
-//!            messages, deliveries, anomalies ---> verdict, message paths
+//!            messages, deliveries, anomalies ---> verdict, journeys
 //! ```
 //!
 //! The PUBLISH of a bridge is both, so the path of a message through many brokers is known. The
@@ -22,10 +22,13 @@ mod delivery_status;
 mod duplicates;
 mod handshakes;
 mod incoming;
+mod journey_log;
+pub(super) mod journeys;
 mod message;
 mod outgoing;
 mod queue;
 mod session;
+mod shared_map;
 mod subscribers;
 mod wrong_delivery;
 
@@ -44,6 +47,7 @@ pub use wrong_delivery::WrongDeliveryKind;
 use self::session::{ExpectedPublish, OutgoingRules};
 
 use self::bridges::Bridges;
+use self::journey_log::{JourneyLog, Pending};
 use self::message::Messages;
 use self::subscribers::Subscribers;
 use crate::broker::Event as BrokerEvent;
@@ -66,6 +70,8 @@ pub struct Ledger {
     /// For each broker. Copies of the ledger share it until a client subscribes.
     subscribers: BTreeMap<Endpoint, Arc<Subscribers>>,
     messages: Messages,
+    journeys: JourneyLog,
+    pending: Pending,
     bridges: Arc<Bridges>,
     access_lists: BTreeMap<Endpoint, Acl>,
     entries: EntryLog,
@@ -82,6 +88,7 @@ pub struct Ledger {
 impl Ledger {
     pub fn record(&mut self, entry: &Arc<Entry>) {
         self.entries.push(entry);
+        self.forget_old_journeys();
         self.advance_time(entry.at);
         let transition = self.protocol.follow(entry);
         self.clients.record(entry, &self.protocol.tracker.same_brokers, &mut self.causes);
@@ -94,6 +101,7 @@ impl Ledger {
             }
             Event::Broker { board, event } => {
                 let broker = self.broker_of(&Endpoint::Board(board.clone()));
+                self.follow_broker_event(&broker, event, entry);
                 self.record_broker_event(&broker, event, entry);
             }
             Event::Program { program, event: program::Event::Ignored { topic, reason } } => {
@@ -294,7 +302,11 @@ impl Ledger {
             }
             BrokerEvent::Published { message, packet, client, .. } => {
                 broker.first_number.get_or_insert(*message);
-                self.numbered(board, *message, packet.as_deref(), client.as_ref());
+                if let Some(key) =
+                    self.numbered(board, *message, packet.as_deref(), client.as_ref())
+                {
+                    self.tag_with_message(entry, key);
+                }
             }
             BrokerEvent::Dropped { reason: DropReason::Away, .. } => {
                 self.counts.lost_on_the_way += 1;
@@ -343,12 +355,6 @@ impl Ledger {
     /// Returns none if the message is forgotten.
     pub fn message(&self, key: MessageKey) -> Option<&Message> {
         self.messages.get(key)
-    }
-
-    /// The message that this entry has just brought to a broker.
-    pub(crate) fn message_in(&self, entry: &Entry) -> Option<MessageKey> {
-        let newest = self.messages.iter().next_back()?;
-        (newest.incoming_packets.first()?.number == entry.number).then_some(newest.key)
     }
 
     pub fn broker(&self, broker: &Endpoint) -> Option<&BrokerState> {

@@ -65,6 +65,7 @@ impl Ledger {
             let message = self.messages.key_by_number(&to.broker, expected.number);
             ReportedPublish { cause: expected.cause, message }
         });
+        let number = expected.as_ref().map(|expected| expected.number);
         let found = expected.and_then(|expected| self.match_by_event(to, &expected, sent));
         let exact = found.is_some();
         let found = match found.unwrap_or_else(|| self.match_by_content(to, sent)) {
@@ -99,10 +100,12 @@ impl Ledger {
                     self.add_duplicate(message, to, entry);
                 }
                 self.counts.sent_as_retained += 1;
+                self.follow_copy(to, sent, number);
                 None
             }
             PublishMatch::Unknown => {
                 self.counts.unexplained += 1;
+                self.follow_copy(to, sent, number);
                 if publish.packet_id.is_some() {
                     self.session(to).queue.send_unknown();
                 }

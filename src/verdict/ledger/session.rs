@@ -131,6 +131,19 @@ pub struct ExpectedPublish {
 }
 
 impl Session {
+    /// A copy with only what the status of a delivery depends on.
+    pub(super) fn outline(&self) -> Self {
+        Self {
+            persistent: self.persistent,
+            drops_messages: self.drops_messages,
+            connection: self.connection,
+            subscriptions: self.subscriptions.clone(),
+            rules: self.rules.clone(),
+            queue: self.queue.clone(),
+            ..Self::default()
+        }
+    }
+
     /// Its open deliveries are not judged any more.
     pub(super) fn forget_pending(&mut self, messages: &mut Messages, now: Duration) {
         let open = std::mem::take(&mut self.pending);

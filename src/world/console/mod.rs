@@ -1,11 +1,9 @@
 //! The console of a world: each line adds a client to the system, and the trace says what that client prints.
 //!
 //! ```text
-//! line ---> run: a program on the board of its broker ---> trace ---> Transcript ---> LineView
-//!                                                                     ledger ---> outcome ---'
+//! line ---> run: a program on the board of its broker ---> trace ---> Transcript ---> a Run in each snapshot
 //! ```
 
-mod outcome;
 #[cfg(test)]
 mod tests;
 mod transcript;
@@ -13,7 +11,7 @@ mod transcript;
 use std::sync::Arc;
 
 pub(super) use self::transcript::Transcript;
-pub(crate) use self::transcript::{LineView, Printed};
+pub(crate) use self::transcript::{Printed, Run};
 use super::backend::WorldBackend;
 use super::snapshot::RunState;
 use crate::program::console::Line;

@@ -2,9 +2,12 @@
 
 use super::Printed;
 use crate::folder::Folder;
-use crate::mqtt::{Message, QoS, Topic};
-use crate::system::{Action, Command, NodeName, System};
+use crate::mqtt::{Direction, Message, QoS, Topic};
+use crate::system::{Action, CableName, Command, NodeName, System};
+use crate::verdict::journey::{Hop, HopState, Journey, Loss};
 use crate::world::fixtures::SimLab;
+
+const BRIDGE: &str = "bridge_to_broker1";
 
 fn lab(lines: &[&str]) -> SimLab {
     let mut lab = SimLab::builtin("dual-board");
@@ -14,21 +17,32 @@ fn lab(lines: &[&str]) -> SimLab {
     lab
 }
 
-/// Runs a line, and returns its answer so far.
+/// Runs a line, and returns what it has printed so far.
 fn run(lab: &mut SimLab, line: &str) -> String {
     let count = lab.execute(Command::console(line)).snapshot().lab.console.len();
     answer(lab, count)
 }
 
-/// What the line with this number has printed, and what has become of its message.
+/// What the line with this number has printed.
 fn answer(lab: &mut SimLab, number: usize) -> String {
-    let view = lab.snapshot().lab.console.remove(number - 1);
-    let printed = view.run.output.iter().map(|(_, own)| match own {
-        Printed::Message { text, .. } | Printed::Remark(text) | Printed::Error(text) => {
-            text.clone()
-        }
+    let run = lab.snapshot().lab.console.remove(number - 1);
+    let printed = run.output.iter().map(|(_, own)| match own {
+        Printed::Message { text, .. } | Printed::Remark(text) | Printed::Error(text) => &**text,
     });
-    printed.chain(view.outcome).collect::<Vec<_>>().join("\n")
+    printed.collect::<Vec<_>>().join("\n")
+}
+
+fn journey(lab: &mut SimLab, number: usize) -> Journey {
+    let snapshot = lab.snapshot();
+    snapshot.lab.console[number - 1].journey(&snapshot.follower()).expect("a message")
+}
+
+/// The state of the hop of a line's message to the bridge, the program or the client with this name.
+fn state(lab: &mut SimLab, number: usize, to: &str) -> Option<HopState> {
+    let is_it = |hop: &Hop| {
+        hop.to.cable() == Some(to) || hop.to.session().is_some_and(|id| id.as_str() == to)
+    };
+    Some(journey(lab, number).hops.into_iter().find(is_it)?.state)
 }
 
 fn is_running(lab: &mut SimLab, name: &str) -> bool {
@@ -38,14 +52,14 @@ fn is_running(lab: &mut SimLab, name: &str) -> bool {
 #[test]
 fn a_subscriber_gets_what_a_publisher_sends() {
     let mut lab = lab(&["mosquitto_sub -t 'lamp/+' -v"]);
-    assert_eq!(
-        run(&mut lab, "mosquitto_pub -t lamp/1 -m on"),
-        "Accepted by Board 1. Delivered to `mosquitto_sub_1`. No bridge rule forwards lamp/1 from Board 1."
-    );
-    assert_eq!(
-        run(&mut lab, "mosquitto_pub -p 1884 -t lamp/2 -m on -q 1 -r"),
-        "Accepted by Board 2, which retains it. No client subscribes there, and no bridge rule forwards lamp/2."
-    );
+    run(&mut lab, "mosquitto_pub -t lamp/1 -m on");
+    run(&mut lab, "mosquitto_pub -p 1884 -t lamp/2 -m on -q 1 -r");
+    assert_eq!(state(&mut lab, 2, "mosquitto_sub 1"), Some(HopState::Delivered));
+    assert!(matches!(
+        state(&mut lab, 2, BRIDGE),
+        Some(HopState::NoRule { direction: Direction::In, .. })
+    ));
+    assert!(journey(&mut lab, 3).stops().any(|hop| hop.state == HopState::NoSubscriber));
     assert_eq!(answer(&mut lab, 1), "lamp/1 on");
     assert!(is_running(&mut lab, "mosquitto_sub 1") && !is_running(&mut lab, "mosquitto_pub 3"));
     assert!(lab.snapshot().verdict.is_kept());
@@ -55,11 +69,57 @@ fn a_subscriber_gets_what_a_publisher_sends() {
 fn the_answer_follows_a_message_over_a_bridge() {
     let mut lab = lab(&[]);
     let line = r#"mosquitto_pub -q 2 -t sensors/card1 -m '{"sensor_2": false}'"#;
-    let waiting = run(lab.cut("bridge_to_broker1"), line);
-    assert!(waiting.contains("Queued for the bridge `bridge_to_broker1`"), "{waiting}");
-    let arrived =
-        answer(lab.mend("bridge_to_broker1").execute(Command::console("mosquitto_sub -t a -E")), 1);
-    assert!(arrived.contains("\nA bridge took it to Board 2. Delivered to `card2"), "{arrived}");
+    run(lab.cut(BRIDGE), line);
+    assert_eq!(state(&mut lab, 1, BRIDGE), Some(HopState::Queued));
+    assert_eq!(state(lab.mend(BRIDGE), 1, "card2_monitor"), Some(HopState::Delivered));
+}
+
+#[test]
+fn a_message_that_a_cable_has_dropped_is_lost_or_stalled() {
+    let publish = |qos| format!("mosquitto_pub -q {qos} -t sensors/card1 -m '{{}}'");
+    let mut lab = lab(&[]);
+    run(lab.drop_next(BRIDGE), &publish(0));
+    assert_eq!(state(&mut lab, 1, BRIDGE), Some(HopState::Lost(Loss::OnCable)));
+    run(lab.drop_next(BRIDGE), &publish(1));
+    assert_eq!(state(&mut lab, 2, BRIDGE), Some(HopState::Stalled(CableName::new(BRIDGE))));
+    assert_eq!(state(lab.execute(Command::Reconnect), 2, BRIDGE), Some(HopState::Delivered));
+}
+
+#[test]
+fn a_count_leaves_the_other_messages_in_the_queue() {
+    for flags in ["-V 5 -q 1", "-V 311 -q 1", "-V 5 -q 2"] {
+        let read = |end: &str| format!("mosquitto_sub -t job -c -i worker {flags} {end}");
+        let mut lab = lab(&[&read("-E")]);
+        for number in 1..=4 {
+            run(&mut lab, &format!("mosquitto_pub -t job -q 2 -m {number}"));
+        }
+        assert_eq!(
+            ["-C 1", "-C 2", "-W 1"]
+                .map(|end| run(&mut lab, &read(end))
+                    .replace("Connected; its session was kept.\n", "")),
+            ["1", "2\n3", "4\nTimed out."],
+            "{flags}"
+        );
+    }
+}
+
+#[test]
+fn with_mqtt_5_a_subscriber_that_is_interrupted_keeps_its_will() {
+    let with = |will: &str, flags: &str| {
+        format!("mosquitto_sub -t a --will-topic gone --will-payload {will} {flags}")
+    };
+    let lines = [
+        with("stopped", "-V 5"),
+        with("late", "-V 5 -W 1"),
+        with("old", "-W 1"),
+        with("done", "-V 5 -E"),
+    ];
+    let mut lab = lab(&["mosquitto_sub -t gone"]);
+    for line in lines {
+        run(&mut lab, &line);
+    }
+    assert_eq!(answer(lab.act("mosquitto_sub 2", Action::Stop), 1), "late\nstopped");
+    assert!(lab.snapshot().verdict.is_kept());
 }
 
 #[test]
@@ -69,7 +129,7 @@ fn retained_messages_are_read_and_deleted() {
     assert_eq!(run(&mut lab, "mosquitto_sub -t 'r/#' -C 1"), "a");
     assert_eq!(run(&mut lab, "mosquitto_sub -t 'r/#' -W 1 -T r/1"), "b\nTimed out.");
     assert_eq!(run(&mut lab, "mosquitto_sub -t 'r/#' -W 1 -R"), "Timed out.");
-    assert!(run(&mut lab, "mosquitto_pub -t r/1 -n -r").contains("deletes the retained message"));
+    run(&mut lab, "mosquitto_pub -t r/1 -n -r");
     assert_eq!(run(&mut lab, "mosquitto_sub -t 'r/#' --remove-retained --retained-only"), "b");
     assert_eq!(run(&mut lab, "mosquitto_sub -t 'r/#' -W 1"), "Timed out.");
     assert!((3..=9).all(|number| !is_running(&mut lab, &format!("mosquitto_sub {number}"))));
@@ -81,8 +141,8 @@ fn a_persistent_session_gets_what_was_queued() {
         let line = format!("mosquitto_sub -t job -q 1 -c -i worker -V {version}");
         let mut lab = lab(&[&line]);
         lab.act("mosquitto_sub 1", Action::Stop);
-        let queued = run(&mut lab, "mosquitto_pub -t job -q 1 -m work --repeat 2");
-        assert!(queued.contains("Queued for `worker`, until the next connection."), "{queued}");
+        run(&mut lab, "mosquitto_pub -t job -q 1 -m work --repeat 2");
+        assert_eq!(state(&mut lab, 2, "worker"), Some(HopState::Queued));
         let printed = run(&mut lab, &line);
         assert_eq!(printed.matches("work").count(), 2, "{version}: {printed}");
         assert!(lab.snapshot().lab.mistakes.is_empty());
@@ -105,11 +165,12 @@ fn a_line_reaches_only_the_running_brokers_of_the_lab() {
         ("-h broker.example.org", "reaches only the lab's brokers, and not `broker.example.org`"),
         ("-p 22", "no broker has port 22. Write -p 1883 for Board 1"),
         ("-h board1 -p 1884", "`board1` has port 1883, and not 1884"),
-        ("-h 'board 2'", "Accepted by Board 2"),
     ] {
         let answer = run(&mut lab, &format!("mosquitto_pub -t a -m b {flags}"));
         assert!(answer.contains(words), "{answer}");
     }
+    run(&mut lab, "mosquitto_pub -t a -m b -h 'board 2'");
+    assert_eq!(journey(&mut lab, 4).visits[0].broker.name(), "board2");
     let refused = run(lab.act("board1", Action::Kill), "mosquitto_pub -t a -m b");
     assert_eq!(refused, "Connection refused: the broker of Board 1 does not run.");
 }
@@ -117,7 +178,7 @@ fn a_line_reaches_only_the_running_brokers_of_the_lab() {
 #[test]
 fn the_clients_and_their_output_are_limited() {
     let mut lab = lab(&["mosquitto_sub -t a", "mosquitto_pub -t a -m b --repeat 500"]);
-    let first = lab.snapshot().lab.console.remove(0).run;
+    let first = lab.snapshot().lab.console.remove(0);
     assert_eq!((first.output.len(), first.dropped), (200, 300));
     for _ in 1..super::MAX_RUNNING {
         assert_eq!(run(&mut lab, "mosquitto_sub -t a"), "");

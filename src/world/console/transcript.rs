@@ -3,13 +3,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::outcome;
 use crate::cable::Direction;
 use crate::mqtt::{Packet, QoS};
-use crate::program::console::{Line, Work};
-use crate::system::{Action, NodeName, System};
+use crate::program::console::{Line, Reader, Work};
+use crate::system::{Action, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
-use crate::verdict::ledger::{Ledger, MessageKey};
+use crate::verdict::journey::{Journey, JourneyKey, text};
+use crate::verdict::ledger::Ledger;
+use crate::world::follower::Follower;
 
 /// So many lines are kept.
 const MAX_LINES: usize = 50;
@@ -40,12 +41,11 @@ pub(crate) struct Run {
     pub dropped: u64,
     /// The number of its last trace entry.
     entry: u64,
-    /// How many messages it has printed since its start.
-    messages: u64,
+    reader: Option<Reader>,
     is_subscribed: bool,
     has_left: bool,
     /// The last message that it has published.
-    published: Option<MessageKey>,
+    published: Option<JourneyKey>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,14 +53,6 @@ pub(crate) enum Printed {
     Message { text: String, is_retained: bool },
     Remark(String),
     Error(String),
-}
-
-/// A line in a snapshot.
-#[derive(Debug, Clone)]
-pub(crate) struct LineView {
-    pub run: Arc<Run>,
-    /// What has become of its message so far, in a sentence or two for each broker.
-    pub outcome: Vec<String>,
 }
 
 impl Transcript {
@@ -82,12 +74,12 @@ impl Transcript {
         self.lines.push_back(Arc::new(Run {
             number: self.count,
             name,
+            reader: line.reader(),
             line,
             after: self.entry,
             entry: self.entry,
             output: VecDeque::new(),
             dropped: 0,
-            messages: 0,
             is_subscribed: false,
             has_left: false,
             published: None,
@@ -123,25 +115,41 @@ impl Transcript {
         match &entry.event {
             Event::Packet(packet) => {
                 run.packet(packet);
-                run.published = ledger.message_in(entry).or(run.published);
+                if packet.direction == Direction::Out
+                    && matches!(run.line.work, Work::Publish { .. })
+                {
+                    run.published = ledger.journey_of(entry).or(run.published);
+                }
             }
             _ if std::mem::replace(&mut run.has_left, true) => {}
             _ => run.print(Printed::Error("The connection was lost.".to_owned())),
         }
     }
 
-    pub(in crate::world) fn views(&self, system: &System, ledger: &Ledger) -> Vec<LineView> {
-        let view = |run: &Arc<Run>| {
-            let message = run.published.filter(|_| matches!(run.line.work, Work::Publish { .. }));
-            let outcome =
-                message.map(|key| outcome::sentences(system, ledger, key)).unwrap_or_default();
-            LineView { run: Arc::clone(run), outcome }
-        };
-        self.lines.iter().map(view).collect()
+    pub(in crate::world) fn runs(&self) -> Vec<Arc<Run>> {
+        self.lines.iter().cloned().collect()
     }
 }
 
 impl Run {
+    /// The journey of the last message that it has published.
+    pub(crate) fn journey(&self, follower: &Follower<'_>) -> Option<Journey> {
+        follower.journey(self.published?)
+    }
+
+    /// What has become of that message so far, in a few sentences for each broker.
+    pub(crate) fn outcome(&self, follower: &Follower<'_>) -> Vec<String> {
+        match self.journey(follower) {
+            Some(journey) => text::summary(&journey, &follower.snapshot.system),
+            None => self.published.map(|_| text::FORGOTTEN.to_owned()).into_iter().collect(),
+        }
+    }
+
+    /// Whether its client has ended, or could not start.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_left
+    }
+
     /// Whether its output has this error.
     pub(crate) fn has_error(&self, text: &str) -> bool {
         self.output.iter().any(|(_, own)| matches!(own, Printed::Error(error) if error == text))
@@ -168,7 +176,8 @@ impl Run {
             Action::Start | Action::Restart => "Started again.",
             Action::Freeze | Action::Thaw => return,
         };
-        (self.messages, self.is_subscribed, self.has_left) = (0, false, true);
+        (self.is_subscribed, self.has_left) = (false, true);
+        self.reader.iter_mut().for_each(Reader::restart);
         self.print(Printed::Remark(text.to_owned()));
     }
 
@@ -206,7 +215,10 @@ impl Run {
             }
             (Packet::Disconnect(notice), _) => {
                 let was_stopped = std::mem::replace(&mut self.has_left, true);
-                if is_sent && !was_stopped && line.times_out_after(self.messages) {
+                if is_sent
+                    && !was_stopped
+                    && self.reader.as_ref().is_some_and(Reader::has_timed_out)
+                {
                     self.print(Printed::Remark("Timed out.".to_owned()));
                 } else if !is_sent {
                     self.print(Printed::Error(format!(
@@ -222,9 +234,9 @@ impl Run {
                 let is_known = publish.dup
                     && publish.qos == QoS::ExactlyOnce
                     && self.output.iter().any(|(_, own)| *own == printed);
-                let has_room = subscriber.count.is_none_or(|count| self.messages < count);
-                if subscriber.prints(topic, publish.retain) && has_room && !is_known {
-                    self.messages += 1;
+                if !is_known
+                    && self.reader.as_mut().is_some_and(|reader| reader.read(topic, publish.retain))
+                {
                     self.print(printed);
                 }
             }

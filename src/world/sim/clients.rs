@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::{ClientNumber, Sim, SimEvent};
 use crate::cable::CableState;
 use crate::mqtt::Packet;
-use crate::mqtt::packet::Notice;
 use crate::world::sim::connections::ConnectionEnd;
 
 /// The pause before a client without a reconnect policy dials again.
@@ -125,7 +124,8 @@ impl Sim {
     pub(super) fn leave(&mut self, client: ClientNumber) {
         self.clients[client.0].session.is_stopped = true;
         if self.clients[client.0].session.is_online() {
-            self.send(ConnectionEnd::Client(client), &Packet::Disconnect(Notice::default()));
+            let farewell = self.clients[client.0].session.farewell();
+            self.send(ConnectionEnd::Client(client), &farewell);
             self.close(ConnectionEnd::Client(client));
             self.clients[client.0].session.disconnected("cut");
         } else {

@@ -212,7 +212,7 @@ impl Console {
 /// The clients that go on until they are stopped, oldest first.
 fn running(snapshot: &Snapshot) -> Vec<NodeName> {
     let lasts = |line: &Line| !matches!(line.work, Work::Publish { count: 1, .. });
-    let all = snapshot.lab.console.iter().map(|own| &own.run).filter(|run| lasts(&run.line));
+    let all = snapshot.lab.console.iter().filter(|run| lasts(&run.line));
     let all = all.filter(|run| {
         snapshot.program(&run.name).is_some_and(|(_, program)| program.run.is_alive())
     });

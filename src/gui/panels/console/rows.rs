@@ -30,7 +30,7 @@ enum Row<'a> {
     Typed(&'a str),
     /// The client is named if the row before is of another one.
     Printed(&'a str, &'a Printed),
-    Answer(&'a str),
+    Answer(String),
     Help(&'a str),
     Error(&'a str),
     Dropped(&'a str, u64),
@@ -48,7 +48,7 @@ impl Notes {
 }
 
 fn now(snapshot: &Snapshot) -> Order {
-    (snapshot.entries.last_number(), snapshot.lab.console.last().map_or(0, |own| own.run.number))
+    (snapshot.entries.last_number(), snapshot.lab.console.last().map_or(0, |run| run.number))
 }
 
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, notes: &mut Notes) {
@@ -90,8 +90,9 @@ fn introduction(snapshot: &Snapshot) -> String {
 /// The last rows, each with the name of its client.
 fn rows<'a>(snapshot: &'a Snapshot, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)> {
     let mut rows = Vec::new();
-    for view in &snapshot.lab.console {
-        let (run, name) = (&view.run, view.run.name.as_str());
+    let follower = snapshot.follower();
+    for run in &snapshot.lab.console {
+        let name = run.name.as_str();
         let order = (run.after, run.number);
         rows.push((order, name, Row::Typed(&run.line.text)));
         let first = run.output.front().filter(|_| run.dropped > 0);
@@ -105,7 +106,7 @@ fn rows<'a>(snapshot: &'a Snapshot, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)>
         );
         // With `-d`, the answer follows the packets.
         let end = run.output.back().map_or(order, |(entry, _)| (*entry, run.number));
-        rows.extend(view.outcome.iter().map(|text| (end, name, Row::Answer(text))));
+        rows.extend(run.outcome(&follower).into_iter().map(|text| (end, name, Row::Answer(text))));
     }
     rows.retain(|(order, ..)| notes.cleared.is_none_or(|cleared| *order > cleared));
     for (order, line, answer) in &notes.all {

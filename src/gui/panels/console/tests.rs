@@ -24,12 +24,12 @@ fn a_line_is_a_client_on_the_map_and_has_an_answer() {
     app.expect(&["Board 2 has port 1884."]);
     enter(&mut app, "mosquitto_sub -t 'lamp/#' -v");
     enter(&mut app, "mosquitto_pub -t lamp/1 -m on");
-    app.expect(&["Select mosquitto_sub 1", "lamp/1 on", "Delivered to `mosquitto_sub_1`."]);
+    app.expect(&["Select mosquitto_sub 1", "lamp/1 on", "Delivered to mosquitto_sub 1."]);
     app.click("Stop mosquitto_sub 1");
     app.frames(10);
     app.expect(&["Stopped, with DISCONNECT."]);
     enter(&mut app, "clear");
-    assert!(!app.shows_part("Delivered to `mosquitto_sub_1`."));
+    assert!(!app.shows_part("Delivered to mosquitto_sub 1."));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn a_line_is_run_again_from_the_history_or_with_its_button() {
     app.frames(10);
     let lines = app.snapshot().lab.console;
     let payloads: Vec<_> =
-        lines.iter().filter_map(|own| own.run.line.text.rsplit(' ').next()).collect();
+        lines.iter().filter_map(|own| own.line.text.rsplit(' ').next()).collect();
     assert_eq!(payloads, ["on", "off", "dim", "off", "on"]);
     app.click("Remove the button lamp on");
     assert!(app.find("Run lamp on").is_none());

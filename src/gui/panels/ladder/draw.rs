@@ -6,12 +6,14 @@ use egui::{
 };
 
 use super::fence::without_fence;
+use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::theme::packet_colour;
 use crate::gui::widgets::tokens::{NARROW, Palette, space};
 use crate::gui::widgets::{names, symbol, text, theme};
 use crate::mqtt::Packet;
 use crate::system::System;
+use crate::text::visible;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::ladder::{Row, RowContent};
 use crate::world::Snapshot;
@@ -107,9 +109,7 @@ impl<'a> Diagram<'a> {
     ) {
         let (painter, palette, small) = (ui.painter(), theme::palette(ui), theme::sizes(ui).small);
         let will = if is_will { " (will message)" } else { "" };
-        let named = |text: &str| {
-            names::in_text(system, &without_fence(&entry.event, text.to_owned())) + will
-        };
+        let marked = |text: &str| without_fence(&entry.event, visible(text)) + will;
         if self.list_width.is_some() {
             return draw_text_row(
                 ui,
@@ -136,15 +136,16 @@ impl<'a> Diagram<'a> {
                 let colour = colour(palette, entry);
                 let text = if remark.is_empty() { text } else { &format!("{remark}: {text}") };
                 canvas.arrow(ends, passage.arrived(), colour);
-                canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &named(text), colour);
+                canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &marked(text), colour);
             }
-            RowContent::Line { at: Some(column), text, .. } if !entry.event.is_command() => {
-                canvas.mark(self.x(left, *column), whole, &named(text), palette.warn);
+            RowContent::Line { at: Some(column), .. } if !entry.event.is_command() => {
+                let text = EventText::in_system(system, &entry.event).text;
+                canvas.mark(self.x(left, *column), whole, &marked(&text), palette.warn);
             }
-            RowContent::Line { text, is_fault, .. } => {
+            RowContent::Line { is_fault, .. } => {
                 canvas.line_across(
                     whole,
-                    &named(text),
+                    &super::text(system, &entry.event),
                     if *is_fault { palette.bad } else { palette.text },
                 );
             }

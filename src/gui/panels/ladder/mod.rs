@@ -13,7 +13,7 @@ mod draw;
 mod fence;
 mod fields;
 mod filter;
-mod message;
+pub(crate) mod message;
 mod rows;
 #[cfg(test)]
 mod tests;
@@ -34,14 +34,16 @@ use self::message::MessagePackets;
 use self::rows::RowList;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::tokens::{Palette, space};
 use crate::gui::widgets::{controls, names, theme};
 use crate::system::{CableName, System};
-use crate::trace::{Endpoint, Entry, EntryLog, Event, remark};
+use crate::text::visible;
+use crate::trace::{Endpoint, Entry, Event, remark};
+use crate::verdict::journey::{self, Journey};
 use crate::verdict::ladder::Columns;
 use crate::world::Snapshot;
-use crate::world::wills::Wills;
 use lucide_icons::Icon;
 
 /// The number of bytes of a payload that are shown in the details.
@@ -56,6 +58,8 @@ const DETAILS_MIN_HEIGHT: f32 = 42.0;
 const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topics, or kinds of \
                            packets.\nPUBLISH    sensors/#    -$SYS (without this word)\n\
                            Commands, such as a cut, are always shown.";
+
+const WILL: &str = "This is a will message: the broker published it for a client whose connection had ended without DISCONNECT.";
 
 /// The state of the ladder.
 #[derive(Debug, Default)]
@@ -90,7 +94,7 @@ impl LadderView {
         let palette = theme::palette(ui);
         self.row_height = theme::sizes(ui).target + space::XS;
         self.show_controls(ui);
-        self.update(&snapshot.entries);
+        self.update(snapshot);
         if let Some(entry) = self.selected().and_then(|number| snapshot.entries.get(number)) {
             let (panel, margin) = if ui.available_width() >= WIDE {
                 let panel = Panel::right("ladder details beside").exact_size(DETAILS_WIDTH);
@@ -176,7 +180,8 @@ impl LadderView {
     }
 
     /// Reads the new entries, and finds the place of the visible rows again.
-    fn update(&mut self, log: &EntryLog) {
+    fn update(&mut self, snapshot: &Snapshot) {
+        let log = &snapshot.entries;
         let (top, below_top) = (self.rows.number(self.top), self.offset - self.height_of(self.top));
         let went_back = self.rows.update(log, &self.filter);
         if let Some(selected) = self.selected {
@@ -187,9 +192,9 @@ impl LadderView {
                 self.rows.update(log, &self.filter);
             }
             if std::mem::take(&mut self.is_new_selection) || went_back {
-                self.message = MessagePackets::find(log, selected);
+                self.message = MessagePackets::find(snapshot, selected);
             } else if let Some(message) = &mut self.message {
-                message.update(log);
+                message.update(snapshot);
             }
         }
         let end = (self.height_of(self.rows.len()) - self.height).max(0.0);
@@ -279,7 +284,6 @@ impl LadderView {
         palette: &Palette,
         entries: &[&Arc<Entry>],
     ) -> Option<u64> {
-        let wills = Wills::of(snapshot);
         let (left, visible) = (ui.max_rect().left(), ui.clip_rect());
         let diagram = Diagram::new(&self.columns, visible.width());
         diagram.draw_columns(ui.painter(), left, palette.edge);
@@ -322,7 +326,7 @@ impl LadderView {
                 &snapshot.system,
                 (rect, left, fill),
                 (&time, entry),
-                wills.has_entry(entry),
+                snapshot.lab.journeys.is_will(entry),
             );
             if response.clicked() {
                 response.request_focus();
@@ -392,19 +396,26 @@ fn show_details(
         ui.spacing_mut().item_spacing.y = 2.0;
         ui.add(Label::new(theme::bold(text(system, &entry.event))).wrap());
         let mut more = format!("{}, entry {}", clock.hms_milli(entry.at), entry.number);
-        if Wills::of(snapshot).has_entry(entry) { ui.add(Label::new("This is a will message: the broker published it for a client whose connection had ended without DISCONNECT.").wrap()); }
-if let Event::Packet(event) = &entry.event { for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
+        let journey = message.and_then(|message| message.journey.as_ref());
+        if journey.is_some_and(Journey::is_will) {
+            ui.add(Label::new(WILL).wrap());
+        }
+        if let Event::Packet(event) = &entry.event {
+            for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
             {
                 show_field(ui, field);
             }
             let ms = entry.at.saturating_sub(event.received_at).as_secs_f64() * 1_000.0;
-            let (cable, size) = (&event.connection.cable, event.bytes.len());
+            let (cable, size) =
+                (names::part(system, event.connection.cable.as_str()), event.bytes.len());
             more = format!("{more}, {size} bytes, {ms:.1} ms in the cable of {cable}");
         }
-        if let Some(message) = message {
-            more = format!("Way: {}\n{more}", message.way());
+        if let Some(journey) = journey {
+            let summary = journey::text::summary(journey, system).join("\n");
+            more =
+                format!("Way: {}\n{summary}\n{more}", journey::text::route(&journey.hops, system));
         }
-        ui.add(Label::new(RichText::new(names::in_text(system, &more)).small().weak()).wrap());
+        ui.add(Label::new(RichText::new(more).small().weak()).wrap());
     });
     selected
 }
@@ -423,7 +434,22 @@ fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
 
 /// "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
 fn text(system: &System, event: &Event) -> String {
-    let text = names::in_text(system, &without_fence(event, event.describe()));
+    let name = |end| names::endpoint(system, end);
+    let text = match (event, event.action_text()) {
+        (Event::Packet(packet), _) => format!(
+            "{} -> {}: {}",
+            name(packet.sender()),
+            name(packet.receiver()),
+            packet.describe()
+        ),
+        (_, Some(action)) => format!("{}: {}", names::place(system, action.subject), action.short),
+        (Event::Note(_) | Event::Fresh | Event::Missed { .. }, _) => event.describe(),
+        _ => {
+            let EventText { subject, text, .. } = EventText::in_system(system, event);
+            format!("{subject}: {text}")
+        }
+    };
+    let text = without_fence(event, visible(text));
     match event {
         Event::Packet(packet) if !remark(packet).is_empty() => {
             format!("{text}, {}", remark(packet))

@@ -10,10 +10,10 @@ use egui_kittest::kittest::Queryable;
 use super::*;
 use crate::broker;
 use crate::cable::{CableCommand, Direction};
-use crate::gui::fixtures;
+use crate::gui::fixtures::{self, SimLab};
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
 use crate::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
-use crate::system::{CableName, HostName, NodeName};
+use crate::system::{CableName, Command, HostName, NodeName};
 use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 
 use Direction::{In, Out};
@@ -264,25 +264,26 @@ fn a_run_can_go_back_and_continue_differently() {
 
 #[test]
 fn a_click_selects_a_message_with_all_its_packets() {
-    let mut world = World::new();
-    let first = world.handshake(CARD, "a/b", 1, "hello");
-    world.handshake(CARD, "a/other", 2, "hello");
-    let hop = world.handshake(BRIDGE, "board1/b", 1, "hello");
-    let again = world.handshake(CARD, "a/b", 1, "hello");
-    let mut harness = harness(world.snapshot, vec2(620.0, 600.0));
-    harness.get_by_label_contains("Board 2 -> Board 1: PUBREC 1 board1/b").click();
+    let mut lab = SimLab::builtin("dual-board");
+    for line in ["-t room1/temp", "-t room2/temp"] {
+        lab.execute(Command::console(&format!("mosquitto_pub {line} -m 21 -q 2 -r")));
+    }
+    let snapshot = lab.execute(Command::console("mosquitto_sub -t room1/temp -q 2")).snapshot();
+    let on_room_1 = snapshot.entries.iter().filter(|entry| {
+        matches!(&entry.event, Event::Packet(packet) if packet.topic().is_some_and(|own| own.as_str() == "room1/temp"))
+    });
+    let (expected, last): (Vec<_>, _) =
+        (on_room_1.map(|entry| entry.number).collect(), snapshot.entries.last_number());
+    let mut harness = harness(snapshot, vec2(1200.0, 900.0));
+    harness.get_by_label_contains("mosquitto_sub 3 -> Board 1: PUBREC").click();
     harness.run();
     let ladder = &harness.state().0;
-    assert_eq!(ladder.selected(), Some(hop[1]));
+    assert_eq!((expected.len(), ladder.selected()), (8, Some(expected[5])));
     let message = ladder.message.as_ref().expect("a message");
-    let expected: Vec<u64> = first.into_iter().chain(hop).collect();
-    let found: Vec<u64> = (1..=again[3]).filter(|number| message.contains(*number)).collect();
-    assert_eq!(found, expected);
-    for _ in 0..2 {
-        harness.key_press(Key::ArrowUp);
-        harness.run();
-    }
-    assert_eq!(harness.state().0.selected(), Some(hop[0] - 1));
+    assert_eq!((1..=last).filter(|number| message.contains(*number)).collect::<Vec<_>>(), expected);
+    harness.key_press(Key::ArrowUp);
+    harness.run();
+    assert_eq!(harness.state().0.selected(), Some(expected[4]));
 }
 
 #[test]

@@ -9,14 +9,15 @@ use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, names, scene_text, theme};
+use crate::gui::widgets::{controls, scene_text, theme};
 use crate::program::SensorState;
 use crate::run::story::{Focus, Scene, tell_part};
 use crate::system::run_control::RunControl;
 use crate::system::{Action, Command};
+use crate::text::brief;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::history::{Change, What};
+use crate::world::history::{Change, Problem, What};
 
 /// What follows a mark is read from at most so many entries, and so many of its scenes are listed.
 const MAX_ENTRIES: u64 = 2_000;
@@ -76,7 +77,7 @@ impl Explanation {
         (snapshot, clock): (&Snapshot, Clock),
         outbox: &Outbox,
     ) -> Option<Choice> {
-        let (numbers, at, system) = (self.numbers(snapshot), self.change.at, &snapshot.system);
+        let (numbers, at) = (self.numbers(snapshot), self.change.at);
         let is_kept = snapshot.entries.get(self.change.number).is_some();
         let begin = at.saturating_sub(std::time::Duration::from_millis(5));
         if self.read.replace(numbers.end) != Some(numbers.end) && is_kept {
@@ -124,10 +125,7 @@ impl Explanation {
             }
             for scene in self.scenes.iter().take(MAX_SCENES) {
                 let (_, colour) = scene_text::tint(theme::palette(ui), scene.caption.tone);
-                ui.add(
-                    Label::new(RichText::new(scene_text::sentence(system, scene)).color(colour))
-                        .wrap(),
-                );
+                ui.add(Label::new(RichText::new(scene_text::sentence(scene)).color(colour)).wrap());
             }
             if !is_kept && self.scenes.is_empty() {
                 controls::remark(ui, "Its packets are too old: the Lab has discarded them.");
@@ -148,7 +146,10 @@ impl Explanation {
                     SensorState { state: *state, text: text.clone(), ..SensorState::default() };
                 format!("{lane} becomes {}", sensor.words())
             }
-            What::Problem(words) => format!("{lane}: {}", names::in_text(&snapshot.system, words)),
+            What::Problem(Problem::LostPacket(name)) => format!("{lane}: lost a {name}"),
+            What::Problem(Problem::Reported(entry)) => {
+                format!("{lane}: {}", brief(EventText::of(snapshot, &entry.event).text))
+            }
             What::Connected | What::Disconnected => lane.clone(),
         }
     }

@@ -13,12 +13,11 @@ use crate::broker::topics::TopicState;
 use crate::gui::panels::ladder;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::{names, theme};
-use crate::mqtt::Topic;
 use crate::system::BridgeName;
 use crate::text::shortened;
+use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::snapshot::BrokerView;
-use crate::world::wills::Wills;
 
 const CHART_WIDTH: f32 = 56.0;
 const PADDING: f32 = 4.0;
@@ -71,7 +70,7 @@ impl Cell {
                 add(part, sizes.text, if differs { palette.bad } else { palette.text });
             }
             add(
-                &format!("\n{}", origin_text(snapshot, clock, (&place.1, own))),
+                &format!("\n{}", origin_text(snapshot, clock, place, own)),
                 sizes.small,
                 palette.weak,
             );
@@ -132,7 +131,12 @@ pub(crate) fn queues(
 }
 
 /// "retained, QoS 2, 12:00:04 over bridge_to_broker1".
-fn origin_text(snapshot: &Snapshot, clock: Clock, (topic, state): (&Topic, &TopicState)) -> String {
+fn origin_text(
+    snapshot: &Snapshot,
+    clock: Clock,
+    (board, topic): &Place,
+    state: &TopicState,
+) -> String {
     let last = &state.last;
     let (retained, older) = match &state.retained {
         Some(retained) if retained == last => ("retained", String::new()),
@@ -149,7 +153,8 @@ fn origin_text(snapshot: &Snapshot, clock: Clock, (topic, state): (&Topic, &Topi
             if snapshot.bridge(&BridgeName::new(&name)).is_some() { "over" } else { "from" }
         )
     });
-    let is_will = last.at.is_some_and(|at| Wills::of(snapshot).has(at, topic, last.payload.len()));
+    let is_will = last.at.is_some()
+        && snapshot.lab.journeys.ends_with_will(&Endpoint::Board(board.clone()), topic);
     let will = if is_will { "will message, " } else { "" };
     format!("{will}{retained}, {}, {at}{}{older}", last.qos, client.collect::<String>())
 }

@@ -112,13 +112,13 @@ impl<'a> Columns<'a> {
 
 impl Topics {
     /// Shows the topics in all of `ui`. After a click on a value, returns the hops of its message.
-    pub(crate) fn show<'a>(
+    pub(crate) fn show(
         &mut self,
         ui: &mut Ui,
-        snapshot: &'a Snapshot,
+        snapshot: &Snapshot,
         clock: Clock,
         outbox: &Outbox,
-    ) -> Option<Vec<&'a PacketEvent>> {
+    ) -> Option<Vec<PacketEvent>> {
         self.update(ui, snapshot);
         self.show_controls(ui, snapshot);
         self.show_selected(ui, snapshot, outbox);
@@ -128,17 +128,19 @@ impl Topics {
         self.rows = Some(rows);
         let place = place?;
         let last = &cell::state(snapshot, &place)?.last;
-        let hops = map::way(snapshot, &Endpoint::Board(place.0.clone()), &place.1, &last.payload);
+        let hops = last.at.map(|_| way(snapshot, &place)).unwrap_or_default();
+        let name = |end| names::endpoint(&snapshot.system, end);
         let way = match hops.first() {
             None if last.at.is_none() => "was read from the disk".to_owned(),
             None => "has no packets in the trace".to_owned(),
-            Some(first) => hops.iter().fold(format!("went from {}", first.sender()), |way, hop| {
-                format!("{way} to {}", hop.receiver())
-            }),
+            Some(first) => {
+                hops.iter().fold(format!("went from {}", name(first.sender())), |way, hop| {
+                    format!("{way} to {}", name(hop.receiver()))
+                })
+            }
         };
         let at = last.at.map(|at| format!(" of {}", clock.hms(at))).unwrap_or_default();
-        let text =
-            format!("The message{at} on {} {}.", place.1, names::in_text(&snapshot.system, &way));
+        let text = format!("The message{at} on {} {way}.", place.1);
         self.selected = Some((place, text));
         Some(hops)
     }
@@ -431,4 +433,20 @@ fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox
         let message = Message::new(topic.clone(), Bytes::new(), QoS::ExactlyOnce, true);
         outbox.send(Command::Message { program: program.name.clone(), message });
     }
+}
+
+/// The packets by which the last message on a topic has come to its broker.
+fn way(snapshot: &Snapshot, (board, topic): &Place) -> Vec<PacketEvent> {
+    let broker = Endpoint::Board(board.clone());
+    let journey = snapshot
+        .lab
+        .journeys
+        .last_on(&broker, topic)
+        .and_then(|key| snapshot.follower().journey(key));
+    let packets = journey.as_ref().and_then(|journey| {
+        let visit =
+            journey.visits.iter().rfind(|visit| visit.broker == broker && visit.topic == *topic)?;
+        Some(journey.packets_to(&journey.hops[visit.hop?]))
+    });
+    packets.unwrap_or_default()
 }

@@ -3,28 +3,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-
-use bytes::Bytes;
 
 mod brokers;
 mod packets;
 
-use super::readers::{self, Reader};
 use super::scene::{Burst, Caption, Scene, Stop, Told, Tone, payload_text};
+use crate::broker::Event as BrokerEvent;
 use crate::broker::event::Cause;
-use crate::broker::{Event as BrokerEvent, MessageId};
 use crate::cable::CableCommand;
 use crate::conf::scenario::{Step, StepAction};
-use crate::mqtt::{self, ClientId, PacketKind, Topic};
+use crate::mqtt::{ClientId, PacketKind, Topic};
 use crate::program::fence::is_internal;
 use crate::program::{Event as ProgramEvent, Setup};
 use crate::system::command::to_command;
-use crate::system::{Command, HostName, NodeName};
-use crate::trace::{Entry, Event};
+use crate::system::{Command, NodeName, System};
+use crate::trace::{Entry, Event, names};
+use crate::verdict::journey::{Journey, JourneyKey};
 use crate::world::Snapshot;
-use crate::world::history::What;
+use crate::world::follower::Follower;
 
 /// A shorter wait is no scene.
 const LONG_WAIT: Duration = Duration::from_secs(10);
@@ -58,7 +57,7 @@ pub(super) fn tell(end: &Snapshot, since: u64, steps: &[Step], focus: &Focus) ->
             teller.step(at, step);
         }
         teller.now = Some(entry.at).filter(|at| entry.number >= since && Some(*at) >= begin);
-        teller.event(&entry.event);
+        teller.entry(entry);
     }
     left.for_each(|(at, step)| teller.step(at, step));
     teller.scenes
@@ -75,23 +74,20 @@ pub(crate) fn tell_part(
     let entries =
         || end.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end);
     let mut teller = Teller::new(end, focus, &[], entries());
-    for cable in end.cables.iter().map(|cable| cable.name.as_str()) {
-        for change in
-            end.lab.history.part(cable).iter().take_while(|own| own.number < numbers.start)
-        {
-            match &change.what {
-                What::Connected => drop(teller.known.connected.insert(cable, None)),
-                What::Disconnected => drop(teller.known.connected.remove(cable)),
-                What::Command(entry) => teller.event(&entry.event),
-                What::Value(..) | What::Problem(_) => {}
-            }
-        }
-    }
     for entry in entries() {
         teller.now = Some(entry.at).filter(|at| *at >= begin);
-        teller.event(&entry.event);
+        teller.entry(entry);
     }
     teller.scenes
+}
+
+/// The same action with the titles of its parts in place of their ids.
+fn with_titles(action: &StepAction, system: &System) -> StepAction {
+    let mut action = action.clone();
+    if let Some(id) = action.subject_mut() {
+        *id = names::place(system, id);
+    }
+    action
 }
 
 fn start_of(step: &Step) -> Duration {
@@ -99,14 +95,11 @@ fn start_of(step: &Step) -> Duration {
     if let StepAction::Wait(time) = step.action { done.saturating_sub(time) } else { done }
 }
 
-/// A topic and a payload.
-type Content = (Topic, Bytes);
-
 struct Teller<'a> {
     end: &'a Snapshot,
+    follower: Follower<'a>,
     focus: &'a Focus,
     steps: &'a [Step],
-    readers: Vec<Reader>,
     known: Known<'a>,
     scenes: Vec<Scene>,
     /// None before the story begins.
@@ -116,23 +109,11 @@ struct Teller<'a> {
 /// What the trace has shown.
 #[derive(Default)]
 struct Known<'a> {
-    /// The sessions for which a broker has taken or dropped each message, in the whole trace.
-    takers: BTreeMap<(&'a HostName, MessageId), BTreeSet<&'a ClientId>>,
-    messages: BTreeMap<(&'a HostName, MessageId), Content>,
-    /// The payloads that have come to each broker, by cable and packet id.
-    payloads: BTreeMap<(&'a HostName, &'a str, Option<mqtt::PacketId>), Bytes>,
-    last_payload: Bytes,
-    /// The topic on which a client has last published each payload; none for a will message.
-    first_topics: BTreeMap<Bytes, Option<&'a Topic>>,
-    /// The payloads that are queued for each program and bridge.
-    queued: BTreeSet<(String, Bytes)>,
+    journeys: BTreeMap<JourneyKey, Option<Rc<Journey>>>,
     /// When each client gets its last retained message, in the whole trace.
     retained_at: BTreeMap<&'a ClientId, Duration>,
-    bursts: BTreeMap<Bytes, Burst>,
-    /// The connection on each cable. One that began before the entries has no number.
-    connected: BTreeMap<&'a str, Option<u64>>,
-    /// The last fault of each cable.
-    faults: BTreeMap<&'a str, &'a CableCommand>,
+    bursts: BTreeMap<JourneyKey, Burst>,
+    faulty_cables: BTreeSet<&'a str>,
     /// The cables on which CONNACK was the last packet of a scene.
     reconnected: BTreeSet<&'a str>,
     bridges_up: BTreeSet<&'a str>,
@@ -145,49 +126,41 @@ impl<'a> Teller<'a> {
         steps: &'a [Step],
         entries: impl Iterator<Item = &'a Arc<Entry>>,
     ) -> Self {
-        let mut known = Known::default();
-        for entry in entries {
-            match &entry.event {
-                Event::Broker {
-                    board,
-                    event:
-                        BrokerEvent::Queued { message, client, .. }
-                        | BrokerEvent::TakenOut { message, client, .. }
-                        | BrokerEvent::Sent { message: Some(message), client, cause: Cause::Live, .. }
-                        | BrokerEvent::Dropped { message: Some(message), client, .. },
-                } => {
-                    known.takers.entry((board, *message)).or_default().insert(client);
-                }
-                Event::Broker {
-                    event: BrokerEvent::Sent { client, cause: Cause::Subscribed, .. },
-                    ..
-                } => {
-                    known.retained_at.insert(client, entry.at);
-                }
-                _ => {}
-            }
-        }
-        Self {
-            end,
-            focus,
-            steps,
-            readers: readers::readers(end),
-            known,
-            scenes: Vec::new(),
-            now: None,
-        }
+        let retained = entries.filter_map(|entry| match &entry.event {
+            Event::Broker {
+                event: BrokerEvent::Sent { client, cause: Cause::Subscribed, .. },
+                ..
+            } => Some((client, entry.at)),
+            _ => None,
+        });
+        let known = Known { retained_at: retained.collect(), ..Known::default() };
+        Self { end, follower: end.follower(), focus, steps, known, scenes: Vec::new(), now: None }
     }
 
-    fn add(&mut self, caption: Caption, message: Option<&Content>) {
-        let Some(at) = self.now.filter(|_| message.is_none_or(|(topic, _)| !is_internal(topic)))
+    /// The journey that an entry is about.
+    fn journey(&mut self, entry: &Entry) -> Option<Rc<Journey>> {
+        let key = self.end.lab.journeys.key_of(entry)?;
+        self.known
+            .journeys
+            .entry(key)
+            .or_insert_with(|| self.follower.journey(key).map(Rc::new))
+            .clone()
+    }
+
+    /// `message` is what the scene is about, with its topic there.
+    fn add(&mut self, caption: Caption, message: Option<(&Journey, &Topic)>) {
+        let Some(at) = self.now.filter(|_| message.is_none_or(|(_, topic)| !is_internal(topic)))
         else {
             return;
         };
-        let payload = message.map_or_else(String::new, |(_, payload)| payload_text(payload));
-        let message = message.map(|(topic, payload)| match self.known.bursts.get(payload) {
+        let payload =
+            message.map_or_else(String::new, |(journey, _)| payload_text(&journey.payload));
+        let key = message.map(|(journey, _)| journey.key);
+        let message = message.map(|(journey, topic)| match self.known.bursts.get(&journey.key) {
             Some(burst) => Told::Numbers(topic.clone(), burst.clone()),
-            None => Told::Text(topic.clone(), payload.clone()),
+            None => Told::Text(topic.clone(), journey.payload.clone()),
         });
+        // Scenes that would read the same are counted.
         let is_same = |scene: &Scene| (&scene.caption, &scene.message) == (&caption, &message);
         let found = self
             .scenes
@@ -196,12 +169,14 @@ impl<'a> Teller<'a> {
         // What comes again after a new connection or a handshake is a scene of its own.
         if let Some([same, later @ ..]) = found.map(|at| &mut self.scenes[at..])
             && is_same(same)
-            && !(same.payloads.contains(&payload)
+            && !(key.is_none_or(|key| same.journeys.contains(&key))
                 && later.iter().any(|scene| scene.is_packet() && scene.message.is_none()))
         {
             same.payloads.push(payload);
+            same.journeys.extend(key);
         } else if self.scenes.len() < MAX_SCENES {
-            self.scenes.push(Scene { at, caption, message, payloads: vec![payload] });
+            let journeys = key.into_iter().collect();
+            self.scenes.push(Scene { at, caption, message, payloads: vec![payload], journeys });
         }
     }
 
@@ -212,7 +187,7 @@ impl<'a> Teller<'a> {
             action => match to_command(action) {
                 Command::Message { .. } | Command::Publish { .. } => return,
                 Command::Cable { cable, command: CableCommand::Mend }
-                    if !self.known.faults.contains_key(cable.as_str()) =>
+                    if !self.known.faulty_cables.contains(cable.as_str()) =>
                 {
                     return;
                 }
@@ -225,36 +200,29 @@ impl<'a> Teller<'a> {
             },
         };
         self.now = Some(at);
-        let words = step.say.clone().unwrap_or_else(|| format!("Step: {}", step.action));
+        let words = step
+            .say
+            .clone()
+            .unwrap_or_else(|| format!("Step: {}", with_titles(&step.action, &self.end.system)));
         self.add(Caption::at(place, Tone::Step, words), None);
     }
 
-    fn event(&mut self, event: &'a Event) {
-        match event {
-            Event::Packet(packet) => self.packet(packet),
-            Event::Broker { board, event } => self.broker(board, event),
-            Event::ConnectionEnded { connection, .. } => {
-                let cable = connection.cable.as_str();
-                if self
-                    .known
-                    .connected
-                    .get(cable)
-                    .is_some_and(|own| own.is_none_or(|own| own == connection.number))
-                {
-                    self.known.connected.remove(cable);
-                }
-            }
+    fn entry(&mut self, entry: &'a Entry) {
+        match &entry.event {
+            Event::Packet(packet) => self.packet(entry, packet),
+            Event::Broker { board, event } => self.broker(entry, board, event),
             Event::Cable { cable, command: CableCommand::Mend } => {
-                self.known.faults.remove(cable.as_str());
+                self.known.faulty_cables.remove(cable.as_str());
             }
-            Event::Cable { cable, command } => {
-                self.known.faults.insert(cable.as_str(), command);
-            }
+            Event::Cable { cable, .. } => self.known.faulty_cables.extend([cable.as_str()]),
             Event::Program { program, event: ProgramEvent::Ignored { topic, reason } } => {
                 let caption = Caption::at(
                     program,
                     Tone::Ends,
-                    format!("`{program}` ignores a message on {topic}"),
+                    format!(
+                        "{} ignores a message on {topic}",
+                        names::part(&self.end.system, program.as_str())
+                    ),
                 );
                 let why = format!("It cannot use the payload: {reason}.");
                 self.add(caption.because(why).stops(Stop::Missed(program.to_string())), None);
@@ -266,9 +234,5 @@ impl<'a> Teller<'a> {
 
     fn setup(&self, program: &str) -> Option<&Setup> {
         Some(&self.end.program(&NodeName::new(program))?.1.setup)
-    }
-
-    fn will(&self, program: &str) -> Option<Bytes> {
-        Some(self.setup(program)?.facts.session.will.as_ref()?.payload.clone())
     }
 }

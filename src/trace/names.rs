@@ -7,10 +7,9 @@
 //! | the program `card1_monitor` | its heading, which by default is "Card 1 monitor" |
 //! | a bridge | the name in its `connection` line |
 
-use super::text::capitalized;
-use crate::experiment::Failure;
+use super::Endpoint;
 use crate::system::{Host, Node, Role, System};
-use crate::trace::Endpoint;
+use crate::text::capitalized;
 
 /// The name of a board. One that the system does not have keeps its id.
 pub(crate) fn board(system: &System, id: &str) -> String {
@@ -70,60 +69,33 @@ pub(crate) fn in_words(id: &str) -> String {
     capitalized(words.trim())
 }
 
-/// Replaces the ids in a sentence by names, and the client ids of bridges by the names of these bridges.
-///
-/// Topics, paths, and all in quotes stay. An id of letters only may be an ordinary word or a topic there, so it gets at most
-/// a capital, and only where it can be neither.
-pub(crate) fn in_text(system: &System, text: &str) -> String {
-    let is_part_of_word = |letter: char| letter.is_alphanumeric() || "_-./#+$".contains(letter);
-    let (mut is_quoted, mut before) = (false, "");
-    let mut pieces = text.split_inclusive(|letter| !is_part_of_word(letter)).peekable();
-    let mut named = String::new();
-    while let Some(piece) = pieces.next() {
-        let id = piece.trim_end_matches(|letter| !is_part_of_word(letter)).trim_end_matches('.');
-        let is_name = |name: &String| {
-            !id.chars().all(char::is_alphabetic)
-                || *name == capitalized(id)
-                    && !["the", "a", "an", "each", "its", "no", "on"].contains(&before)
-                    && pieces.peek() != Some(&"\"")
-                    && !is_topic(system, id)
-        };
-        let may_be_id = !is_quoted && id.starts_with(char::is_alphabetic);
-        let name = may_be_id.then(|| name_in_text(system, id)).flatten().filter(is_name);
-        named += name.as_deref().unwrap_or(id);
-        named += &piece[id.len()..];
-        (is_quoted, before) = (is_quoted ^ piece.ends_with(['"', '`']), id);
+/// A broker in a sentence: "Board 1's broker", or "the broker" if there is only one.
+pub(crate) fn broker(system: &System, broker: &Endpoint) -> String {
+    match broker {
+        Endpoint::Board(_) if system.brokers().nth(1).is_none() => "the broker".to_owned(),
+        _ => part(system, broker.name()),
     }
-    named
 }
 
-fn is_topic(system: &System, text: &str) -> bool {
-    system.programs().map(|(.., program)| &program.setup.facts).any(|facts| {
-        facts.publishes.iter().any(|(topic, _)| topic.as_str() == text)
-            || facts.subscribes.iter().any(|(filter, _)| filter.as_str() == text)
-    })
+/// The owner of a cable in a sentence. The only bridge of a system needs no name.
+pub(crate) fn cable(system: &System, id: &str) -> String {
+    let bridges = || system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+    match bridges().any(|bridge| bridge.name == id) {
+        true if bridges().nth(1).is_none() => "the bridge".to_owned(),
+        true => format!("the bridge \"{id}\""),
+        false => part(system, id),
+    }
 }
 
-/// "Board 1's broker is killed".
-pub(crate) fn failure(system: &System, failure: &Failure) -> String {
-    let name = if matches!(failure, Failure::PowerLoss(_)) { board } else { part };
-    format!("{} {}", name(system, failure.part()), failure.predicate())
-}
-
-/// The same for a sentence of the command line, which has its ids in backticks. The names of parts need none.
+/// A sentence of the command line, which has its ids in backticks. The names of parts need none, and other ids get quotes.
 pub(crate) fn unquoted(system: &System, text: &str) -> String {
+    let name =
+        |id| Some(place(system, id)).filter(|name| name != id).or_else(|| bridge_of(system, id));
     let pieces = text.split('`').enumerate().map(|(index, piece)| match index % 2 {
         0 => piece.to_owned(),
-        _ => name_in_text(system, piece).unwrap_or_else(|| format!("\"{piece}\"")),
+        _ => name(piece).unwrap_or_else(|| format!("\"{piece}\"")),
     });
     pieces.collect()
-}
-
-fn name_in_text(system: &System, id: &str) -> Option<String> {
-    if let Some(host) = system.hosts.iter().find(|host| host.name.as_str() == id) {
-        return Some(host.title.clone());
-    }
-    find(system, id).map(|(host, node)| of_node(host, node)).or_else(|| bridge_of(system, id))
 }
 
 /// The name of the bridge or the program that has this client id; otherwise the id itself.
@@ -147,7 +119,6 @@ fn bridge_of(system: &System, client_id: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::gui::fixtures::builtin_system;
 
     #[test]
     fn ids_become_words() {
@@ -160,27 +131,5 @@ mod tests {
         ] {
             assert_eq!(in_words(id), expected);
         }
-    }
-
-    #[test]
-    fn only_ids_are_replaced_in_a_sentence() {
-        let system = builtin_system("dual-board");
-        for (text, expected) in [
-            ("board1 -> card1_monitor: hello", "Board 1 -> Card 1 monitor: hello"),
-            ("Kill board2. (global_display)", "Kill Board 2. (Global display)"),
-            ("board1's disk", "Board 1's disk"),
-            (
-                "board1.conf, a/board1, board1/#, board12",
-                "board1.conf, a/board1, board1/#, board12",
-            ),
-            ("\"to board1\" and `board1` at board1", "\"to board1\" and `board1` at Board 1"),
-        ] {
-            assert_eq!(in_text(&system, text), expected);
-        }
-        let text = "from house to the house, on house: house \"wet\"";
-        assert_eq!(
-            in_text(&builtin_system("greenhouse"), text),
-            text.replacen("house", "House", 1)
-        );
     }
 }

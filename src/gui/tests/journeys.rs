@@ -1,0 +1,176 @@
+//! After random schedules, all views of a message have the same journey, and the journeys add up to the verdict's counts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ::time::UtcOffset;
+
+use super::*;
+use crate::conf::builtin;
+use crate::gui::panels::ladder::message::MessagePackets;
+use crate::report::message_path;
+use crate::run::explore::schedule;
+use crate::run::story::{Fate, Subject};
+use crate::system::System;
+use crate::system::command::to_command;
+use crate::trace::Event;
+use crate::verdict::journey::{Hop, HopState, Journey, Loss, Origin};
+use crate::verdict::ledger::Ledger;
+use crate::world::fixtures::doors;
+use crate::world::sim::World;
+
+const SEEDS: u64 = 3;
+/// Each run is looked at so often.
+const LOOKS: usize = 4;
+/// So many journeys of a snapshot are compared with the views, which read the trace.
+const VIEWED: usize = 15;
+
+#[test]
+fn all_views_have_the_same_journeys_and_these_add_up() {
+    let folders = builtin::NAMES.iter().map(|name| Folder::builtin(name).expect("built in"));
+    let mut seen = BTreeMap::new();
+    // All payloads of the doors are `true` or `false`.
+    for folder in folders.chain(["topic # out 1", "topic # out 0"].map(doors)) {
+        let system = Arc::new(
+            System::build(&folder.name, folder.open("host").expect("a scenario"))
+                .expect("a system"),
+        );
+        for seed in 1..=SEEDS {
+            let mut world = World::new(Arc::clone(&system), seed).expect("a world");
+            let steps = schedule(&system, seed);
+            for part in steps.chunks(steps.len().div_ceil(LOOKS)) {
+                for step in part.iter().filter(|step| !step.action.is_wait()) {
+                    world.run_until(step.at.unwrap_or_default());
+                    world.execute(to_command(&step.action));
+                }
+                let (snapshot, context) =
+                    (world.snapshot(), format!("{}, seed {seed}", system.title));
+                let all = &snapshot.lab.journeys;
+                let journeys: Vec<_> = all.since(0).filter_map(|own| all.get(own.key)).collect();
+                assert_counts(&snapshot, &journeys, &context);
+                assert_packets(&snapshot, &journeys, &context);
+                assert_views(&snapshot, world.ledger(), &journeys, &context);
+                for hop in journeys.iter().flat_map(|journey| &journey.hops) {
+                    let state = format!("{:?}", hop.state);
+                    *seen.entry(state.split(['(', ' ']).next().map(str::to_owned)).or_insert(0) +=
+                        1;
+                }
+            }
+        }
+    }
+    assert!(seen.len() >= 7, "the schedules reach too few states: {seen:?}");
+}
+
+fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
+    let [mut published, mut bridged, mut delivered, mut waiting, mut lost, mut dropped, mut open] =
+        [0_u64; 7];
+    for (journey, (index, visit)) in
+        journeys.iter().flat_map(|own| own.visits.iter().enumerate().map(move |visit| (own, visit)))
+    {
+        let Some(message) = &visit.message else { continue };
+        *if message.parent.is_some() { &mut bridged } else { &mut published } += 1;
+        if journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_))) {
+            continue;
+        }
+        for (delivery, hop) in message.deliveries.iter().zip(journey.hops_from(index)) {
+            let is_promised = delivery.owed && message.promised;
+            match &hop.state {
+                HopState::Delivered => delivered += 1,
+                HopState::Dropped(_)
+                    if is_promised || delivery.owed && !delivery.progress.is_open() =>
+                {
+                    dropped += 1
+                }
+                _ if !is_promised => {}
+                HopState::Queued => waiting += 1,
+                HopState::Lost(Loss::Owed) => lost += 1,
+                _ => open += u64::from(delivery.progress.is_open()),
+            }
+        }
+    }
+    let counts = snapshot.verdict.counts;
+    assert_eq!(
+        [published, bridged, delivered, lost, dropped, waiting + open],
+        [
+            counts.published,
+            counts.bridged,
+            counts.delivered,
+            counts.lost,
+            counts.dropped,
+            counts.waiting + counts.under_way + counts.stalled
+        ],
+        "{context}"
+    );
+    assert!(waiting <= counts.waiting, "{context}");
+}
+
+/// Each message that has passed a cable is in exactly one hop, and that is one of its own journey.
+fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
+    let mut owners = BTreeMap::new();
+    for journey in journeys {
+        for (entry, packet) in journey.hops.iter().flat_map(Hop::publishes) {
+            assert_eq!(
+                packet.publish().map(|own| &own.payload),
+                Some(&journey.payload),
+                "{context}"
+            );
+            assert_eq!(owners.insert(entry.number, journey.key), None, "{context}: {entry:?}");
+        }
+    }
+    for entry in snapshot.entries.iter() {
+        let key = snapshot.lab.journeys.key_of(entry);
+        if matches!(&entry.event, Event::Packet(packet) if packet.message().is_some() && (key.is_some() || packet.outcome.arrived()))
+        {
+            assert!(
+                key.is_some() && key == owners.get(&entry.number).copied(),
+                "{context}: {entry:?}"
+            );
+        }
+    }
+}
+
+fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], context: &str) {
+    let follower = snapshot.follower();
+    let numbers = |journey: &Journey| {
+        journey
+            .hops
+            .iter()
+            .flat_map(Hop::publishes)
+            .map(|(entry, _)| entry.number)
+            .collect::<Vec<_>>()
+    };
+    for journey in journeys.iter().rev().step_by(1 + journeys.len() / VIEWED) {
+        let own = numbers(journey);
+        assert_eq!(
+            follower.journey(journey.key).as_ref().map(numbers).as_ref(),
+            Some(&own),
+            "{context}"
+        );
+        let Some(selected) = own.last().and_then(|last| MessagePackets::find(snapshot, *last))
+        else {
+            continue;
+        };
+        let is_marked = |number: &u64| {
+            selected.contains(*number)
+                && matches!(snapshot.entries.get(*number).map(|entry| &entry.event), Some(Event::Packet(packet)) if packet.publish().is_some())
+        };
+        let marked = (journey.key.0..=snapshot.entries.last_number()).filter(is_marked).count();
+        assert!(marked == own.len() && own.iter().all(is_marked), "{context}: {journey:?}");
+        if let (Origin::Client(_), Some(message)) =
+            (&journey.origin, journey.visits.first().and_then(|own| own.message.as_ref()))
+        {
+            let path = message_path::text(ledger, message.key, UtcOffset::UTC).expect("a path");
+            assert_eq!(path.matches(": PUBLISH ").count(), own.len(), "{context}: {path}");
+        }
+    }
+    for (_, program) in snapshot.programs() {
+        let Some(fate) = Fate::of(&follower, &[], &Subject::Message(program.name.clone())) else {
+            continue;
+        };
+        let journey = fate.journey.and_then(|key| follower.journey(key)).expect("a journey");
+        assert!(
+            fate.state.is_none_or(|state| journey.hops.iter().any(|hop| hop.state == state)),
+            "{context}: {journey:?}"
+        );
+    }
+}

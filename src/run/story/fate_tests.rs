@@ -1,0 +1,240 @@
+//! What becomes of a click or a message. The tests match types, and `tests/golden/fates.txt` has the words.
+
+use super::{Fate, Subject, Tone};
+use crate::broker::event::DropReason;
+use crate::cable::fault::Hold;
+use crate::cable::{CableCommand, Fault};
+use crate::folder::Folder;
+use crate::mqtt::{Direction, Message, QoS, Topic};
+use crate::system::{Action, CableName, Command, HostName, NodeName};
+use crate::trace::{Endpoint, Event};
+use crate::verdict::journey::{HopState, Loss};
+use crate::verdict::ledger::Ledger;
+use crate::world::fixtures::{SimLab, doors};
+use crate::world::snapshot::NodeView;
+use crate::world::{Snapshot, truth};
+
+const BRIDGE: &str = "bridge_to_broker1";
+
+fn fate(snapshot: &Snapshot, subject: &Subject) -> Fate {
+    Fate::of(&snapshot.follower(), &truth::tiles(snapshot), subject).expect("a fate")
+}
+
+fn sensor_2() -> Subject {
+    Subject::Sensor(NodeName::new("card1_monitor"), 2.into())
+}
+
+fn changed(name: &str, old: &str, new: &str) -> SimLab {
+    let mut folder = Folder::builtin(name).expect("built in");
+    folder.files.values_mut().for_each(|text| *text = text.replace(old, new));
+    SimLab::of(&folder)
+}
+
+fn dual_board(rule: &str) -> SimLab {
+    changed("dual-board", "sensors/card1 in 2", rule)
+}
+
+fn no_rule(direction: Direction, board: &str) -> HopState {
+    HopState::NoRule { direction, local: Endpoint::Board(HostName::new(board)) }
+}
+
+fn set(lab: &mut SimLab, cable: &str, command: CableCommand) {
+    lab.0.execute(Command::Cable { cable: CableName::new(cable), command });
+}
+
+type Prepare<'a> = &'a dyn Fn(&mut SimLab);
+
+/// Clicks of sensor 2, each with its title and the state that it must end in.
+fn clicks() -> Vec<(&'static str, Snapshot, HopState)> {
+    let hold = || CableCommand::Set(Fault::both(Hold::default()));
+    let cases: [(_, _, Prepare<'_>, _); 11] = [
+        ("all is well", "sensors/card1 in 2", &|_| {}, HopState::Delivered),
+        ("the bridge is cut", "sensors/card1 in 2", &|lab| _ = lab.cut(BRIDGE), HopState::Queued),
+        (
+            "QoS 0, and a cut",
+            "sensors/card1 in 0",
+            &|lab| _ = lab.cut(BRIDGE),
+            HopState::Dropped(DropReason::Away),
+        ),
+        ("another topic", "sensors/card2 in 2", &|_| {}, no_rule(Direction::In, "board2")),
+        (
+            "another letter case",
+            "Sensors/# both 1",
+            &|lab| _ = lab.cut(BRIDGE),
+            no_rule(Direction::In, "board2"),
+        ),
+        ("a prefix", "card1 in 2 far/ sensors/", &|_| {}, HopState::NoSubscriber),
+        ("a prefix for all", "# both 0 a/ sensors/", &|_| {}, HopState::NoSubscriber),
+        (
+            "a held packet",
+            "sensors/card1 in 2",
+            &|lab| set(lab, BRIDGE, hold()),
+            HopState::Held(CableName::new(BRIDGE)),
+        ),
+        (
+            "a dropped packet",
+            "sensors/card1 in 2",
+            &|lab| _ = lab.drop_next(BRIDGE),
+            HopState::Stalled(CableName::new(BRIDGE)),
+        ),
+        (
+            "QoS 0, and a dropped packet",
+            "sensors/card1 in 0",
+            &|lab| _ = lab.drop_next(BRIDGE),
+            HopState::Lost(Loss::OnCable),
+        ),
+        (
+            "a silent cut",
+            "sensors/card1 in 2",
+            &|lab| set(lab, BRIDGE, CableCommand::cut_silently()),
+            HopState::Silenced,
+        ),
+    ];
+    let played = cases.into_iter().map(|(title, rule, prepare, state)| {
+        let mut lab = dual_board(rule);
+        prepare(&mut lab);
+        lab.0
+            .execute(Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 2.into() });
+        lab.0.run_until(lab.0.now() + std::time::Duration::from_secs(1));
+        (title, lab.snapshot(), state)
+    });
+    played.collect()
+}
+
+/// The same run with brokers that report no events, such as mosquitto.
+fn without_events(mut snapshot: Snapshot) -> Snapshot {
+    let mut ledger = Ledger::default();
+    let entries =
+        snapshot.entries.iter().filter(|entry| !matches!(entry.event, Event::Broker { .. }));
+    entries.for_each(|entry| ledger.record(entry));
+    for node in snapshot.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
+        if let NodeView::Broker(broker) = node {
+            broker.reports_status = false;
+        }
+    }
+    snapshot.lab.journeys = ledger.journeys();
+    Snapshot { entries: ledger.entries().clone(), ..snapshot }
+}
+
+#[test]
+fn a_click_ends_at_the_hop_that_stops_it_also_if_only_packets_show_that() {
+    for (title, snapshot, state) in clicks() {
+        let told = fate(&snapshot, &sensor_2());
+        assert_eq!(told.state, Some(state), "{title}");
+        let inferred = fate(&without_events(snapshot), &sensor_2());
+        assert_eq!((inferred.state, inferred.caption), (told.state, told.caption), "{title}");
+    }
+}
+
+#[test]
+fn the_words_are_those_of_the_golden_file() {
+    let mut all: Vec<_> =
+        clicks().into_iter().map(|(title, snapshot, _)| (title, snapshot)).collect();
+    for (title, rule) in [("mended", "sensors/card1 in 2"), ("QoS 0, mended", "sensors/card1 in 0")]
+    {
+        all.push((
+            title,
+            dual_board(rule).cut(BRIDGE).click("card1_monitor", 2).mend(BRIDGE).snapshot(),
+        ));
+    }
+    all.push(("another client", overwritten_by_another_client()));
+    let mut text = String::new();
+    for (title, snapshot) in all {
+        let Fate { subject, caption, journey, .. } = fate(&snapshot, &sensor_2());
+        let journey = journey.and_then(|key| snapshot.follower().journey(key)).expect("a journey");
+        let summary =
+            crate::verdict::journey::text::summary(&journey, &snapshot.system).join("\n    ");
+        text +=
+            &format!("\n# {title}\n{subject}{}. {}\n    {summary}\n", caption.words, caption.why);
+    }
+    crate::manual::assert_golden("fates.txt", text.trim_start());
+}
+
+#[test]
+fn a_tile_that_is_right_by_chance_has_not_received_the_click() {
+    let mut lab = dual_board("sensors/card1 in 2");
+    let snapshot = lab.cut(BRIDGE).click("card1_monitor", 2).click("card1_monitor", 2).snapshot();
+    assert_eq!(fate(&snapshot, &sensor_2()).state, Some(HopState::Queued));
+}
+
+fn overwritten_by_another_client() -> Snapshot {
+    let topic = Topic::parse("sensors/card1").expect("a topic");
+    let message = Message::new(topic, "{\"sensor_2\": true}", QoS::ExactlyOnce, false);
+    let command = Command::Message { program: NodeName::new("global_display"), message };
+    dual_board("sensors/card1 in 2")
+        .click("card1_monitor", 2)
+        .cut(BRIDGE)
+        .execute(command)
+        .snapshot()
+}
+
+#[test]
+fn a_message_of_another_client_overwrites_a_state() {
+    let Fate { state, caption, .. } = fate(&overwritten_by_another_client(), &sensor_2());
+    assert_eq!((state, caption.tone, caption.place.id()), (None, Tone::Lost, "card2_monitor"));
+}
+
+fn count(lab: &mut SimLab) -> Option<HopState> {
+    let snapshot =
+        lab.execute(Command::Publish { program: NodeName::new("counter"), count: 1 }).snapshot();
+    fate(&snapshot, &Subject::Message(NodeName::new("counter"))).state
+}
+
+#[test]
+fn a_number_is_followed_like_a_state() {
+    let mut lab = SimLab::builtin("counting");
+    assert_eq!(count(&mut lab), Some(HopState::Delivered));
+    assert_eq!(count(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
+    assert_eq!(
+        count(&mut changed("counting", "count out 2", "count in 2")),
+        Some(no_rule(Direction::Out, "board1"))
+    );
+}
+
+#[test]
+fn a_queued_message_is_delivered_however_much_happens_meanwhile() {
+    let mut lab = SimLab::builtin("counting");
+    assert_eq!(count(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
+    for number in 0..300 {
+        let topic = Topic::parse(&format!("other/{number}")).expect("a topic");
+        let message = Message::new(topic, number.to_string(), QoS::AtMostOnce, false);
+        lab.execute(Command::Message { program: NodeName::new("tally1"), message });
+    }
+    let snapshot = lab.mend("bridge_to_broker2").execute(Command::Reconnect).snapshot();
+    assert_eq!(
+        fate(&snapshot, &Subject::Message(NodeName::new("counter"))).state,
+        Some(HopState::Delivered)
+    );
+}
+
+#[test]
+fn a_queue_that_is_gone_is_a_loss_before_its_client_returns() {
+    let mut lab = changed("counting", "persistence true", "persistence false");
+    assert_eq!(count(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
+    let snapshot = lab.act("board1", Action::Restart).snapshot();
+    let state = fate(&snapshot, &Subject::Message(NodeName::new("counter"))).state;
+    assert_eq!(state, Some(HopState::Lost(Loss::QueueGone)));
+}
+
+#[test]
+fn a_packet_on_another_cable_is_no_cause() {
+    let mut lab = dual_board("sensors/card1 out 2");
+    set(&mut lab, "global_display", CableCommand::Set(Fault::both(Hold::default())));
+    let snapshot = lab.click("card2_monitor", 4).click("card1_monitor", 2).snapshot();
+    assert_eq!(fate(&snapshot, &sensor_2()).state, Some(no_rule(Direction::In, "board2")));
+    let held = fate(&snapshot, &Subject::Sensor(NodeName::new("card2_monitor"), 4.into())).state;
+    assert_eq!(held, Some(HopState::Held(CableName::new("global_display"))));
+}
+
+#[test]
+fn two_sensors_with_equal_payloads_have_their_own_fates() {
+    let mut lab = SimLab::of(&doors("topic +/gate out 2"));
+    let snapshot = lab.toggle("east_sensors", "door").toggle("east_sensors", "gate").snapshot();
+    let (_, owner) = snapshot.program(&NodeName::new("east_sensors")).expect("a program");
+    let fates =
+        owner.state.own_sensors.iter().map(|sensor| {
+            fate(&snapshot, &Subject::Sensor(owner.name.clone(), sensor.name.clone()))
+        });
+    let states: Vec<_> = fates.filter_map(|fate| fate.state).collect();
+    assert_eq!(states, [no_rule(Direction::Out, "east"), HopState::Delivered]);
+}

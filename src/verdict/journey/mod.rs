@@ -1,0 +1,293 @@
+//! What has become of one message, from its publisher to all its receivers. Every view of a message shows this type.
+//!
+//! ```text
+//! publisher --hop--> visit at a broker --hop--> a client
+//!                                      --hop--> a bridge, and a visit at the next broker --hop--> …
+//! ```
+//!
+//! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows (`world::follower`), and only [`text`]
+//! puts them into words.
+
+pub(crate) mod text;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::ledger::Message;
+pub(crate) use super::ledger::journeys::{Beginning, Journeys};
+use crate::broker::event::DropReason;
+use crate::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
+use crate::system::name::{CableName, NodeName};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent};
+
+/// The number of the first trace entry of a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct JourneyKey(pub u64);
+
+#[derive(Debug, Clone)]
+pub(crate) struct Journey {
+    pub key: JourneyKey,
+    pub origin: Origin,
+    pub began: Duration,
+    /// As it was published.
+    pub topic: Topic,
+    pub payload: Bytes,
+    /// A visit comes after the one from which its hop began.
+    pub visits: Vec<Visit>,
+    pub hops: Vec<Hop>,
+    /// False if the ledger has forgotten a part of it.
+    pub is_complete: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Client(Endpoint),
+    /// A broker has published the will message of a client. Only a native broker says whose it is.
+    Will(Option<ClientId>),
+    /// A broker has made it, or had it before all that the ledger remembers.
+    Broker,
+}
+
+/// The message at one broker.
+#[derive(Debug, Clone)]
+pub(crate) struct Visit {
+    pub broker: Endpoint,
+    pub topic: Topic,
+    pub qos: QoS,
+    pub retain: bool,
+    /// The number and the time of the entry with which it came.
+    pub entry: u64,
+    pub at: Duration,
+    /// The index of the hop that brought it.
+    pub hop: Option<usize>,
+    /// None if no client and no bridge has published it there.
+    pub message: Option<Arc<Message>>,
+}
+
+/// The way to one receiver, or the reason why there is none.
+#[derive(Debug, Clone)]
+pub(crate) struct Hop {
+    /// The index of the visit at which it begins; none if it begins at the publisher.
+    pub visit: Option<usize>,
+    pub to: Receiver,
+    /// As it is sent.
+    pub topic: Topic,
+    pub qos: QoS,
+    /// The rule of a bridge that takes it out.
+    pub rule: Option<String>,
+    pub state: HopState,
+    /// The state in which it began, if it could not be sent at once. `InFlight` says that it waited behind other messages.
+    pub delay: Option<HopState>,
+    /// Whether it is sent because the broker retains it.
+    pub is_retained: bool,
+    /// Whether no broker has said which message these packets have, so that their content has decided.
+    pub is_inferred: bool,
+    /// Its packets, and the broker's report if that has dropped it.
+    pub entries: Vec<Arc<Entry>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Receiver {
+    /// The publisher's broker, behind the publisher's cable.
+    Broker {
+        broker: Endpoint,
+        cable: CableName,
+    },
+    /// `session` is that of the bridge at the sending broker.
+    Bridge {
+        cable: CableName,
+        to: Endpoint,
+        session: ClientId,
+    },
+    Client {
+        id: ClientId,
+        program: Option<NodeName>,
+    },
+    Nobody,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum HopState {
+    Delivered,
+    InFlight,
+    /// In a persistent session without a connection.
+    Queued,
+    /// This cable holds the message, or a packet that it waits for.
+    Held(CableName),
+    /// This cable has dropped a packet. MQTT sends it again only on a new connection.
+    Stalled(CableName),
+    /// The cable is cut, and the broker has not noticed that.
+    Silenced,
+    /// `local` is the broker whose config file has the bridge.
+    NoRule {
+        direction: Direction,
+        local: Endpoint,
+    },
+    NoSubscriber,
+    /// The client subscribes only to these filters.
+    OtherTopics(Vec<Filter>),
+    /// The broker has not accepted the message.
+    Refused(Refusal),
+    /// The broker has accepted it, but not for this receiver.
+    Dropped(DropReason),
+    Lost(Loss),
+    Unknown,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// As a native broker has reported it.
+    Reported(DropReason),
+    Code(Reason),
+    /// A peer has sent a retained message that is not newer than the one there.
+    Outdated,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Loss {
+    /// With QoS 0 or a clean session, nobody sends it again.
+    OnCable,
+    /// The receiver was offline, and had no session.
+    NoSession {
+        is_clean: bool,
+    },
+    SessionEnded,
+    /// It was queued, and the broker no longer has that queue.
+    QueueGone,
+    /// The broker owed it. That is a breach.
+    Owed,
+}
+
+impl Journey {
+    pub(crate) fn is_will(&self) -> bool {
+        matches!(self.origin, Origin::Will(_))
+    }
+
+    pub(crate) fn visit_of(&self, hop: &Hop) -> Option<&Visit> {
+        self.visits.get(hop.visit?)
+    }
+
+    /// The hops that begin at the visit with this index.
+    pub(crate) fn hops_from(&self, visit: usize) -> impl Iterator<Item = &Hop> {
+        self.hops.iter().filter(move |hop| hop.visit == Some(visit))
+    }
+
+    /// The hop that has the trace entry with this number.
+    pub(crate) fn hop_with(&self, number: u64) -> Option<&Hop> {
+        self.hops.iter().find(|hop| hop.entries.iter().any(|entry| entry.number == number))
+    }
+
+    /// The hop by which a program has first received it.
+    pub(crate) fn delivery_to(&self, program: &NodeName) -> Option<&Hop> {
+        let to_it = self.hops.iter().filter(|hop| hop.to.program() == Some(program));
+        to_it.filter(|hop| hop.state == HopState::Delivered).min_by_key(|hop| hop.arrived_at())
+    }
+
+    /// The hops from the publisher up to this one.
+    pub(crate) fn way_to<'a>(&'a self, last: &'a Hop) -> Vec<&'a Hop> {
+        let before = |hop: &&Hop| self.hops.get(self.visit_of(hop)?.hop?);
+        let mut way: Vec<_> = std::iter::successors(Some(last), before).collect();
+        way.reverse();
+        way
+    }
+
+    /// The PUBLISH packets that have arrived on that way.
+    pub(crate) fn packets_to(&self, last: &Hop) -> Vec<PacketEvent> {
+        self.way_to(last).into_iter().filter_map(|hop| Some(hop.arrival()?.1.clone())).collect()
+    }
+
+    /// The hops that have not reached their receivers, also not later as a retained message.
+    pub(crate) fn stops(&self) -> impl Iterator<Item = &Hop> {
+        self.hops.iter().filter(|hop| {
+            !self.hops.iter().any(|other| {
+                other.state == HopState::Delivered
+                    && (other.visit, &other.to) == (hop.visit, &hop.to)
+            })
+        })
+    }
+
+    /// The topic that the message had before a bridge brought it to this visit under another one.
+    pub(crate) fn renamed_from(&self, visit: &Visit) -> Option<&Topic> {
+        (visit.topic != self.topic).then_some(&self.topic)
+    }
+}
+
+impl Hop {
+    pub(crate) fn new(
+        visit: Option<usize>,
+        to: Receiver,
+        topic: Topic,
+        qos: QoS,
+        state: HopState,
+    ) -> Self {
+        Self {
+            visit,
+            to,
+            topic,
+            qos,
+            rule: None,
+            state,
+            delay: None,
+            is_retained: false,
+            is_inferred: false,
+            entries: Vec::new(),
+        }
+    }
+
+    /// Its PUBLISH packets, each with its entry.
+    pub(crate) fn publishes(&self) -> impl DoubleEndedIterator<Item = (&Entry, &PacketEvent)> {
+        self.entries.iter().filter_map(|entry| match &entry.event {
+            Event::Packet(packet) if packet.publish().is_some() => Some((&**entry, packet)),
+            _ => None,
+        })
+    }
+
+    /// The first PUBLISH that has reached the receiver.
+    pub(crate) fn arrival(&self) -> Option<(&Entry, &PacketEvent)> {
+        self.publishes().find(|(_, packet)| packet.outcome.arrived())
+    }
+
+    pub(crate) fn arrived_at(&self) -> Option<Duration> {
+        Some(self.arrival()?.0.at)
+    }
+}
+
+impl Receiver {
+    pub(crate) fn program(&self) -> Option<&NodeName> {
+        match self {
+            Self::Client { program, .. } => program.as_ref(),
+            Self::Broker { .. } | Self::Bridge { .. } | Self::Nobody => None,
+        }
+    }
+
+    /// The id of the session that the sending broker has for it.
+    pub(crate) fn session(&self) -> Option<&ClientId> {
+        match self {
+            Self::Client { id, .. } | Self::Bridge { session: id, .. } => Some(id),
+            Self::Broker { .. } | Self::Nobody => None,
+        }
+    }
+
+    /// The name of its cable; none for a client that is no program of the system.
+    pub(crate) fn cable(&self) -> Option<&str> {
+        match self {
+            Self::Broker { cable, .. } | Self::Bridge { cable, .. } => Some(cable.as_str()),
+            Self::Client { program, .. } => program.as_ref().map(NodeName::as_str),
+            Self::Nobody => None,
+        }
+    }
+}
+
+impl HopState {
+    /// Whether no subscription and no rule asks for the message.
+    pub(crate) fn is_unwanted(&self) -> bool {
+        matches!(self, Self::NoRule { .. } | Self::NoSubscriber | Self::OtherTopics(_))
+    }
+
+    /// Whether somebody wanted the message, and does not get it.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self, Self::Refused(_) | Self::Dropped(_) | Self::Lost(_))
+    }
+}

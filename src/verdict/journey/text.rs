@@ -1,0 +1,363 @@
+//! The words for a journey. The callouts, the lessons, *Packets*, the console and `trace --paths` all take them from here.
+
+use std::time::Duration;
+
+use super::{Hop, HopState, Journey, Loss, Origin, Receiver, Refusal, Visit};
+use crate::broker::event::DropReason;
+use crate::mqtt::{ClientId, Filter, QoS};
+use crate::system::{NodeName, System};
+use crate::text::{capitalized, joined, listed};
+use crate::trace::{Endpoint, names};
+
+/// So many receivers are named in one sentence.
+const MAX_NAMES: usize = 5;
+/// So many brokers have a line in a summary. A message in a loop would have no end.
+const MAX_VISITS: usize = 8;
+
+pub(crate) const FORGOTTEN: &str = "Its packets are too old: the Lab has discarded them.";
+pub(crate) const NEVER_AGAIN: &str = "With QoS 0, a message is never sent again.";
+pub(crate) const CLEAN_SESSION: &str = "The session is clean, so it is not sent again.";
+pub(crate) const ONLY_ON_A_NEW_CONNECTION: &str =
+    "The sender waits for an answer. MQTT sends the packet again only on a new connection.";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Words {
+    /// What follows the message: "queued at the broker".
+    pub what: String,
+    /// Sentences with the reason, or with what happens next. It may be empty.
+    pub why: String,
+}
+
+impl Words {
+    fn new(what: String, why: impl Into<String>) -> Self {
+        Self { what, why: why.into() }
+    }
+}
+
+/// What a hop in this state means. That is its present state, or its [`Hop::delay`].
+pub(crate) fn words(journey: &Journey, hop: &Hop, state: &HopState, system: &System) -> Words {
+    words_for(journey, hop, state, &receiver(&hop.to, system), system)
+}
+
+/// The same for the receivers `to`, which all have that state.
+fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &System) -> Words {
+    let visit = journey.visit_of(hop);
+    let broker = visit.map(|visit| names::broker(system, &visit.broker)).unwrap_or_default();
+    let topic = visit.map_or(&hop.topic, |visit| &visit.topic);
+    match state {
+        HopState::Delivered => Words::new(format!("delivered to {to}"), ""),
+        HopState::InFlight => Words::new(format!("not delivered to {to} yet"), ""),
+        HopState::Queued => Words::new(
+            format!("queued at {broker}"),
+            format!(
+                "It is delivered when {to} connects again, because its session there is persistent."
+            ),
+        ),
+        HopState::Held(cable) => held(cable.as_str(), system),
+        HopState::Stalled(cable) => {
+            let is_own =
+                hop.publishes().next_back().is_some_and(|(_, last)| !last.outcome.arrived());
+            let what = if is_own { "dropped" } else { "waiting for a packet that was dropped" };
+            let cable = names::cable(system, cable.as_str());
+            Words::new(format!("{what} on the cable of {cable}"), ONLY_ON_A_NEW_CONNECTION)
+        }
+        HopState::Silenced => Words::new(
+            format!(
+                "{} a cable that is cut silently",
+                if hop.delay == Some(HopState::InFlight) { "waiting behind" } else { "sent into" }
+            ),
+            match hop.qos {
+                QoS::AtMostOnce => NEVER_AGAIN,
+                _ => "A persistent session keeps it until it is acknowledged.",
+            },
+        ),
+        HopState::NoRule { direction, local } => Words::new(
+            format!("not forwarded by {to}"),
+            format!(
+                "No rule matches it in this direction. Add a rule such as \"topic {topic} {direction} {}\" to {}.",
+                hop.qos.level(),
+                conf_file(system, local)
+            ),
+        ),
+        HopState::NoSubscriber => match visit.and_then(|visit| journey.renamed_from(visit)) {
+            Some(before) => Words::new(
+                format!("renamed, and not delivered by {broker}"),
+                format!(
+                    "The prefix of a bridge's rule changed {before} to {topic}, and no client subscribes to that topic."
+                ),
+            ),
+            None => Words::new(
+                format!("not delivered by {broker}"),
+                format!("No client subscribes to {topic}."),
+            ),
+        },
+        HopState::OtherTopics(filters) => Words::new(
+            format!("not sent to {to}"),
+            format!(
+                "The topic does not match that client's subscription to {}.",
+                filters.iter().map(Filter::as_str).collect::<Vec<_>>().join(", ")
+            ),
+        ),
+        HopState::Refused(refusal) => Words::new(
+            format!("refused by {broker}"),
+            match refusal {
+                Refusal::Reported(reason) => drop_reason(*reason, "the client"),
+                Refusal::Code(reason) => format!("Its answer: {reason}."),
+                Refusal::Outdated => "It has a newer retained message.".to_owned(),
+            },
+        ),
+        HopState::Dropped(reason) => {
+            Words::new(format!("dropped by {broker}"), drop_reason(*reason, to))
+        }
+        HopState::Lost(loss) => loss_words(hop, visit, *loss, to, system),
+        HopState::Unknown => Words::new(
+            format!("not known to have reached {to}"),
+            "The trace has no packet with it, and the broker has not said why.",
+        ),
+    }
+}
+
+pub(crate) fn held(cable: &str, system: &System) -> Words {
+    let what = format!("held on the cable of {}", names::cable(system, cable));
+    Words::new(what, "It goes on when the held packets are released.")
+}
+
+fn conf_file<'a>(system: &'a System, broker: &Endpoint) -> &'a str {
+    let broker = system.find(&NodeName::new(broker.name())).and_then(|node| node.as_broker());
+    broker
+        .map(|broker| broker.conf.file_name())
+        .filter(|file| !file.is_empty())
+        .unwrap_or("its config file")
+}
+
+/// A client that is no part of the system has its id in quotes.
+fn client(system: &System, id: &ClientId) -> String {
+    Some(names::client(system, id.as_str()))
+        .filter(|name| name != id.as_str())
+        .unwrap_or_else(|| format!("\"{id}\""))
+}
+
+fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &System) -> Words {
+    let broker = visit.map(|visit| names::broker(system, &visit.broker)).unwrap_or_default();
+    match loss {
+        Loss::OnCable => Words::new(
+            format!(
+                "lost on the cable of {}",
+                hop.to.cable().map_or(to.to_owned(), |own| names::cable(system, own))
+            ),
+            if hop.qos == QoS::AtMostOnce { NEVER_AGAIN } else { CLEAN_SESSION },
+        ),
+        Loss::NoSession { is_clean } => {
+            let session = if is_clean { "has a clean session" } else { "has no session there yet" };
+            let why =
+                format!("The broker queues nothing for {to}, which is offline and {session}.");
+            if visit.is_some_and(|visit| visit.retain) {
+                let why = format!("{why} The retained message is sent at the next subscription.");
+                Words::new(format!("not queued for {to}"), why)
+            } else {
+                Words::new(format!("lost for {to}"), why)
+            }
+        }
+        Loss::SessionEnded => Words::new(
+            format!("lost for {to}"),
+            "The session ended before the message was delivered.",
+        ),
+        Loss::QueueGone => Words::new(
+            format!("lost at {broker}"),
+            format!("It was queued for {to}, but the broker has not kept that session."),
+        ),
+        Loss::Owed => Words::new(
+            format!("lost at {broker}"),
+            format!("The broker has accepted it, and has not delivered it to {to}."),
+        ),
+    }
+}
+
+/// Why a broker does not send a message to `reader`.
+fn drop_reason(reason: DropReason, reader: &str) -> String {
+    match reason {
+        DropReason::Away => {
+            format!("A broker does not queue QoS 0 messages, and {reader} is offline.")
+        }
+        DropReason::QueueFull => format!("The queue of {reader} is full."),
+        DropReason::SlowReader => {
+            format!("It has QoS 0, and {reader} is not reading from its connection.")
+        }
+        DropReason::NotAllowed => format!("The ACL does not allow this topic for {reader}."),
+        DropReason::Expired => format!("It has expired in the queue of {reader}."),
+        other => format!("The reason: {other}."),
+    }
+}
+
+pub(crate) fn receiver(to: &Receiver, system: &System) -> String {
+    match to {
+        Receiver::Broker { broker, .. } => names::broker(system, broker),
+        Receiver::Bridge { cable, .. } => names::cable(system, cable.as_str()),
+        Receiver::Client { program: Some(program), .. } => names::cable(system, program.as_str()),
+        Receiver::Client { id, program: None } => client(system, id),
+        Receiver::Nobody => "nobody".to_owned(),
+    }
+}
+
+/// "delivered to A and B". Each hop is one that has arrived.
+pub(crate) fn delivered(receivers: &[String]) -> String {
+    let names = if receivers.len() > 3 { listed(receivers, 2) } else { joined(receivers, "and") };
+    format!("delivered to {names}")
+}
+
+/// How a message has come to its receiver after `took`. `way` are its hops.
+pub(crate) fn delay(
+    journey: &Journey,
+    way: &[&Hop],
+    took: Duration,
+    system: &System,
+) -> Option<String> {
+    let seconds = took.as_secs_f64();
+    way.iter().find_map(|hop| {
+        let was_lost = hop.publishes().next().is_some_and(|(_, first)| !first.outcome.arrived());
+        Some(match &hop.delay {
+            _ if hop.is_retained => format!(
+                "It was not queued. The retained message has brought the state after {seconds:.0} s, on the next connection."
+            ),
+            Some(HopState::Queued) => {
+                let broker = names::broker(system, &journey.visit_of(hop)?.broker);
+                format!("It was queued at {broker} for {seconds:.0} s.")
+            }
+            _ if was_lost => format!("It was sent again, and arrived after {seconds:.0} s."),
+            _ => return None,
+        })
+    })
+}
+
+/// "the broker retains it"; none if the message has no retain flag.
+pub(crate) fn retains(journey: &Journey, visit: &Visit) -> Option<&'static str> {
+    let what =
+        if journey.payload.is_empty() { "deletes its retained message" } else { "retains it" };
+    visit.retain.then_some(what)
+}
+
+/// "the broker publishes the will message of Anna"; none if it is no will message.
+pub(crate) fn will(journey: &Journey, system: &System) -> Option<Words> {
+    let Origin::Will(owner) = &journey.origin else { return None };
+    let of = owner.as_ref().map_or("a client".to_owned(), |id| client(system, id));
+    Some(Words::new(
+        format!("the broker publishes the will message of {of}"),
+        "Its connection has ended without DISCONNECT.",
+    ))
+}
+
+/// The whole journey in a few sentences for each broker.
+pub(crate) fn summary(journey: &Journey, system: &System) -> Vec<String> {
+    let first =
+        journey.hops.iter().filter(|hop| hop.visit.is_none() && hop.state != HopState::Delivered);
+    let mut lines: Vec<_> =
+        first.map(|hop| sentences(&words(journey, hop, &hop.state, system))).collect();
+    for (index, visit) in journey.visits.iter().enumerate().take(MAX_VISITS) {
+        let is_refused =
+            journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_)));
+        let came = (!is_refused).then(|| arrival(journey, visit, system));
+        let all = came.into_iter().chain(outcomes(journey, index, system));
+        lines.push(all.collect::<Vec<_>>().join(" "));
+    }
+    lines.extend((!journey.is_complete).then(|| FORGOTTEN.to_owned()));
+    lines
+}
+
+/// "A bridge took it to Board 2's broker as b/x, which retains it."
+fn arrival(journey: &Journey, visit: &Visit, system: &System) -> String {
+    let broker = names::broker(system, &visit.broker);
+    let before = visit.hop.and_then(|hop| journey.visit_of(&journey.hops[hop]));
+    let came = match (before, &journey.origin) {
+        (Some(before), _) if before.topic == visit.topic => format!("A bridge took it to {broker}"),
+        (Some(_), _) => format!("A bridge took it as {} to {broker}", visit.topic),
+        (None, Origin::Client(_)) => format!("Accepted by {broker}"),
+        (None, Origin::Will(_)) => format!("Published as a will message by {broker}"),
+        (None, Origin::Broker) => return format!("Its way to {broker} is not known."),
+    };
+    let retains = retains(journey, visit).map(|what| format!(", which {what}"));
+    format!("{came}{}.", retains.unwrap_or_default())
+}
+
+/// The sentences about the receivers at one broker. Those with the same state share one.
+fn outcomes(journey: &Journey, visit: usize, system: &System) -> Vec<String> {
+    let mut groups: Vec<(&Hop, Vec<String>)> = Vec::new();
+    let is_told = |hop: &&Hop| match (&hop.to, &hop.state) {
+        (Receiver::Bridge { .. }, HopState::Delivered) | (_, HopState::OtherTopics(_)) => false,
+        // Where a message has crossed a bridge, nobody expects it to cross all others.
+        (_, HopState::NoRule { .. }) => journey.visits.len() == 1,
+        _ => true,
+    };
+    for hop in journey.hops_from(visit).filter(is_told) {
+        // The sentence about a queue or a session has its verb in the singular.
+        let is_like = |other: &Hop| match (&other.state, &hop.state) {
+            (HopState::NoRule { .. }, HopState::NoRule { .. }) => true,
+            (HopState::Delivered | HopState::InFlight | HopState::Unknown, own) => {
+                other.state == *own
+            }
+            _ => false,
+        };
+        let name = receiver(&hop.to, system);
+        match groups.iter_mut().find(|(other, _)| is_like(other)) {
+            Some((_, all)) if all.contains(&name) => {}
+            Some((_, all)) => all.push(name),
+            None => groups.push((hop, vec![name])),
+        }
+    }
+    groups.sort_by_key(|(hop, _)| hop.state != HopState::Delivered);
+    let more = groups.len().saturating_sub(MAX_NAMES);
+    let told = groups.into_iter().take(MAX_NAMES).map(|(hop, all)| {
+        sentences(&words_for(journey, hop, &hop.state, &listed(all, MAX_NAMES), system))
+    });
+    told.chain((more > 0).then(|| format!("{more} more receivers are not listed."))).collect()
+}
+
+fn sentences(Words { what, why }: &Words) -> String {
+    format!("{}. {why}", capitalized(what)).trim_end().to_owned()
+}
+
+/// "Card 1 monitor to Board 1, Board 1 to Board 2 after 3.1 ms": the hops that have arrived, in that order.
+pub(crate) fn route<'a>(hops: impl IntoIterator<Item = &'a Hop>, system: &System) -> String {
+    let mut arrivals: Vec<_> = hops.into_iter().filter_map(Hop::arrival).collect();
+    arrivals.sort_by_key(|(entry, _)| entry.number);
+    let start = arrivals.first().map_or(Duration::ZERO, |(entry, _)| entry.at);
+    let told = arrivals.iter().map(|(entry, packet)| {
+        let after = entry.at.saturating_sub(start).as_secs_f64() * 1_000.0;
+        let after = if entry.at > start { format!(" after {after:.1} ms") } else { String::new() };
+        format!(
+            "{} to {}{after}",
+            names::endpoint(system, packet.sender()),
+            names::endpoint(system, packet.receiver())
+        )
+    });
+    told.collect::<Vec<_>>().join(", ")
+}
+
+/// The state in a few words, for a list that names the receiver already.
+pub(crate) fn label(state: &HopState) -> String {
+    match state {
+        HopState::Delivered => "delivered".to_owned(),
+        HopState::InFlight => "not delivered yet".to_owned(),
+        HopState::Queued => "queued".to_owned(),
+        HopState::Held(cable) => format!("held on the cable `{cable}`"),
+        HopState::Stalled(cable) => {
+            format!("stalled, because the cable `{cable}` has dropped a packet")
+        }
+        HopState::Silenced => "sent into a cable that is cut silently".to_owned(),
+        HopState::NoRule { .. } => "no rule matches".to_owned(),
+        HopState::NoSubscriber => "no session was subscribed to it".to_owned(),
+        HopState::OtherTopics(_) => "not subscribed".to_owned(),
+        HopState::Refused(Refusal::Reported(reason)) => format!("refused: {reason}"),
+        HopState::Refused(Refusal::Code(reason)) => format!("refused: {reason}"),
+        HopState::Refused(Refusal::Outdated) => "refused: the broker has a newer one".to_owned(),
+        HopState::Dropped(DropReason::Away) => "lost: QoS 0 messages are not queued".to_owned(),
+        HopState::Dropped(reason) => format!("dropped: {reason}"),
+        HopState::Lost(Loss::OnCable) => "lost on the way".to_owned(),
+        HopState::Lost(Loss::NoSession { .. }) => {
+            "lost: it was offline, without a session".to_owned()
+        }
+        HopState::Lost(Loss::SessionEnded) => "not delivered: the session ended first".to_owned(),
+        HopState::Lost(Loss::QueueGone) => "lost with its queue".to_owned(),
+        HopState::Lost(Loss::Owed) => "lost, although the broker owed it".to_owned(),
+        HopState::Unknown => "not known".to_owned(),
+    }
+}

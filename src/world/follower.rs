@@ -1,0 +1,253 @@
+//! Follows messages through a snapshot. The ledger knows only packets, so this adds what the world knows besides them:
+//! cables that hold packets, queues that are gone, and programs and bridges that have no session.
+
+use super::history::What;
+use super::snapshot::Snapshot;
+use crate::cable::CableCommand;
+use crate::mqtt::{ClientId, Filter, QoS};
+use crate::system::{CableName, HostName};
+use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
+use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Receiver, Visit};
+
+pub(crate) struct Follower<'a> {
+    pub snapshot: &'a Snapshot,
+    readers: Vec<Reader>,
+}
+
+/// A program, or one end of a bridge.
+struct Reader {
+    to: Receiver,
+    broker: HostName,
+    filters: Vec<Filter>,
+    is_persistent: bool,
+    /// Whether it is a plain client, whose user may expect any message.
+    is_plain: bool,
+}
+
+impl Snapshot {
+    pub(crate) fn follower(&self) -> Follower<'_> {
+        let programs = self.programs().filter_map(|(_, program)| {
+            let facts = &program.setup.facts;
+            Some(Reader {
+                to: Receiver::Client {
+                    id: facts.session.client_id.clone(),
+                    program: Some(program.name.clone()),
+                },
+                broker: self.broker_of(program)?.clone(),
+                filters: facts.subscribes.iter().map(|(filter, _)| filter.clone()).collect(),
+                is_persistent: !facts.session.clean_session,
+                is_plain: program.setup.can("received"),
+            })
+        });
+        let mut readers: Vec<_> = programs.collect();
+        let settings = self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        for (bridge, settings) in BridgeFacts::of(&self.system).into_iter().zip(settings) {
+            use crate::mqtt::Direction::{In, Out};
+            for (from, to, session, direction, is_clean) in [
+                (
+                    &bridge.local,
+                    &bridge.remote,
+                    bridge.local_session,
+                    Out,
+                    settings.local_cleansession,
+                ),
+                (&bridge.remote, &bridge.local, bridge.remote_session, In, settings.cleansession),
+            ] {
+                let Endpoint::Board(broker) = from else { continue };
+                let filters =
+                    bridge.rules.subscribing(direction).map(|(_, rule)| rule.filter(direction));
+                readers.push(Reader {
+                    to: Receiver::Bridge { cable: bridge.cable.clone(), to: to.clone(), session },
+                    broker: broker.clone(),
+                    filters: filters.cloned().collect(),
+                    is_persistent: !is_clean,
+                    is_plain: false,
+                });
+            }
+        }
+        Follower { snapshot: self, readers }
+    }
+}
+
+impl Follower<'_> {
+    /// None if the ledger has forgotten it.
+    pub(crate) fn journey(&self, key: JourneyKey) -> Option<Journey> {
+        let mut journey = self.snapshot.lab.journeys.get(key)?;
+        let mut hops = std::mem::take(&mut journey.hops);
+        let came_by: Vec<_> = journey
+            .visits
+            .iter()
+            .map(|visit| Some(hops[visit.hop?].to.cable()?.to_owned()))
+            .collect();
+        for hop in &mut hops {
+            if let Some(visit) = hop.visit {
+                self.name_program(hop, &journey.visits[visit]);
+                self.update(hop, &journey.visits[visit], came_by[visit].as_deref());
+            }
+        }
+        journey.hops = hops;
+        for (index, came_by) in came_by.iter().enumerate() {
+            self.add_absent(&mut journey, index, came_by.as_deref());
+        }
+        Some(journey)
+    }
+
+    /// The journey of a PUBLISH.
+    pub(crate) fn journey_with(&self, entry: &Entry) -> Option<Journey> {
+        self.journey(self.snapshot.lab.journeys.key_of(entry)?)
+    }
+
+    /// Whether the program or the bridge with this cable sends a packet again on a new connection.
+    pub(crate) fn has_persistent_session(&self, cable: &str) -> bool {
+        self.readers.iter().all(|reader| reader.to.cable() != Some(cable) || reader.is_persistent)
+    }
+
+    /// The cables of the programs and bridges that have this client id at a broker.
+    pub(crate) fn cables_of(&self, broker: &HostName, client: &ClientId) -> Vec<&str> {
+        let own = self
+            .readers
+            .iter()
+            .filter(|reader| reader.broker == *broker && reader.to.session() == Some(client));
+        own.filter_map(|reader| reader.to.cable()).collect()
+    }
+
+    fn readers_at<'a>(&'a self, visit: &'a Visit) -> impl Iterator<Item = &'a Reader> {
+        self.readers.iter().filter(|reader| visit.broker.as_board() == Some(&reader.broker))
+    }
+
+    /// A hop without packets has only the client id of its receiver.
+    fn name_program(&self, hop: &mut Hop, visit: &Visit) {
+        let Receiver::Client { id, program: None } = &hop.to else { return };
+        let same = self.readers_at(visit).filter(|reader| reader.to.session() == Some(id));
+        let newest =
+            same.max_by_key(|reader| self.last_connection(reader, visit).map(|(number, _)| number));
+        if let Some(reader) = newest.filter(|_| hop.publishes().next().is_none()) {
+            hop.to = reader.to.clone();
+        }
+    }
+
+    /// The entry with which a reader last connected before a visit, and whether that connection was still open.
+    fn last_connection(&self, reader: &Reader, visit: &Visit) -> Option<(u64, bool)> {
+        let lane = self.snapshot.lab.history.part(reader.to.cable()?);
+        let mut is_open = true;
+        lane.iter().rev().filter(|change| change.number < visit.entry).find_map(|change| {
+            is_open &= !matches!(change.what, What::Disconnected);
+            matches!(change.what, What::Connected).then_some((change.number, is_open))
+        })
+    }
+
+    /// `came_by` is the cable that has brought the message to the hop's broker.
+    fn update(&self, hop: &mut Hop, visit: &Visit, came_by: Option<&str>) {
+        let cable = hop.to.cable().map(str::to_owned);
+        let is_unseen = matches!(hop.state, HopState::InFlight | HopState::Unknown);
+        let is_silenced = hop.delay.is_none()
+            && !hop.state.is_unwanted()
+            && !(hop.is_retained && visit.message.is_none())
+            && cable.as_deref().is_some_and(|cable| self.is_cut_silently(cable, visit.entry))
+            && !matches!(hop.state, HopState::Dropped(_))
+            && hop.publishes().next().is_none_or(|(_, first)| {
+                hop.is_retained || first.publish().is_some_and(|own| own.dup)
+            });
+        if is_silenced {
+            hop.delay = Some(HopState::Silenced);
+        }
+        // With QoS 2, a broker may wait for the PUBREL of the publisher.
+        let incoming = came_by.filter(|_| is_unseen && visit.qos == QoS::ExactlyOnce);
+        let own = cable.as_deref().filter(|_| is_unseen || hop.state == HopState::Queued);
+        let holding = own.into_iter().chain(incoming).find(|cable| self.is_holding(cable));
+        hop.state = match holding {
+            _ if hop.state == HopState::Queued && self.has_no_queue(visit) => {
+                HopState::Lost(Loss::QueueGone)
+            }
+            Some(cable) => HopState::Held(CableName::new(cable)),
+            None if is_unseen && is_silenced && hop.qos == QoS::AtMostOnce => {
+                HopState::Lost(Loss::OnCable)
+            }
+            None if is_unseen
+                && cable.as_deref().is_some_and(|cable| self.is_cut_silently(cable, u64::MAX)) =>
+            {
+                HopState::Silenced
+            }
+            None => return,
+        };
+    }
+
+    fn has_no_queue(&self, visit: &Visit) -> bool {
+        self.snapshot.brokers().any(|(host, broker)| {
+            visit.broker.as_board() == Some(&host.name)
+                && broker.reports_status
+                && broker.counts.queued == 0
+        })
+    }
+
+    pub(crate) fn is_holding(&self, cable: &str) -> bool {
+        self.snapshot.lab.held.iter().any(|packet| packet.connection.cable.as_str() == cable)
+            && self.snapshot.cables.iter().any(|own| own.name.as_str() == cable && own.is_holding())
+    }
+
+    /// Whether that was the last fault of a cable before the entry with this number.
+    pub(crate) fn is_cut_silently(&self, cable: &str, before: u64) -> bool {
+        let earlier = self
+            .snapshot
+            .lab
+            .history
+            .part(cable)
+            .iter()
+            .rev()
+            .filter(|change| change.number < before);
+        let mut commands = earlier.filter_map(|change| match change.command()? {
+            Event::Cable { command, .. } => Some(command),
+            _ => None,
+        });
+        commands.next() == Some(&CableCommand::cut_silently())
+    }
+
+    /// Adds the hops to the readers of which the broker had no subscription for the message.
+    fn add_absent(&self, journey: &mut Journey, index: usize, came_by: Option<&str>) {
+        let visit = &journey.visits[index];
+        let is_refused =
+            journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_)));
+        if is_refused || visit.message.is_none() && !journey.is_will() {
+            return;
+        }
+        let absent = self.readers_at(visit).filter(|reader| {
+            let is_served = |hop: &Hop| {
+                hop.to.session() == reader.to.session() && (!hop.is_retained || hop.delay.is_some())
+            };
+            reader.to.cable() != came_by && !journey.hops_from(index).any(is_served)
+        });
+        let absent = absent.filter_map(|reader| {
+            let state = match reader.filters.iter().find(|filter| filter.matches(&visit.topic)) {
+                None if reader.is_plain && !reader.filters.is_empty() => {
+                    HopState::OtherTopics(reader.filters.clone())
+                }
+                Some(filter) if filter.group().is_none() && self.was_away(reader, visit) => {
+                    HopState::Lost(Loss::NoSession { is_clean: !reader.is_persistent })
+                }
+                _ => return None,
+            };
+            Some(Hop::new(Some(index), reader.to.clone(), visit.topic.clone(), visit.qos, state))
+        });
+        let mut absent: Vec<_> = absent.collect();
+        // The hop that says that nobody has subscribed has no visit after it, so another one can take its place.
+        let unwanted = journey
+            .hops
+            .iter()
+            .position(|hop| hop.visit == Some(index) && hop.state == HopState::NoSubscriber);
+        if let Some((unwanted, wanted)) =
+            unwanted.zip(absent.iter().position(|hop| hop.state.is_loss()))
+        {
+            journey.hops[unwanted] = absent.remove(wanted);
+        }
+        journey.hops.extend(absent);
+    }
+
+    /// A client of the console that has ended, or has not begun, does not miss a message.
+    fn was_away(&self, reader: &Reader, visit: &Visit) -> bool {
+        let is_of_console = reader
+            .to
+            .program()
+            .is_some_and(|name| crate::program::console::is_client(name.as_str()));
+        !is_of_console && !self.last_connection(reader, visit).is_some_and(|(_, is_open)| is_open)
+    }
+}
