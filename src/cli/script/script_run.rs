@@ -78,7 +78,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             played.push(StepReport { number: index + 1, what, at_seconds, failed });
         };
         let watch = |snapshot: &Snapshot| {
-            print_console(&mut self.console, spinner.as_ref(), snapshot, false)
+            print_console(&mut self.console, spinner.as_ref(), snapshot, false);
         };
         self.player.play_and_watch(steps, on_step, watch)?;
         if let (Some(found), Some(spinner)) = (&self.player.ended_by, &self.spinner) {

@@ -79,7 +79,7 @@ fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
                 HopState::Dropped(_)
                     if is_promised || delivery.owed && !delivery.progress.is_open() =>
                 {
-                    dropped += 1
+                    dropped += 1;
                 }
                 _ if !is_promised => {}
                 HopState::Queued => waiting += 1,

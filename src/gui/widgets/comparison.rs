@@ -153,7 +153,7 @@ fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
     if let Some([from, to]) = scene.ends() {
         ui.spacing_mut().interact_size.y = 0.0;
         ui.horizontal_wrapped(|ui| {
-            ui.label(text::capitalized(&from));
+            ui.label(text::capitalized(from));
             let (way, _) = ui.allocate_exact_size(vec2(56.0, 12.0), Sense::hover());
             let (start, end, is_lost) =
                 (way.left_center(), way.right_center(), scene.caption.tone == Tone::Lost);

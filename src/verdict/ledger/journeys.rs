@@ -240,13 +240,14 @@ impl Builder<'_> {
                 .hops
                 .iter_mut()
                 .filter(|hop| hop.to.session() == Some(&delivery.to.client));
-            match sent.next().filter(|_| !delay.as_ref().is_some_and(HopState::is_loss)) {
-                Some(hop) => (hop.delay, hop.is_retained) = (delay, false),
-                None => {
-                    let state = delay.clone().unwrap_or_else(|| self.without_news(at));
-                    let hop = self.hop(delivery, state);
-                    self.journey.hops.push(Hop { delay, ..hop });
-                }
+            if let Some(hop) =
+                sent.next().filter(|_| !delay.as_ref().is_some_and(HopState::is_loss))
+            {
+                (hop.delay, hop.is_retained) = (delay, false);
+            } else {
+                let state = delay.clone().unwrap_or_else(|| self.without_news(at));
+                let hop = self.hop(delivery, state);
+                self.journey.hops.push(Hop { delay, ..hop });
             }
         }
     }
@@ -351,7 +352,7 @@ impl Builder<'_> {
             match self.journey.hops[first..].iter_mut().rfind(|hop| publish.dup && hop.to == to) {
                 Some(hop) if hop.state == HopState::Delivered => hop.entries.extend(entries),
                 Some(hop) => {
-                    (hop.state, hop.entries) = (state, [hop.entries.clone(), entries].concat())
+                    (hop.state, hop.entries) = (state, [hop.entries.clone(), entries].concat());
                 }
                 None => self.journey.hops.push(Hop {
                     is_retained: publish.retain,
