@@ -52,17 +52,18 @@
 //! | work with MQTT | [`mqtt::Topic`], [`mqtt::Filter`], [`mqtt::QoS`], [`mqtt::Message`], [`mqtt::Packet`], [`mqtt::codec`] |
 //!
 //! The other public items are the parts of these. The rest of this page is for those who change the code, and
-//! `assets/manual/contributing.md` says how to add a step, a fault, an option, a check or a report.
+//! `assets/manual/contributing.md` says what must stay compatible, and how to add a step, a fault, an option, a check or a report.
 //!
 //! # The map
 //!
 //! Imports go downward only. `tests/integration/tidy.rs` checks this. The head of each folder says what it owns.
 //!
 //! ```text
+//! compat/         what only released programs and stored files need; any module may use it
 //! main.rs, cli/   the commands of the program
 //! web.rs          the web page: gui/ in simulated time
 //! bench/          loads against brokers, over sockets only
-//! gui/  tui/      show a Snapshot, send Commands
+//! gui/  tui/      show a Snapshot, send Requests
 //! report/         text, JSON, JUnit, HTML, pcapng
 //! run/            what can be done with a system: scripts, matrix, explorer, timeline, saved runs, lessons
 //! world/          runs a system: live/ in real time, sim/ in simulated time; snapshots
@@ -177,6 +178,7 @@ pub mod cable;
 mod child_process;
 #[cfg(feature = "live")]
 pub mod cli;
+mod compat;
 pub mod conf;
 mod copies;
 #[doc(hidden)]

@@ -20,6 +20,7 @@ use super::script::trace_files::{TraceFiles, TraceSink};
 use crate::broker::Address;
 use crate::cable::CableCommand;
 use crate::cli::watch_input::{HELP, WatchCommand};
+use crate::compat::markers::cause_note;
 use crate::conf::mosquitto::address;
 use crate::report::format::Format as _;
 use crate::report::jsonl::Header;
@@ -28,7 +29,7 @@ use crate::report::{VerdictReport, entry_text};
 use crate::text::brief;
 use crate::trace::Entry;
 use crate::verdict::ledger::Ledger;
-use crate::verdict::{CAUSE, is_quiet, judge};
+use crate::verdict::{is_quiet, judge};
 use crate::world::watch::WatchedBrokers;
 
 /// How long messages may still arrive after the request to stop.
@@ -234,7 +235,7 @@ impl Watcher {
             );
             report.notes.push(note);
         }
-        report.notes.extend(self.watched.unreachable.values().map(|why| format!("{CAUSE}{why}")));
+        report.notes.extend(self.watched.unreachable.values().map(cause_note));
         self.trace_sink.finish();
         self.watched.stop();
         self.printer.verdict(&report, &mut self.out).map_err(output_closed)?;

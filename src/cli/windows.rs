@@ -26,6 +26,7 @@ use crate::saving::save;
 use crate::system::{Command, System};
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options, PortChoice};
+use crate::world::request::Request;
 use crate::{gui, net};
 
 /// Open the windows of a scenario.
@@ -84,8 +85,8 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         Options { data, auto_ports, offset, program_path, changed, entries: trace.listener() },
     )
     .context("the scenario cannot be started")?;
-    quit_on_signal(&live.commands)?;
-    let shown = gui::run(options, live.snapshots.clone(), live.commands.clone(), ready);
+    quit_on_signal(&live.requests)?;
+    let shown = gui::open(options, live.snapshots.clone(), live.requests.clone(), ready);
     live.end();
     trace.finish();
     // On Windows this process waits for the next one, which may open the same scenario.
@@ -264,8 +265,8 @@ fn show_simulated(
     let (changed, ready) = repaint_callbacks();
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
-    quit_on_signal(&worker.commands)?;
-    let shown = gui::run(options, worker.snapshots.clone(), worker.commands.clone(), ready);
+    quit_on_signal(&worker.requests)?;
+    let shown = gui::open(options, worker.snapshots.clone(), worker.requests.clone(), ready);
     worker.end();
     match shown? {
         Some(next) => open_next(&next, &[]),
@@ -292,11 +293,11 @@ fn repaint_callbacks() -> (Box<dyn Fn() + Send>, impl FnOnce(gui::Waker) + 'stat
 }
 
 /// Ends the world when a signal asks the process to stop.
-fn quit_on_signal(commands: &Sender<Command>) -> std::io::Result<()> {
-    let commands = commands.clone();
+fn quit_on_signal(requests: &Sender<Request>) -> std::io::Result<()> {
+    let requests = requests.clone();
     signals::on_stop(move || {
         // The world has ended already.
-        if commands.send(Command::Quit).is_err() {
+        if requests.send(Command::Quit.into()).is_err() {
             std::process::exit(1);
         }
     })

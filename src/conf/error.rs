@@ -11,23 +11,8 @@ use std::fmt;
 use thiserror::Error;
 
 use super::characters::Odd;
+use crate::compat::markers;
 use crate::text::{SCREEN_LINE, brief, shortened, visible};
-
-/// How a message says that a file or a folder cannot be read.
-const UNREADABLE: &str = "cannot be read: ";
-/// How a note begins whose line only Twinboard's broker accepts.
-const STOPS_MOSQUITTO: &str = "mosquitto 2.1 does not start: ";
-const STOPS_MOSQUITTO_2_0: &str = "mosquitto 2.0 does not start: ";
-
-/// The message about a file or a folder that cannot be read. `what` names it, with any path in backticks.
-pub(crate) fn unreadable(what: impl fmt::Display, why: impl fmt::Display) -> String {
-    format!("{what} {UNREADABLE}{why}").trim_start().to_owned()
-}
-
-/// Whether a message, of a mistake or of a finding, was made with [`unreadable`]. What it quotes does not count.
-pub(crate) fn is_about_unreadable(message: &str) -> bool {
-    message.split('`').step_by(2).any(|unquoted| unquoted.contains(UNREADABLE))
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MistakeKind {
@@ -86,22 +71,18 @@ impl Mistake {
         if self.kind != MistakeKind::Invalid {
             return self;
         }
-        Self {
-            message: format!("{STOPS_MOSQUITTO}{}", self.message),
-            kind: MistakeKind::Refused,
-            ..self
-        }
+        Self { message: markers::refused_by_2_1(&self.message), kind: MistakeKind::Refused, ..self }
     }
 
     /// What is wrong, without the words that mosquitto does not start.
     pub(crate) fn cause(&self) -> &str {
-        self.message.trim_start_matches(STOPS_MOSQUITTO).trim_start_matches(STOPS_MOSQUITTO_2_0)
+        markers::without_refusal(&self.message)
     }
 
     /// Names that version as the one that does not start.
     pub(crate) fn name_mosquitto_2_0(&mut self) {
         if self.kind == MistakeKind::Refused {
-            self.message = format!("{STOPS_MOSQUITTO_2_0}{}", self.cause());
+            self.message = markers::refused_by_2_0(self.cause());
         }
     }
 
@@ -160,14 +141,6 @@ impl From<Mistake> for ConfError {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_quoted_value_does_not_make_a_file_unreadable() {
-        let message = unreadable("`a`", "it is not there");
-        assert!(is_about_unreadable(&message));
-        assert!(is_about_unreadable(&Mistake::refused(&message, "create it").message));
-        assert!(!is_about_unreadable(&format!("`{}` is not a number", unreadable("a", "b"))));
-    }
 
     #[test]
     fn errors_have_file_line_and_help() {

@@ -21,7 +21,6 @@ pub mod mosquitto;
 pub(crate) mod nearest;
 pub(crate) mod paths;
 pub(crate) mod reach;
-mod released;
 pub mod remote;
 pub mod scenario;
 pub(crate) mod site;
@@ -29,7 +28,7 @@ pub mod text_file;
 pub(crate) mod toml_error;
 pub(crate) mod vernemq;
 
-pub use self::released::*;
+pub use crate::compat::paths::*;
 pub use conf_text::ConfText;
 pub use engine::{Engine, EngineOverride};
 pub use error::{ConfError, Mistake, MistakeKind};

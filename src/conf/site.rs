@@ -6,10 +6,11 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use super::error::{Mistake, is_about_unreadable};
+use super::error::Mistake;
 use super::mosquitto::{Line, options::may_be_in_version_1};
 use super::paths::clean;
 use crate::broker::Address;
+use crate::compat::markers::is_about_unreadable;
 
 /// Where the main conf file of a broker comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use super::home::{HOME_FILE, Home};
 use super::{Folder, staged, transaction};
-use crate::conf::error::{ConfError, Mistake, unreadable};
+use crate::compat::markers::unreadable;
+use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::{self, ScenarioFiles};
 use crate::conf::mosquitto::value::Kind;
 use crate::conf::mosquitto::{Document, HOST, OtherFiles};

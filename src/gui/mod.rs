@@ -4,7 +4,7 @@
 //! ```text
 //! world --- Arc<Snapshot> ---> App --- ProgramWindow ---> sensors, numbers
 //!                               |----- Snapshot -------> lab
-//! world <----- Command ------ Outbox <--- clicks, keys
+//! world <----- Request ------ Outbox <--- clicks, keys
 //! ```
 //!
 //! Each folder may use those after it: `app`, `lab`, `lesson`, `editor`, `build`, `dialogs`, `panels`, `map`, `boards`,
@@ -34,7 +34,9 @@ use std::sync::Arc;
 use egui::IconData;
 
 #[cfg(not(target_arch = "wasm32"))]
-pub use self::app::desktop::{Options, Waker, run};
+pub(crate) use self::app::desktop::open;
+#[cfg(not(target_arch = "wasm32"))]
+pub use self::app::desktop::{Options, Waker};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::screen;
 #[cfg(not(target_arch = "wasm32"))]
@@ -45,6 +47,8 @@ pub(crate) use self::app::start::ask;
 pub use self::app::start::{ask_for_brokers, show_error};
 pub use self::app::web_page::{Browser, Files, Page};
 pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
+#[cfg(not(target_arch = "wasm32"))]
+pub use crate::compat::windows::run;
 pub use build::{Disk, Source};
 
 /// The environment variable with the first theme: Dark, Light or System.

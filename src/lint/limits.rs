@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::system::{Link, Node, System};
 use crate::broker::settings::StartType;
-use crate::conf::error::is_about_unreadable;
+use crate::compat::markers::is_about_unreadable;
 use crate::conf::site::{Image, Location, Source, StoreRival};
 use crate::mqtt::QoS;
 use crate::text::{counted, listed};

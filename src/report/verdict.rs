@@ -3,10 +3,11 @@
 use serde::Serialize;
 
 use super::{ExpectationReport, counts_text, ladder};
+use crate::compat::markers::cause_in;
 use crate::conf::scenario::BreachKind;
 use crate::text::visible;
 use crate::verdict::ladder::Ladder;
-use crate::verdict::{CAUSE, Counts, Ruling, Verdict};
+use crate::verdict::{Counts, Ruling, Verdict};
 
 /// A verdict with a ladder for each breach.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -105,7 +106,7 @@ impl VerdictReport {
             }
             Ruling::Incomplete => format!("incomplete  not every packet was seen: {sum}"),
         };
-        for cause in self.notes.iter().filter_map(|note| note.strip_prefix(CAUSE)) {
+        for cause in self.notes.iter().filter_map(|note| cause_in(note)) {
             text += &format!("  cause   {}\n", visible(cause));
         }
         text += &format!("  {line}\n");
@@ -123,7 +124,7 @@ impl VerdictReport {
         if !self.breaches.is_empty() {
             text.push('\n');
         }
-        for note in self.notes.iter().filter(|note| !note.starts_with(CAUSE)).map(visible) {
+        for note in self.notes.iter().filter(|note| cause_in(note).is_none()).map(visible) {
             text += &format!("  note    {note}\n");
         }
         text

@@ -11,7 +11,6 @@ pub mod explore;
 pub mod lesson;
 pub mod matrix;
 pub mod player;
-pub mod preview;
 pub mod script;
 pub mod spec;
 pub(crate) mod story;
@@ -19,3 +18,5 @@ pub(crate) mod take_away;
 #[cfg(test)]
 mod tests;
 pub mod timeline;
+
+pub use crate::compat::preview;

@@ -15,7 +15,7 @@ use crate::cable::CableCommand;
 use crate::conf::scenario::{StepAction, StepTarget};
 use crate::folder::Folder;
 use crate::mqtt::{ClientId, Message};
-use crate::program::{SensorName, console};
+use crate::program::SensorName;
 
 /// A command to a world. Its effects are in the next snapshots and in the trace.
 #[derive(Debug, Clone, PartialEq)]
@@ -58,13 +58,6 @@ pub enum Command {
     RunControl(RunControl),
     /// Stops everything cleanly and ends the world.
     Quit,
-}
-
-impl Command {
-    /// The command that runs a line of the console.
-    pub(crate) fn console(line: &str) -> Self {
-        to_command(&StepAction::console(line))
-    }
 }
 
 /// An action on a node or a bridge.
@@ -167,6 +160,9 @@ pub(crate) fn to_command(action: &StepAction) -> Command {
 /// # Errors
 /// When no step of a script can send this command.
 pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, String> {
+    if let Some(step) = command.private_step() {
+        return Ok(step.into());
+    }
     let node_or_bridge_step = |action: Action, target: StepTarget| match action {
         Action::Start => StepAction::Start(target),
         Action::Stop => StepAction::Stop(target),
@@ -189,9 +185,6 @@ pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, 
         }
         Command::Message { program, message } => {
             StepAction::Message { program: program.to_string(), message: message.clone() }
-        }
-        Command::Node { node, action } if console::typed_line(node.as_str()).is_some() => {
-            node_or_bridge_step(*action, StepTarget::Program(node.to_string()))
         }
         Command::Node { node, action } => {
             let role = system.node_index(node).map(|index| &system.node(index).role)?;

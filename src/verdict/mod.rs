@@ -42,14 +42,13 @@ pub use retained::{RetainedTopics, disagreements, stale_retained};
 
 use self::ledger::{DeliveryStatus, Ledger};
 use crate::broker::event::DropReason;
+use crate::compat::markers::cause_note;
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::Topic;
 use crate::trace::Endpoint;
 
 /// If a broker could send an acknowledged message for this time, but does not, the message counts as lost.
 pub const LOST_AFTER: Duration = Duration::from_secs(2);
-/// Begins a note that says why something does not work. Reports show it first.
-pub(crate) const CAUSE: &str = "cause: ";
 
 /// The number of breaches of one kind that are described. The others are only counted.
 const MAX_PER_KIND: usize = 5;
@@ -167,7 +166,7 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
             }
         }
     }
-    verdict.notes.extend(ledger.diagnoses().iter().map(|diagnosis| format!("{CAUSE}{diagnosis}")));
+    verdict.notes.extend(ledger.diagnoses().iter().map(cause_note));
     verdict.add_anomalies(ledger);
     verdict.add_protocol_violations(ledger, settled.then(|| ledger.now()));
     for (reason, count) in dropped {

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::record::WorldRecord;
+use super::request::LiveRequest;
 use super::snapshot::RunState;
 use crate::broker;
 use crate::cable::{CableCommand, CableState};
@@ -68,6 +69,10 @@ pub(super) trait WorldBackend {
     fn mend_cables(&mut self, host: usize);
     /// Makes a host's disk full or slow, or ends that.
     fn set_disk(&mut self, host: usize, fault: Option<DiskFault>);
+
+    async fn handle_live(&mut self, _request: LiveRequest) -> Result<(), String> {
+        Err(LiveRequest::NEEDS_REAL_TIME.to_owned())
+    }
 
     /// Gives the final verdict on everything so far.
     async fn judge(&mut self);

@@ -1,26 +1,32 @@
-//! Carries out commands, in a live or a simulated world: it knows only [`WorldBackend`].
+//! Carries out requests, in a live or a simulated world: it knows only [`WorldBackend`].
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::console;
+use super::request::Request;
 use super::snapshot::RunState;
 use crate::broker::{self, BridgeCommand, BridgeNumber};
 use crate::cable::{CableCommand, CableState};
 use crate::conf::Engine;
+use crate::conf::scenario::PrivateStep;
 use crate::mqtt::{ClientId, Message};
-use crate::program::console::typed_line;
 use crate::program::{ConnectionState, Input};
 use crate::system::{Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName};
 use crate::system::{Broker, Host, NodeIndex, Role, System};
 use crate::trace::Event;
 use crate::world::backend::WorldBackend;
 
-/// Carries out a command. An error goes to the snapshots and the trace.
-pub(super) async fn execute<W: WorldBackend>(world: &mut W, command: Command) {
+/// Carries out a request. An error goes to the snapshots and the trace.
+pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
     world.recorded().reopen_verdict();
-    let error = carry_out(world, command).await.err();
+    let result = match request {
+        Request::Command(command) => carry_out(world, command).await,
+        Request::Step(PrivateStep::Console(line)) => console::run(world, &line).await,
+        Request::Live(request) => world.handle_live(request).await,
+    };
+    let error = result.err();
     if let Some(error) = error.clone() {
         world.record(Event::Note(error));
     }
@@ -52,10 +58,7 @@ async fn carry_out<W: WorldBackend>(world: &mut W, command: Command) -> Result<(
         }
         Command::Publish { program, count } => publish_more(world, &program, count),
         Command::Message { program, message } => publish_as(world, &program, message),
-        Command::Node { node, action } => match typed_line(node.as_str()) {
-            Some(line) if action == Action::Start => console::run(world, line).await,
-            _ => act_on_node(world, &node, action).await,
-        },
+        Command::Node { node, action } => act_on_node(world, &node, action).await,
         Command::Bridge { bridge, action } => act_on_bridge(world, &bridge, action),
         Command::EndSession { board, client } => end_session(world, &board, client),
         Command::RetryNow { bridge } => command_bridge(world, &bridge, &[BridgeCommand::Retry]),

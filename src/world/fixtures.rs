@@ -14,6 +14,7 @@ use super::snapshot::{
     ProgramView, RunState, SessionView,
 };
 use crate::cable::{CableCommand, Fault};
+use crate::conf::scenario::PrivateStep;
 use crate::folder::Folder;
 use crate::mqtt::Message;
 use crate::program::count::{COUNTER, TALLY};
@@ -23,6 +24,7 @@ use crate::program::{
     ConnectionState, Event as ProgramEvent, Input, Kind, Origin, Output, ProgramState, SensorName,
     SensorState, Setup,
 };
+use crate::system::command::to_command;
 use crate::system::{Action, BridgeName, CableName, Command, HostName, NodeName, System};
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 
@@ -265,6 +267,10 @@ impl SimLab {
         let mut world = World::new(Arc::new(system.expect("a system")), 1).expect("a world");
         world.run_until(Duration::from_secs(8));
         Self(world)
+    }
+
+    pub(crate) fn console(&mut self, line: &str) -> &mut Self {
+        self.execute(to_command(&PrivateStep::Console(line.to_owned()).into()))
     }
 
     pub(crate) fn execute(&mut self, command: Command) -> &mut Self {

@@ -1,22 +1,18 @@
-//! What only Twinboard's own windows read of a world, and what only they ask of it.
+//! What only Twinboard's own windows read of a world.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
-
-use crossbeam_channel::Sender;
 
 use super::console::Run;
 use super::history::History;
+use super::request::Launch;
 use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
-use crate::system::consent::Code;
 use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
 use crate::verdict::journey::Journeys;
-use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Breach, Client, Diagnosis};
 
 /// The part of a snapshot that only Twinboard's own windows read.
@@ -48,37 +44,15 @@ pub struct LabView {
 /// What only a live world has.
 #[derive(Debug, Clone)]
 pub(crate) struct LiveView {
-    /// [`Command`](crate::system::Command) is released, and what a script can send. These are neither.
-    pub commands: Sender<LabCommand>,
+    /// Only for `compat/windows.rs`. The windows send through their outbox.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
     /// The nodes that start when the user allows what they execute.
     pub awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The clients from outside that are cut off, each with the cable at whose ports it connects.
     pub cut_clients: BTreeSet<(CableName, ClientId)>,
     pub network: BTreeMap<HostName, NetworkView>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum LabCommand {
-    /// Allows this code until the world ends, and starts the nodes that wait for that.
-    Allow(Vec<Launch>),
-    /// Leaves the nodes that wait for consent stopped.
-    Decline,
-    CutClient {
-        session: SessionKey,
-        is_cut: bool,
-    },
-    OpenToNetwork {
-        board: HostName,
-        is_open: bool,
-    },
-}
-
-/// What a user allows to be executed.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Launch {
-    pub folder: PathBuf,
-    pub code: Code,
 }
 
 /// A program of the kind `command`.
@@ -120,13 +94,6 @@ impl CommandView {
 }
 
 impl LabView {
-    /// Sends a command to a live world. One that does not fit into the channel is dropped.
-    pub(crate) fn send(&self, command: LabCommand) {
-        if let Some(Err(error)) = self.live.as_ref().map(|live| live.commands.try_send(command)) {
-            tracing::debug!(%error, "the world takes no command");
-        }
-    }
-
     pub(crate) fn command(&self, program: &NodeName) -> Option<&CommandView> {
         self.live.as_ref()?.programs.get(program)
     }

@@ -1,6 +1,6 @@
 //! The worlds that run a system: `live` in real time, `sim` in simulated time.
 //!
-//! Both share the commands (`commands`), the trace and the verdict (`record`), and the snapshots
+//! Both share the requests (`request`, `commands`), the trace and the verdict (`record`), and the snapshots
 //! (`view`). Each has its own actions on nodes and cables (`backend`).
 
 mod backend;
@@ -20,6 +20,7 @@ pub(crate) mod lab_view;
 pub mod live;
 mod observed;
 mod record;
+pub(crate) mod request;
 #[cfg(feature = "live")]
 pub(crate) mod running;
 pub mod sim;

@@ -12,12 +12,13 @@ use super::lab_view::CommandView;
 use super::snapshot::{LabView, Snapshot};
 use super::view::{self, HostInfo};
 use crate::cable::CableCommand;
+use crate::compat::markers::cause_note;
 use crate::system::System;
 use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
-    Breach, CAUSE, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
+    Breach, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
 };
 use crate::world::consistency;
 use crate::world::history::History;
@@ -111,9 +112,9 @@ impl WorldRecord {
         verdict.notes.extend(notes);
         let commands = snapshot.lab.live.iter().flat_map(|live| &live.programs);
         let unheard = commands.filter(|(_, own)| own.is_unheard);
-        verdict
-            .notes
-            .extend(unheard.map(|(name, _)| format!("{CAUSE}`{name}` {}", CommandView::UNHEARD)));
+        verdict.notes.extend(
+            unheard.map(|(name, _)| cause_note(format!("`{name}` {}", CommandView::UNHEARD))),
+        );
         self.set_verdict(verdict);
         self.is_final = true;
     }

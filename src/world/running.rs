@@ -1,15 +1,15 @@
 //! The handle of a world that runs in its own thread, in real or in simulated time.
 
+use std::io;
 use std::sync::Arc;
-use std::thread::JoinHandle;
+use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender};
 
+use super::request::Request;
 use super::snapshot::Snapshot;
+use crate::compat;
 use crate::system::Command;
-
-/// So many commands may wait. Then the sender waits too.
-pub(crate) const MAX_WAITING_COMMANDS: usize = 256;
 
 /// The handle of a running world.
 #[derive(Debug)]
@@ -18,10 +18,24 @@ pub struct RunningWorld {
     pub commands: Sender<Command>,
     /// Gives the newest snapshot. Older ones are dropped.
     pub snapshots: Receiver<Arc<Snapshot>>,
-    pub(crate) thread: JoinHandle<()>,
+    /// The channel that the world reads.
+    pub(crate) requests: Sender<Request>,
+    thread: JoinHandle<()>,
 }
 
 impl RunningWorld {
+    /// Starts the thread of a world that reads `requests` and makes `snapshots`.
+    pub(crate) fn spawn(
+        name: &str,
+        requests: Sender<Request>,
+        snapshots: Receiver<Arc<Snapshot>>,
+        run: impl FnOnce() + Send + 'static,
+    ) -> io::Result<Self> {
+        let commands = compat::commands::channel_to(requests.clone())?;
+        let thread = thread::Builder::new().name(name.to_owned()).spawn(run)?;
+        Ok(Self { commands, snapshots, requests, thread })
+    }
+
     /// Ends the world and waits for its thread. A live world stops all nodes cleanly.
     ///
     /// # Panics

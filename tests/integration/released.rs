@@ -16,7 +16,7 @@ use crate::common::twinboard;
 use twinboard::mqtt::packet::{ProtocolLevel, Publish};
 use twinboard::mqtt::{Properties, Property, QoS};
 
-/// The released commits that have stores here. Those of 7088e65 have the format of a34163a.
+/// The released commits that have stores here. Those of 7088e65 and de881eef have the format of a34163a.
 const VERSIONS: [&str; 3] = ["e6da57a", "ad8d67b", "a34163a"];
 
 fn stored(version: &str) -> PathBuf {
@@ -124,6 +124,32 @@ fn runs_and_links_open() {
 }
 
 #[test]
+fn runs_of_built_in_systems_play_all_their_steps() {
+    for (name, steps) in [
+        ("dual-board", 33),
+        ("redundant-tree", 33),
+        ("cluster", 39),
+        ("primary-backup", 11),
+        ("backup-by-programs", 12),
+        ("gateway", 24),
+        ("greenhouse", 25),
+        ("counting", 21),
+    ] {
+        let report = twinboard(&["replay", &path("de881eef", &format!("runs/{name}.toml"))]);
+        assert!(report.contains(&format!("PASSED: {name}, {steps} steps done")), "{report}");
+    }
+}
+
+#[test]
+fn console_steps_are_played() {
+    let run = twinboard(&["replay", &path("de881eef", "run.toml")]);
+    assert!(run.contains("PASSED: dual-board, 3 steps done"), "{run}");
+    // The script waits until the lamp shows what its console step has published.
+    let system = twinboard(&["sim", &path("de881eef", "system")]);
+    assert!(system.contains("PASSED: "), "{system}");
+}
+
+#[test]
 fn systems_and_lessons_open() {
     for (version, name, counts) in [
         ("a34163a", "system", "4 published, 3 bridged, 16 delivered"),
@@ -139,16 +165,17 @@ fn systems_and_lessons_open() {
 
 #[test]
 fn traces_open() {
-    for (version, name, verdict) in [
-        ("ad8d67b", "dual-board", "every promise"),
-        ("a34163a", "greenhouse", "every promise"),
-        ("7088e65", "like-mosquitto", "7 duplicated"),
+    for (version, name, least_entries, verdict) in [
+        ("ad8d67b", "dual-board", 500, "every promise"),
+        ("a34163a", "greenhouse", 500, "every promise"),
+        ("7088e65", "like-mosquitto", 500, "7 duplicated"),
+        ("de881eef", "console", 100, "every promise"),
     ] {
-        check_trace(&path(version, &format!("{name}.jsonl.gz")), verdict);
+        check_trace(&path(version, &format!("{name}.jsonl.gz")), least_entries, verdict);
     }
 }
 
-fn check_trace(packed: &str, verdict: &str) {
+fn check_trace(packed: &str, least_entries: usize, verdict: &str) {
     let mut text = String::new();
     GzDecoder::new(fs::File::open(packed).expect("a trace"))
         .read_to_string(&mut text)
@@ -158,7 +185,7 @@ fn check_trace(packed: &str, verdict: &str) {
     fs::write(&trace, text).expect("a file");
     let trace = trace.to_str().expect("text");
     let entries = twinboard(&["trace", trace]).lines().count();
-    assert!(entries > 500, "{entries}");
+    assert!(entries > least_entries, "{entries}");
     // A broken promise has the exit status 1.
     let judged =
         Command::new(env!("CARGO_BIN_EXE_twinboard")).args(["trace", trace, "--verdict"]).output();

@@ -155,11 +155,11 @@ const MAP: &[(&str, &[&str])] = &[
     ("text", &[]),
 ];
 
-/// The module that all others may import.
-const FOR_ALL: &str = "text";
+/// The modules that all others may import.
+const FOR_ALL: [&str; 2] = ["text", "compat"];
 
 /// The file that keeps the public paths of the modules above `conf`.
-const RELEASED_PATHS: &str = "conf/released.rs";
+const RELEASED_PATHS: &str = "compat/paths.rs";
 
 /// The parts of some modules. A part imports only parts that come after it.
 const PARTS: &[(&str, &[&str])] = &[
@@ -342,7 +342,7 @@ fn every_source_file_begins_with_a_doc_header() {
 fn modules_import_only_the_modules_below_them() {
     check("Imports go downward only (see the map in src/lib.rs).", |source, report| {
         let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-            if !["lib", "main", "manual", "sample", "web"].contains(&source.module()) {
+            if !["compat", "lib", "main", "manual", "sample", "web"].contains(&source.module()) {
                 report(
                     1,
                     format!("`{}` is missing in MAP of tests/integration/tidy.rs", source.module()),
@@ -350,16 +350,14 @@ fn modules_import_only_the_modules_below_them() {
             }
             return;
         };
-        if source.path == Path::new(RELEASED_PATHS) {
-            return;
-        }
         for (line, code) in source.code() {
             if code.ends_with("crate::{") {
                 report(line, "write one `use crate::MODULE` for each module".to_owned());
             }
             for imported in imports(code) {
                 // Tests of all modules make their systems from folders.
-                let is_allowed = [source.module(), FOR_ALL].contains(&imported)
+                let is_allowed = imported == source.module()
+                    || FOR_ALL.contains(&imported)
                     || below.contains(&imported)
                     || (source.is_tests() && imported == "folder");
                 if is_module(imported) && !is_allowed {

@@ -38,7 +38,7 @@ impl ScriptTarget for LiveTarget<'_> {
     }
 
     fn send(&mut self, command: Command) -> anyhow::Result<()> {
-        self.live.commands.send(command).context(WORLD_ENDED)
+        self.live.requests.send(command.into()).ok().context(WORLD_ENDED)
     }
 
     fn next_snapshot(

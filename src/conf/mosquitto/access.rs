@@ -17,8 +17,9 @@ use super::reader::Reader;
 use crate::broker::acl::Acl;
 use crate::broker::password::Users;
 use crate::broker::{Access, AccessRules};
+use crate::compat::markers::unreadable;
 use crate::conf::characters::first_odd;
-use crate::conf::error::{Mistake, MistakeKind, unreadable};
+use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::site::Image;
 use crate::text::listed;
 

@@ -60,11 +60,12 @@ pub(crate) use service::{BECAUSE, HOST};
 pub(crate) use topic::{comment, with_qos};
 
 use super::engine::Engine;
-use super::error::{ConfError, Mistake, unreadable};
+use super::error::{ConfError, Mistake};
 use super::site::{Image, Site, Source};
 use super::{cluster_toml, text_file};
 use crate::broker::transport::{BridgeTls, ListenerTls};
 use crate::broker::{Address, Settings, Transport};
+use crate::compat::markers::unreadable;
 use crate::mqtt::BridgeRule;
 
 const SYS_INTERVAL: Duration = Duration::from_secs(10);

@@ -8,7 +8,8 @@ use super::line::Line;
 use super::options::{ConfOption, Section};
 use super::reader::Reader;
 use super::value::{Content, Kind};
-use crate::conf::error::{Mistake, unreadable};
+use crate::compat::markers::unreadable;
+use crate::conf::error::Mistake;
 
 /// Mosquitto's packages and images have these folders, also if this machine has not.
 const OF_PACKAGES: [&str; 10] = [

@@ -177,7 +177,7 @@ mod tests {
             // The plugin's file is missing here, and Twinboard's broker ignores it.
             conf.notes.retain(|own| {
                 own.kind != MistakeKind::Unsupported
-                    && !crate::conf::error::is_about_unreadable(&own.message)
+                    && !crate::compat::markers::is_about_unreadable(&own.message)
             });
             let notes: Vec<_> =
                 conf.notes.iter().filter_map(|own| Some((own.line?, own.kind))).collect();

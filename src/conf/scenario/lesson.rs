@@ -14,7 +14,7 @@ use toml::{Spanned, Value};
 
 use super::raw::Entries;
 use super::read::ScenarioReader;
-use super::{Expectation, Scenario, Step, StepAction};
+use super::{Expectation, PrivateStep, Scenario, Step, StepAction};
 use crate::conf::engine::Engine;
 use crate::conf::error::ConfError;
 use crate::conf::toml_error;
@@ -100,7 +100,10 @@ impl Solution {
 impl Task {
     /// The same task with a line of the console before its steps, when all clients have connected.
     pub(crate) fn with_line(&self, line: &str) -> Self {
-        let first = [StepAction::Wait(Duration::from_secs(1)), StepAction::console(line)];
+        let first = [
+            StepAction::Wait(Duration::from_secs(1)),
+            PrivateStep::Console(line.to_owned()).into(),
+        ];
         let first = first.map(|action| Step { line: self.line, ..action.into() });
         Self { steps: first.into_iter().chain(self.steps.clone()).collect(), ..self.clone() }
     }
@@ -413,7 +416,7 @@ impl ScenarioReader<'_> {
         if change.is_some() {
             self.add_mistake(span.start, "a goal has `solution` or `console`, but not both", None);
         }
-        self.check_action(span.start, &StepAction::console(&new));
+        self.check_private_step(span.start, &PrivateStep::Console(new.clone()));
         Some(Spanned::new(span, Solution { file: String::new(), old: String::new(), new, line: 0 }))
     }
 

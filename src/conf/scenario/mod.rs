@@ -11,6 +11,7 @@ mod condition_text;
 mod explore;
 pub mod lesson;
 pub mod markdown;
+mod private_step;
 mod raw;
 pub(crate) mod read;
 mod read_faults;
@@ -32,6 +33,7 @@ use super::error::ConfError;
 use crate::broker::Address;
 use crate::program::{Link, SensorName, Setup};
 
+pub(crate) use self::private_step::PrivateStep;
 #[cfg(feature = "live")]
 pub(crate) use self::step::FORMS;
 pub use self::step::{STEP_ACTIONS, StepAction, StepTarget};

@@ -11,8 +11,8 @@ use super::raw::{CableAction, Entries, RawBoard, RawInlineStep, RawScenario};
 use super::source::SourceFile;
 use super::step::StepAction;
 use super::{
-    Balancer, Board, BreachKind, Condition, Counts, DEFAULT_WITHIN, Expectation, STEP_ACTIONS,
-    Scenario, Step,
+    Balancer, Board, BreachKind, Condition, Counts, DEFAULT_WITHIN, Expectation, PrivateStep,
+    STEP_ACTIONS, Scenario, Step,
 };
 use crate::conf::engine::Engine;
 use crate::conf::error::{ConfError, Mistake};
@@ -398,15 +398,13 @@ impl ScenarioReader<'_> {
         if key == "fault" {
             self.check_fault_keys(at, &value)?;
         }
-        if key == "console" {
-            let action = StepAction::console(&self.parse::<String>(at, value)?);
-            self.check_action(at, &action);
-            return Some(action);
-        }
+        let is_private = PrivateStep::KEYS.contains(&key.as_str());
         let is_cable_action = CableAction::KEYS.contains(&key.as_str());
         let entry = Value::Table(Table::from_iter([(key, value)]));
         let action = if is_cable_action {
             self.parse::<CableAction>(at, entry)?.into()
+        } else if is_private {
+            self.parse::<PrivateStep>(at, entry)?.into()
         } else {
             self.parse(at, entry)?
         };

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use super::read::ScenarioReader;
 use super::read_programs::PUBLISH_COUNT;
-use super::{Condition, raw};
+use super::{Condition, PrivateStep, raw};
 use crate::cable;
 use crate::mqtt::Message;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::program::SensorName;
-use crate::program::console::{self, Line};
+use crate::program::console;
 use crate::program::sensor::plain_text;
 
 macro_rules! actions {
@@ -146,15 +146,9 @@ pub enum StepAction {
 }
 
 impl StepAction {
-    /// Runs a line of the console.
-    pub(crate) fn console(line: &str) -> Self {
-        Self::Start(StepTarget::Program(console::typed(line)))
-    }
-
     /// The line of the console that it runs.
-    pub(crate) fn console_line(&self) -> Option<&str> {
-        let Self::Start(StepTarget::Program(name)) = self else { return None };
-        console::typed_line(name)
+    pub(crate) fn console_line(&self) -> Option<String> {
+        self.private_step().map(|PrivateStep::Console(line)| line)
     }
 
     /// The name of the part or the board on which it acts.
@@ -252,8 +246,8 @@ impl TryFrom<WrittenTarget> for StepTarget {
 
 impl fmt::Display for StepAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(line) = self.console_line() {
-            return write!(f, "run {}", console::without_passwords(line));
+        if let Some(step) = self.private_step() {
+            return step.fmt(f);
         }
         match self {
             Self::Toggle { program, sensor } => write!(f, "toggle {} on {program}", sensor.title()),
@@ -334,11 +328,8 @@ impl fmt::Display for StepTarget {
 
 impl ScenarioReader<'_> {
     pub(super) fn check_action(&mut self, at: usize, action: &StepAction) {
-        if let Some(line) = action.console_line() {
-            return Line::parse(line)
-                .err()
-                .into_iter()
-                .for_each(|why| self.add_mistake(at, why, None));
+        if let Some(step) = action.private_step() {
+            return self.check_private_step(at, &step);
         }
         match action {
             StepAction::Toggle { program, sensor } => self.check_button(at, program, sensor),

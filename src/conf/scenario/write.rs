@@ -32,10 +32,6 @@ impl Step {
         if let Some(engine) = &self.engine {
             add("engine", &Value::from(engine.name()));
         }
-        if let Some(line) = self.action.console_line() {
-            add("console", &Value::from(line));
-            return Ok(lines.concat());
-        }
         let action = match &self.action {
             StepAction::Cable { cable, command } => {
                 Value::try_from(CableAction::new(cable, command))?
@@ -47,7 +43,9 @@ impl Step {
                 }
                 return Ok(lines.concat());
             }
-            action => Value::try_from(action)?,
+            action => {
+                action.private_step().map_or_else(|| Value::try_from(action), Value::try_from)?
+            }
         };
         for (key, value) in action.as_table().into_iter().flatten() {
             add(key, value);

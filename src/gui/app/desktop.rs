@@ -17,8 +17,8 @@ use crate::conf::scenario::lesson::Lesson;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
-use crate::system::Command;
 use crate::world::Snapshot;
+use crate::world::request::Request;
 
 /// How long the world may be silent while it stops its brokers.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,21 +53,18 @@ impl Waker {
         self.feed.receive(&self.ctx);
         self.ctx.request_repaint_after_for(self.feed.delay_of_lab(), ViewportId::ROOT);
     }
+
+    /// The snapshot that the windows show.
+    pub(crate) fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.feed.newest().map(|(snapshot, _)| snapshot)
+    }
 }
 
-/// Opens the windows and returns after the last one is closed: with the scenario that the user wants to
-/// open next, if there is one. Only the main thread may call it.
-///
-/// `on_ready` gets the waker before the first frame. Closing the Lab sends [`Command::Quit`]. If
-/// the world drops its end of `snapshots`, the windows close. After this returns, the caller must
-/// wait until the world has ended.
-///
-/// # Errors
-/// [`DisplayError`], if there is no display. Its text names the command that needs none.
-pub fn run(
+/// As [`run`](crate::gui::run), with the channel that the world reads.
+pub(crate) fn open(
     options: Options,
     snapshots: Receiver<Arc<Snapshot>>,
-    commands: Sender<Command>,
+    requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
     display_available()?;
@@ -105,7 +102,7 @@ pub fn run(
             #[expect(clippy::cast_possible_truncation, reason = "scales are small numbers")]
             creation.egui_ctx.set_zoom_factor(window.scale_factor().recip() as f32);
         }
-        let outbox = Outbox::new(&creation.egui_ctx, commands);
+        let outbox = Outbox::new(&creation.egui_ctx, requests);
         let mut app = App::new(snapshots, outbox, one_window, creation.storage);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
         if let Some(source) = source {

@@ -288,7 +288,7 @@ impl App {
                 ctx.request_repaint();
             }
             AppRequest::AddClient(host) => self.lab.add_client(&host, &self.outbox),
-            AppRequest::CommandFailed(reason) => self.lab.command_failed(reason),
+            AppRequest::WorldIsBusy => self.lab.command_failed("too many commands are waiting, so the last one was not sent. Try again in a moment".to_owned()),
         }
     }
 

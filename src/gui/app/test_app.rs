@@ -22,6 +22,7 @@ use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{Controller, Timeline};
 use crate::system::{Command, NodeName};
 use crate::world::Snapshot;
+use crate::world::request::Request;
 
 pub(crate) const PHONE: Vec2 = vec2(390.0, 844.0);
 pub(crate) const LAPTOP: Vec2 = vec2(1366.0, 768.0);
@@ -30,7 +31,8 @@ pub(crate) const DESKTOP: Vec2 = vec2(1920.0, 1080.0);
 pub(crate) struct TestApp {
     pub harness: Harness<'static, App>,
     world: Sender<Arc<Snapshot>>,
-    commands: Receiver<Command>,
+    /// What the windows have sent.
+    pub requests: Receiver<Request>,
     /// It takes the commands, and makes the snapshots.
     controller: Option<Controller>,
 }
@@ -98,7 +100,7 @@ impl TestApp {
         show: impl Fn(&mut App, &mut Ui) + 'static,
     ) -> Self {
         let (world, snapshots) = crossbeam_channel::unbounded();
-        let (sender, commands) = crossbeam_channel::unbounded();
+        let (sender, requests) = crossbeam_channel::unbounded();
         world.send(Arc::new(snapshot.clone())).expect("the application listens");
         // The harness makes its own context, so requests wake no window here.
         let mut app = App::new(snapshots, Outbox::new(&Context::default(), sender), true, storage);
@@ -112,7 +114,7 @@ impl TestApp {
             show(app, &mut ui);
         };
         let harness = fixtures::harness(size).with_max_steps(1).build_ui_state(frame, app);
-        let mut app = Self { harness, world, commands, controller: None };
+        let mut app = Self { harness, world, requests, controller: None };
         // The program has asked for another size of its window.
         app.harness.set_size(size);
         app.frames(3);
@@ -124,7 +126,7 @@ impl TestApp {
         for _ in 0..count {
             self.harness.step();
             if let Some(controller) = &mut self.controller {
-                assert!(controller.execute(self.commands.try_iter()).is_continue());
+                assert!(controller.handle(self.requests.try_iter()).is_continue());
                 controller.advance(Duration::from_millis(100));
                 self.world.send(Arc::new(controller.snapshot())).expect("the application listens");
             }
@@ -142,7 +144,11 @@ impl TestApp {
     }
 
     pub(crate) fn take_commands(&self) -> Vec<Command> {
-        self.commands.try_iter().collect()
+        let command = |request| match request {
+            Request::Command(command) => command,
+            other => panic!("{other:?} is no command"),
+        };
+        self.requests.try_iter().map(command).collect()
     }
 
     /// Offers these scenarios. The result gets the one that the user opens.

@@ -31,12 +31,11 @@ use crate::run::timeline::{Controller, Timeline};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
+use crate::world::request::{MAX_WAITING_REQUESTS, Request};
 use crate::world::snapshot_sender::SnapshotSender;
 
 /// The scenario of the first visit.
 const FIRST: &str = "dual-board";
-/// The capacity of the command channel. All commands of a frame are taken before the next one.
-const MAX_WAITING_COMMANDS: usize = 256;
 /// The time between two saves of the run that is shown.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The storage keys for the run that is shown, the unsaved systems, whether its time passes, the zoom, and the lessons
@@ -84,7 +83,7 @@ pub struct Page {
     app: App,
     drafts: Drafts,
     controller: Controller,
-    commands: Receiver<Command>,
+    requests: Receiver<Request>,
     snapshots: SnapshotSender,
     /// Gets what the user wants to open next.
     next: Arc<OnceLock<Choice>>,
@@ -165,7 +164,7 @@ impl Page {
         let system = Arc::new(spec.to_system().map_err(|why| why.to_string())?);
         let mut controller = Controller::new(Timeline::new(system, spec)?);
         page.clone_into(&mut controller.page);
-        let (sender, commands) = bounded(MAX_WAITING_COMMANDS);
+        let (sender, requests) = bounded(MAX_WAITING_REQUESTS);
         let (snapshots, receiver) = SnapshotSender::new(Box::new(|| {}));
         let mut app = App::new(receiver, Outbox::new(ctx, sender), true, storage);
         app.edit_rules(Source {
@@ -199,7 +198,7 @@ impl Page {
             drafts,
             app,
             controller,
-            commands,
+            requests,
             snapshots,
             next,
             last_frame: None,
@@ -225,7 +224,7 @@ impl Page {
             dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui)).is_closed
         });
         let is_answered = self.question.as_ref().is_some_and(|(_, question)| question.is_answered);
-        if is_answered || !self.commands.is_empty() {
+        if is_answered || !self.requests.is_empty() {
             ui.ctx().request_repaint();
         }
     }
@@ -236,15 +235,15 @@ impl Page {
         let last = self.last_frame.replace(now);
         let passed = now - last.unwrap_or(now);
         self.controller.advance(Duration::from_secs_f64(passed.max(0.0)));
-        let commands: Vec<_> = self.commands.try_iter().collect();
-        let last_command = commands.last().cloned();
+        let requests: Vec<_> = self.requests.try_iter().collect();
+        let last_request = requests.last().cloned();
         // Nothing runs on after `Quit`: another run takes the place of this one.
-        let _ = self.controller.execute(commands.into_iter());
-        if last.is_none() || last_command.is_some() || self.controller.is_playing() {
+        let _ = self.controller.handle(requests.into_iter());
+        if last.is_none() || last_request.is_some() || self.controller.is_playing() {
             let snapshot = self.controller.snapshot();
 
-            if let Some(command) = last_command {
-                self.show_link(&snapshot, &command);
+            if let Some(request) = last_request {
+                self.show_link(&snapshot, &request);
             }
             self.snapshots.put(snapshot);
         }
@@ -270,8 +269,8 @@ impl Page {
 
     /// Shows a new link in the page's address. Any other command makes an old one wrong, and the browser's
     /// storage has the run then.
-    fn show_link(&self, snapshot: &Snapshot, command: &Command) {
-        let is_share = matches!(command, Command::RunControl(RunControl::Share));
+    fn show_link(&self, snapshot: &Snapshot, request: &Request) {
+        let is_share = *request == Command::RunControl(RunControl::Share).into();
         let run = snapshot.run_status.as_ref().filter(|_| is_share);
         let link = run.and_then(|run| run.shared.as_ref()?.link.as_ref().ok()?.split_once('#'));
         (self.browser.set_address)(link.map_or("", |(_, link)| link));
@@ -365,7 +364,7 @@ impl eframe::App for Page {
         // A page can end at any time, and it saves by itself only while it paints frames.
         let now = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
         // The run has an edit only after its command.
-        let is_changed = self.commands.is_empty() && std::mem::replace(&mut self.saved, now) != now;
+        let is_changed = self.requests.is_empty() && std::mem::replace(&mut self.saved, now) != now;
         if let Some(storage) =
             frame.storage_mut().filter(|_| self.app.lab.note_answers() || is_changed)
         {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::files::Texts;
-use crate::conf::error::is_about_unreadable;
+use crate::compat::markers::is_about_unreadable;
 use crate::folder::Folder;
 use crate::lint::{self, Finding, Fix, Severity};
 use crate::saving::machines::FOLDER;

@@ -4,14 +4,15 @@ use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
 
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{controls, dialog, names, theme};
 use crate::system::consent::Code;
 use crate::text::visible;
 use crate::world::Snapshot;
-use crate::world::lab_view::LabCommand;
+use crate::world::request::LiveRequest;
 
 /// Shows the dialog while a node waits for consent.
-pub(crate) fn show(ui: &Ui, snapshot: &Snapshot) {
+pub(crate) fn show(ui: &Ui, snapshot: &Snapshot, outbox: &Outbox) {
     let waiting: Vec<_> =
         snapshot.lab.live.iter().flat_map(|live| &live.awaiting_consent).collect();
     let has_plugin = waiting.iter().any(|(_, launch)| matches!(launch.code, Code::Libraries(_)));
@@ -42,10 +43,10 @@ pub(crate) fn show(ui: &Ui, snapshot: &Snapshot) {
         })
     });
     match shown.inner {
-        (true, _) => snapshot
-            .lab
-            .send(LabCommand::Allow(waiting.iter().map(|(_, own)| (*own).clone()).collect())),
-        (false, declines) if declines || shown.is_closed => snapshot.lab.send(LabCommand::Decline),
+        (true, _) => {
+            outbox.send(LiveRequest::Allow(waiting.iter().map(|(_, own)| (*own).clone()).collect()))
+        }
+        (false, declines) if declines || shown.is_closed => outbox.send(LiveRequest::Decline),
         (false, _) => {}
     }
 }

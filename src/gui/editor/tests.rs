@@ -9,11 +9,12 @@ use egui_kittest::kittest::{NodeT, Queryable};
 use super::*;
 use crate::gui::fixtures;
 use crate::system::{Command, NodeName};
+use crate::world::request::Request;
 
 /// The editor alone, in a narrow space.
 struct TestEditor {
     harness: Harness<'static, RuleEditor>,
-    commands: Receiver<Command>,
+    commands: Receiver<Request>,
 }
 
 impl TestEditor {
@@ -88,7 +89,9 @@ fn an_edited_rule_shows_its_effects_and_is_applied() {
     editor.expect("is cut (in 0): 50 of 50 queued messages lost");
     editor.click("Apply");
     let sent: Vec<_> = editor.commands.try_iter().collect();
-    let [Command::ChangeSystem(system, _)] = &sent[..] else { panic!("{sent:?}") };
+    let [Request::Command(Command::ChangeSystem(system, _))] = &sent[..] else {
+        panic!("{sent:?}")
+    };
     let (_, _, broker) = system.brokers().nth(1).expect("two brokers");
     let rule = broker.settings.bridges[0].rules[0].to_string();
     assert_eq!(rule, "topic sensors/card1 in 0 copy/ \"\"");
@@ -144,7 +147,9 @@ fn programs_are_edited_and_a_client_is_added() {
     for name in ["client1", "client2"] {
         let added = editor.harness.state_mut().add_client(&HostName::new("board2"), &outbox);
         assert_eq!(added, Ok(()));
-        let Ok(Command::ChangeSystem(system, _)) = commands.try_recv() else { panic!("no system") };
+        let Ok(Request::Command(Command::ChangeSystem(system, _))) = commands.try_recv() else {
+            panic!("no system")
+        };
         let client = system.find(&NodeName::new(name)).expect("a client");
         assert!(system.hosts[1].nodes.contains(client), "it is on board 2");
     }

@@ -334,7 +334,7 @@ mod tests {
             if frame > 0 && !notice.title.starts_with("Step ") {
                 return (notice, snapshot);
             }
-            assert!(controller.execute(commands.try_iter()).is_continue());
+            assert!(controller.handle(commands.try_iter()).is_continue());
             controller.advance(Duration::from_millis(100));
         }
         panic!("the demo does not end");

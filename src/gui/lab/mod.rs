@@ -228,7 +228,7 @@ impl Lab {
         }
         self.shows_help = self.shows_help && help::show(ui, &snapshot.system);
         self.fresh_start.show(ui, snapshot, outbox);
-        consent::show(ui, snapshot);
+        consent::show(ui, snapshot, outbox);
         match self.export.show(ui, snapshot) {
             None => {}
             Some(Ok(text)) => self.line.confirm(ui, text),

@@ -389,7 +389,7 @@ fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
         }
     }
     let is_listed = |text: &String| {
-        all.iter().any(|(_, reason)| text.contains(reason.as_str()))
+        all.iter().any(|(_, reason)| reason == text)
             || snapshot.lab.console.last().is_some_and(|own| own.has_error(text))
     };
     if let Some(text) = snapshot.last_error.as_ref().filter(|text| !is_listed(text)) {

@@ -25,7 +25,7 @@ use crate::program::fence::is_internal;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, Command, NodeName};
 use crate::text::counted;
-use crate::world::lab_view::LabCommand;
+use crate::world::request::LiveRequest;
 use crate::world::snapshot::{BrokerView, HostView, NodeView, ProgramView, RunState};
 
 /// A broker with more retained messages than this shows only their number.
@@ -65,7 +65,7 @@ pub(super) struct ShownSensor {
 pub(super) enum CardAction {
     Node(Action),
     /// Cuts or mends the cable of a client from outside.
-    Client(LabCommand),
+    Client(LiveRequest),
 }
 
 #[derive(Debug)]
@@ -365,7 +365,7 @@ impl NodeCard {
             CardAction::Node(Action::Restart) => (Button::quiet, "Restart", Icon::RotateCcw),
             CardAction::Node(Action::Thaw) => (Button::primary, "Thaw", Icon::Play),
             CardAction::Node(_) => (Button::primary, "Start", Icon::Play),
-            CardAction::Client(LabCommand::CutClient { is_cut: true, .. }) => {
+            CardAction::Client(LiveRequest::CutClient { is_cut: true, .. }) => {
                 (Button::quiet, "Cut", Icon::Scissors)
             }
             CardAction::Client(_) => (Button::primary, "Mend", Icon::Plug),
@@ -384,7 +384,7 @@ impl NodeCard {
                 canvas.outbox.send(Command::Node { node: self.id.clone(), action: *action });
                 canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
             }
-            CardAction::Client(command) => canvas.snapshot.lab.send(command.clone()),
+            CardAction::Client(request) => canvas.outbox.send(request.clone()),
         }
     }
 

@@ -8,6 +8,7 @@ use crate::gui::widgets::clients::{self, OutsideClient};
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::findings::show_mistake;
+use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::part_text::queued_text;
 use crate::gui::widgets::{controls, theme};
 use crate::program::{command, console};
@@ -15,7 +16,8 @@ use crate::text::{capitalized, counted, visible};
 use crate::trace::payload_preview;
 use crate::verdict::Client;
 use crate::world::Snapshot;
-use crate::world::lab_view::{CommandView, LabCommand};
+use crate::world::lab_view::CommandView;
+use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
 
 /// So many lines of a program's output are shown.
@@ -24,7 +26,12 @@ const MAX_OUTPUT_LINES: usize = 200;
 const OUTPUT_HEIGHT: f32 = 220.0;
 
 /// The name, the button and the session of a client from outside.
-pub(super) fn show_outside(ui: &mut Ui, snapshot: &Snapshot, client: &OutsideClient<'_>) {
+pub(super) fn show_outside(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    client: &OutsideClient<'_>,
+    outbox: &Outbox,
+) {
     let name = client.name();
     ui.add(Label::new(RichText::new(&name).heading()).wrap());
     let (command, (state, level)) = (client.cut_or_mend(snapshot), client.state());
@@ -40,7 +47,7 @@ pub(super) fn show_outside(ui: &mut Ui, snapshot: &Snapshot, client: &OutsideCli
     if button.of(&format!("the cable of {name}")).enabled(command.is_some()).clicked(ui)
         && let Some(command) = command
     {
-        snapshot.lab.send(command);
+        outbox.send(command);
     }
     let queued = client.at_broker.map(|own| queued_text(own.queued)).unwrap_or_default();
     controls::status(ui, level, &format!("{state}{queued}"));
@@ -168,7 +175,7 @@ pub(super) fn output(ui: &mut Ui, view: &CommandView) {
 }
 
 /// The switch that lets devices on the network connect to a board, with the address that they need.
-pub(super) fn network(ui: &mut Ui, snapshot: &Snapshot, host: &HostView) {
+pub(super) fn network(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) {
     let Some(view) = snapshot.lab.live.as_ref().and_then(|live| live.network.get(&host.name))
     else {
         return;
@@ -181,7 +188,7 @@ pub(super) fn network(ui: &mut Ui, snapshot: &Snapshot, host: &HostView) {
         .on_hover_text("For a microcontroller, a phone or another computer. It is off again at the next start.")
         .changed()
     {
-        snapshot.lab.send(LabCommand::OpenToNetwork { board: host.name.clone(), is_open });
+        outbox.send(LiveRequest::OpenToNetwork { board: host.name.clone(), is_open });
     }
     for address in &view.addresses {
         ui.horizontal_wrapped(|ui| {

@@ -85,7 +85,12 @@ pub(crate) fn show(
             (_, NodeView::Balancer(_)) => {}
         },
         (Selection::Client(session), Section::Main) => {
-            client_details::show_outside(ui, snapshot, &OutsideClient::find(snapshot, session)?);
+            client_details::show_outside(
+                ui,
+                snapshot,
+                &OutsideClient::find(snapshot, session)?,
+                outbox,
+            );
         }
         (Selection::Client(session), Section::More) => {
             client_details::messages(ui, clock, OutsideClient::find(snapshot, session)?.seen?);
@@ -119,7 +124,7 @@ fn board(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) -> 
     if button.icon(Icon::Power).of(&format!("the board {}", host.title)).hint(hint).clicked(ui) {
         outbox.send(Command::Power { board: host.name.clone(), on: !host.power });
     }
-    client_details::network(ui, snapshot, host);
+    client_details::network(ui, snapshot, host, outbox);
     let nodes = host.nodes.iter().map(|node| Selection::Node(node.name().clone()));
     let bridges = host.broker().into_iter().flat_map(|broker| &broker.bridges);
     let bridges = bridges.map(|bridge| Selection::Cable(CableName::new(bridge.name.as_str())));
@@ -152,7 +157,7 @@ fn node(
     match node {
         NodeView::Broker(broker) => {
             broker_part(ui, host, broker);
-            client_details::network(ui, snapshot, host);
+            client_details::network(ui, snapshot, host, outbox);
         }
         NodeView::Program(program) if program.setup.is_built_in() => {
             program_part(ui, host, program);

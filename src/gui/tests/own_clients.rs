@@ -57,6 +57,9 @@ impl LiveLab {
     fn wait_until(&mut self, holds: impl Fn(&Self) -> bool) {
         let until = Instant::now() + Duration::from_mins(1);
         while !holds(self) {
+            for request in self.app.requests.try_iter() {
+                self.world().requests.send(request).expect("it runs");
+            }
             let next = self.world().snapshots.recv_deadline(until);
             self.snapshot = next.unwrap_or_else(|_| panic!("{:?}", self.app.names()));
             self.app.update(&self.snapshot);

@@ -10,7 +10,7 @@ use crate::trace::Endpoint;
 use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Client, Diagnosis};
 use crate::world::Snapshot;
-use crate::world::lab_view::LabCommand;
+use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, SessionView};
 
 /// So many clients stay on a board after they have left without a session.
@@ -112,10 +112,10 @@ impl<'a> OutsideClient<'a> {
     }
 
     /// The command that cuts it off, or lets it connect again; none if that is not possible.
-    pub(crate) fn cut_or_mend(&self, snapshot: &Snapshot) -> Option<LabCommand> {
+    pub(crate) fn cut_or_mend(&self, snapshot: &Snapshot) -> Option<LiveRequest> {
         let is_possible = snapshot.lab.live.is_some() && (self.is_cut || self.is_connected());
         is_possible
-            .then(|| LabCommand::CutClient { session: self.session.clone(), is_cut: !self.is_cut })
+            .then(|| LiveRequest::CutClient { session: self.session.clone(), is_cut: !self.is_cut })
     }
 
     /// See [`session_texts`].

@@ -67,8 +67,7 @@ pub(crate) fn show_mistake(ui: &mut Ui, snapshot: &Snapshot, mistake: &Diagnosis
 
 /// What has happened, as a sentence.
 pub(crate) fn mistake_text(snapshot: &Snapshot, mistake: &Diagnosis) -> String {
-    let text = names::unquoted(&snapshot.system, &mistake.what);
-    // A client id keeps its small first letter.
-    let text = if mistake.what.starts_with('`') { text } else { capitalized(&text) };
+    // A client id is in backticks here, so it keeps its small first letter.
+    let text = names::unquoted(&snapshot.system, &capitalized(&mistake.what));
     visible(format!("{text}."))
 }

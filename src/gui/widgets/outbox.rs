@@ -1,8 +1,8 @@
-//! What windows send: commands to the world, and requests to the application. Only
+//! What windows send: requests to the world and to the application. Only
 //! [`Outbox::send_quit`] may block.
 //!
 //! ```text
-//! window --- Command ----> world
+//! window --- Request ----> world
 //!        --- AppRequest -> application: this window was closed, show only one window
 //! ```
 
@@ -14,6 +14,7 @@ use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
 use egui::{Context, ViewportId};
 
 use crate::system::{Command, HostName, NodeName};
+use crate::world::request::Request;
 
 /// How long to wait until a busy world takes the last command.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,58 +32,48 @@ pub(crate) enum AppRequest {
     AddClient(HostName),
     /// Switch between the Lab as the only window, and a window for each program.
     ToggleWindows,
-    /// A command could not be sent; the text says why.
-    CommandFailed(String),
+    /// A request was not sent, because too many wait for the world.
+    WorldIsBusy,
 }
 
-/// Sends commands and requests. Every window has a clone.
+/// Sends requests. Every window has a clone.
 #[derive(Debug, Clone)]
 pub(crate) struct Outbox {
-    commands: Sender<Command>,
-    requests: Sender<AppRequest>,
+    world: Sender<Request>,
+    app: Sender<AppRequest>,
     ctx: Context,
     sent: Arc<AtomicU64>,
     publisher: Arc<Mutex<Option<NodeName>>>,
 }
 
 impl Outbox {
-    /// An outbox that sends to `commands`, and the receiver of the application's requests.
-    pub(crate) fn new(ctx: &Context, commands: Sender<Command>) -> (Self, Receiver<AppRequest>) {
-        let (sender, receiver) = crossbeam_channel::unbounded();
-        (
-            Self {
-                commands,
-                requests: sender,
-                ctx: ctx.clone(),
-                sent: Arc::default(),
-                publisher: Arc::default(),
-            },
-            receiver,
-        )
+    /// An outbox that sends to `world`, and the receiver of the application's requests.
+    pub(crate) fn new(ctx: &Context, world: Sender<Request>) -> (Self, Receiver<AppRequest>) {
+        let (app, receiver) = crossbeam_channel::unbounded();
+        let (sent, publisher) = (Arc::default(), Arc::default());
+        (Self { world, app, ctx: ctx.clone(), sent, publisher }, receiver)
     }
 
-    /// Sends `command` without waiting. If the channel is full, the Lab shows an error.
-    pub(crate) fn send(&self, command: Command) {
+    /// Sends a request to the world without waiting. If the channel is full, the Lab shows an error.
+    pub(crate) fn send(&self, request: impl Into<Request>) {
+        let request = request.into();
         self.sent.fetch_add(1, Ordering::Relaxed);
-        match &command {
-            Command::Publish { program, .. } | Command::Message { program, .. } => {
-                *self.publisher() = Some(program.clone());
+        if let Request::Command(command) = &request {
+            match command {
+                Command::Publish { program, .. } | Command::Message { program, .. } => {
+                    *self.publisher() = Some(program.clone());
+                }
+                Command::Toggle { .. } | Command::Set { .. } | Command::FreshStart => {
+                    *self.publisher() = None;
+                }
+                _ => {}
             }
-            Command::Toggle { .. } | Command::Set { .. } | Command::FreshStart => {
-                *self.publisher() = None;
-            }
-            _ => {}
         }
-        match self.commands.try_send(command) {
+        match self.world.try_send(request) {
             Ok(()) => {}
-            Err(TrySendError::Full(command)) => self.request(AppRequest::CommandFailed(format!(
-                "too many commands are waiting, so this one was not sent: {command:?}. Try again \
-                 in a moment."
-            ))),
+            Err(TrySendError::Full(_)) => self.request(AppRequest::WorldIsBusy),
             // The windows close by themselves after the world has ended.
-            Err(TrySendError::Disconnected(command)) => {
-                tracing::debug!(?command, "the world has ended already");
-            }
+            Err(TrySendError::Disconnected(_)) => tracing::debug!("the world has ended already"),
         }
     }
 
@@ -91,7 +82,7 @@ impl Outbox {
         self.publisher.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many commands all windows have sent.
+    /// How many requests all windows have sent to the world.
     pub(crate) fn sent(&self) -> u64 {
         self.sent.load(Ordering::Relaxed)
     }
@@ -100,10 +91,10 @@ impl Outbox {
     /// world and would hang if the command were lost.
     pub(crate) fn send_quit(&self) {
         // A browser has no clock for the timeout, and its channel has room here.
-        if self.commands.try_send(Command::Quit).is_ok() {
+        if self.world.try_send(Command::Quit.into()).is_ok() {
             return;
         }
-        match self.commands.send_timeout(Command::Quit, QUIT_TIMEOUT) {
+        match self.world.send_timeout(Command::Quit.into(), QUIT_TIMEOUT) {
             Ok(()) => {}
             Err(SendTimeoutError::Timeout(_)) => {
                 tracing::error!(
@@ -119,7 +110,7 @@ impl Outbox {
     /// Sends a request to the application and wakes it.
     pub(crate) fn request(&self, request: AppRequest) {
         // The application holds the receiver while there are windows.
-        if let Err(error) = self.requests.send(request) {
+        if let Err(error) = self.app.send(request) {
             tracing::debug!(%error, "the application has ended already");
         }
         self.ctx.request_repaint_of(ViewportId::ROOT);
@@ -129,6 +120,8 @@ impl Outbox {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::conf::scenario::PrivateStep;
+    use crate::world::request::LiveRequest;
 
     #[test]
     fn a_full_channel_is_an_error_and_an_ended_world_is_not() {
@@ -136,11 +129,9 @@ mod tests {
         let (outbox, requests) = Outbox::new(&Context::default(), sender);
         outbox.send(Command::FreshStart);
         assert!(requests.try_recv().is_err());
-        outbox.send(Command::FreshStart);
-        let Ok(AppRequest::CommandFailed(reason)) = requests.try_recv() else {
-            panic!("no request was sent")
-        };
-        assert!(reason.contains("FreshStart") && reason.contains("Try again"), "{reason}");
+        outbox.send(PrivateStep::Console("mosquitto_sub -t a -u ann -P secret".to_owned()));
+        outbox.send(LiveRequest::Decline);
+        assert_eq!(requests.try_iter().collect::<Vec<_>>(), [const { AppRequest::WorldIsBusy }; 2]);
         assert_eq!(commands.try_iter().count(), 1);
         drop(commands);
         outbox.send(Command::FreshStart);

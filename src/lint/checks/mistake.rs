@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use crate::conf::error::is_about_unreadable;
+use crate::compat::markers::is_about_unreadable;
 use crate::conf::{Mistake, MistakeKind};
 use crate::lint::{Check, Findings, Severity, System};
 

@@ -28,6 +28,7 @@ use self::losses::{
     retain_flag, retained_deletes, second_address,
 };
 use super::{Check, Finding, Severity};
+use crate::compat::markers;
 
 /// All checks, in the order of their findings with equal severity.
 pub static CHECKS: &[&Check] = &[
@@ -146,7 +147,7 @@ impl Finding {
 
     /// Whether this says that mosquitto 2.0 refuses a line.
     pub(crate) fn stops_old_mosquitto(&self) -> bool {
-        self.is_about_old_mosquitto() && self.message.ends_with(older_mosquitto::DOES_NOT_START)
+        self.is_about_old_mosquitto() && markers::stops_old_mosquitto(&self.message)
     }
 
     /// Whether this says what another version of mosquitto does.

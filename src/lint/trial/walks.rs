@@ -12,7 +12,7 @@ use crate::broker::event::DropReason;
 use crate::broker::reasons::{Ending, Refusal};
 use crate::broker::service::AsService;
 use crate::broker::{Access, ConnId, Event, Settings};
-use crate::conf::error::is_about_unreadable;
+use crate::compat::markers::is_about_unreadable;
 use crate::experiment::net::{Net, Target};
 use crate::experiment::stand_in;
 use crate::lint::system::{CLUSTER_PORT, Link, Node, System};

@@ -3,9 +3,6 @@
 //! ```text
 //! text ---> words (flags) ---> Line ---> Setup ---> Client: what these two tools do
 //! ```
-//!
-//! Commands and steps start programs by name, and their types cannot be extended. So a line travels as the name of a
-//! program that does not exist yet: see [`typed`]. No name in a scenario has a space, so none can be mistaken for one.
 
 mod client;
 mod flags;
@@ -35,8 +32,6 @@ static CONSOLE: Kind = Kind {
     read: |_| None,
 };
 
-const PROMPT: &str = "$ ";
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tool {
     Pub,
@@ -52,16 +47,6 @@ impl Tool {
             Self::Sub => "mosquitto_sub",
         }
     }
-}
-
-/// The name whose start runs this line.
-pub(crate) fn typed(line: &str) -> String {
-    format!("{PROMPT}{line}")
-}
-
-/// The opposite of [`typed`].
-pub(crate) fn typed_line(name: &str) -> Option<&str> {
-    name.strip_prefix(PROMPT)
 }
 
 /// Whether a client of the console can have this name: `mosquitto_sub 3`.

@@ -192,22 +192,6 @@ fn digest(folder: &Folder) -> String {
     format!("{:08x}", crc.sum())
 }
 
-/// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments and
-/// in what the script says.
-const REWORDED: [(&str, &str); 6] = [
-    ("ae58118f", "dfc690c9"),
-    ("7770ab1d", "6ca64b59"),
-    ("0caa9799", "adc1bc4e"),
-    ("2ece4d12", "2f7e5c23"),
-    ("c0ca0d7a", "9597053b"),
-    ("8b96ea5c", "73a81191"),
-];
-
-/// Whether a run that was saved with one digest is the same with the present one.
-fn is_same(saved: &str, present: &str) -> bool {
-    saved == present || REWORDED.contains(&(saved, present))
-}
-
 /// A scenario without the steps for other engines, which a saved run of a built-in scenario never plays.
 fn without_other_engines(scenario: &str) -> Option<String> {
     let mut document: toml_edit::DocumentMut = scenario.parse().ok()?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::cable;
+use crate::conf::scenario::PrivateStep;
 use crate::conf::scenario::StepTarget;
 use crate::run::explore;
 use crate::run::timeline::Timeline;
@@ -186,7 +187,7 @@ fn a_link_opens_with_the_punctuation_of_a_chat_around_it() {
 
 #[test]
 fn a_scenario_with_other_comments_has_not_changed() {
-    for (saved, present) in REWORDED {
+    for (saved, present) in crate::compat::digests::REWORDED {
         let has_digest =
             |name: &&&str| digest(&Folder::builtin(name).expect("built in")) == present;
         let name = crate::conf::builtin::NAMES.iter().find(has_digest).expect(present);
@@ -197,7 +198,8 @@ fn a_scenario_with_other_comments_has_not_changed() {
 
 #[test]
 fn a_typed_password_is_not_saved_and_not_shown() {
-    let action = StepAction::console("mosquitto_sub -t a -u ann -P S3CRET");
+    let action =
+        StepAction::from(PrivateStep::Console("mosquitto_sub -t a -u ann -P S3CRET".to_owned()));
     assert_eq!(action.to_string(), "run mosquitto_sub -t a -u ann -P '***'");
     let manual_steps = vec![ManualStep { at: Duration::ZERO, after_turn: 0, action }];
     let error = RunSpec { manual_steps, ..builtin("dual-board") }.text().expect_err("a password");

@@ -34,7 +34,8 @@ use flate2::write::ZlibEncoder;
 use serde::Deserialize;
 use toml::Table;
 
-use super::{ManualStep, RunSpec, RunSpecError, Source, digest, is_same, open};
+use super::{ManualStep, RunSpec, RunSpecError, Source, digest, open};
+use crate::compat::digests;
 use crate::conf::scenario::Step;
 use crate::conf::scenario::write::quoted;
 use crate::conf::{text_file, toml_error};
@@ -172,7 +173,7 @@ impl RunSpec {
     fn refuse_passwords(&self) -> Result<(), RunSpecError> {
         let by_hand = self.manual_steps.iter().map(|step| &step.action);
         let actions = self.steps.iter().flatten().map(|step| &step.action).chain(by_hand);
-        let lines = actions.filter_map(|action| Line::parse(action.console_line()?).ok());
+        let lines = actions.filter_map(|action| Line::parse(&action.console_line()?).ok());
         for password in lines.filter_map(|line| line.link.password) {
             let key = format!("password = {}", quoted(&password));
             if !self.scenario.folder()?.files.values().any(|text| text.contains(&key)) {
@@ -227,7 +228,7 @@ fn body(text: &str) -> Result<RunSpec, RunSpecError> {
         None => Source::Builtin(raw.scenario),
     };
     let is_changed = match (&scenario, raw.digest) {
-        (Source::Builtin(_), Some(was)) => !is_same(&was, &digest(&scenario.folder()?)),
+        (Source::Builtin(_), Some(was)) => !digests::is_same(&was, &digest(&scenario.folder()?)),
         _ => false,
     };
     let checked = open(&scenario.folder()?)?;

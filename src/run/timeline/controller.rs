@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Moment, Timeline, TimelineEntry};
-use crate::conf::scenario::StepTarget;
 use crate::conf::scenario::lesson::LESSON_FILE;
+use crate::conf::scenario::{StepAction, StepTarget};
 use crate::experiment::Failure;
 use crate::folder::Folder;
 use crate::program;
 use crate::run::spec::{HOST, ManualStep, RunSpec};
-use crate::system::command::to_command;
+use crate::system::command::{to_command, to_step_action};
 use crate::system::run_control::{
     FailureOutcome, Mark, MarkKind, RunControl, RunStatus, Shared, Speed,
 };
@@ -22,6 +22,7 @@ use crate::system::{Command, System};
 use crate::trace::Event;
 use crate::verdict::{Counts, Verdict};
 use crate::world::Snapshot;
+use crate::world::request::{LiveRequest, Request};
 
 /// How many earlier runs are kept.
 pub(crate) const MAX_ARCHIVED: usize = 4;
@@ -148,34 +149,45 @@ impl Controller {
         }
     }
 
-    /// Carries out the commands in order. Of several jumps in a row only the last one is done,
+    /// Carries out the requests in order. Of several jumps in a row only the last one is done,
     /// because dragging the slider sends many.
-    pub fn execute(&mut self, commands: impl Iterator<Item = Command>) -> ControlFlow<()> {
-        let mut commands = commands.peekable();
-        while let Some(command) = commands.next() {
-            let is_jump =
-                |command: &Command| matches!(command, Command::RunControl(RunControl::Jump(_)));
-            if is_jump(&command) && commands.peek().is_some_and(is_jump) {
+    pub(crate) fn handle(&mut self, requests: impl Iterator<Item = Request>) -> ControlFlow<()> {
+        let is_jump = |request: &Request| {
+            matches!(request, Request::Command(Command::RunControl(RunControl::Jump(_))))
+        };
+        let mut requests = requests.peekable();
+        while let Some(request) = requests.next() {
+            if is_jump(&request) && requests.peek().is_some_and(is_jump) {
                 continue;
             }
-            match command {
-                Command::Quit => return ControlFlow::Break(()),
-                Command::RunControl(control) => {
-                    self.error = None;
-                    self.run_control(control);
+            let result = match request {
+                Request::Command(Command::Quit) => return ControlFlow::Break(()),
+                Request::Command(command) => self.carry_out(command),
+                Request::Step(step) => {
+                    self.take_step(step.into());
+                    Ok(())
                 }
-                Command::ChangeSystem(system, files) => {
-                    self.error = self.change_system(system, &files).err();
-                }
-                Command::FreshStart => self.error = self.fresh_start().err(),
-                Command::RestoreState { aside } => self.error = self.restore(&aside).err(),
-                command => {
-                    self.error = self.timeline.command(&command).err();
-                    (self.shared, self.what_if) = (None, None);
-                }
-            }
+                Request::Live(_) => Err(LiveRequest::NEEDS_REAL_TIME.to_owned()),
+            };
+            self.error = result.err();
         }
         ControlFlow::Continue(())
+    }
+
+    fn carry_out(&mut self, command: Command) -> Result<(), String> {
+        match command {
+            Command::RunControl(control) => self.run_control(control),
+            Command::ChangeSystem(system, files) => self.change_system(system, &files)?,
+            Command::FreshStart => self.fresh_start()?,
+            Command::RestoreState { aside } => self.restore(&aside)?,
+            command => self.take_step(to_step_action(&command, self.timeline.system())?),
+        }
+        Ok(())
+    }
+
+    fn take_step(&mut self, action: StepAction) {
+        self.timeline.take_step(action);
+        (self.shared, self.what_if) = (None, None);
     }
 
     /// Runs another system. What the user did so far is done in it, too, and it goes on at the same time. A lesson

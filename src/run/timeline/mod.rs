@@ -25,6 +25,7 @@ use flate2::CrcWriter;
 
 use super::explore::repair_and_judge;
 use super::spec::RunSpec;
+use crate::conf::scenario::StepAction;
 use crate::system::command::to_step_action;
 use crate::system::{Command, System};
 use crate::trace::Entry;
@@ -263,7 +264,12 @@ impl Timeline {
     /// # Errors
     /// When no step of a script can send this command.
     pub fn command(&mut self, command: &Command) -> Result<(), String> {
-        let action = to_step_action(command, self.run.world().system())?;
+        self.take_step(to_step_action(command, self.system())?);
+        Ok(())
+    }
+
+    /// The same for a step.
+    fn take_step(&mut self, action: StepAction) {
         let position = self.position();
         self.entries.truncate(self.entries().len());
         self.checkpoints.retain(|checkpoint| checkpoint.position() <= position);
@@ -272,7 +278,6 @@ impl Timeline {
         self.known = Moment::default();
         self.record_progress();
         self.spec.manual_steps = self.run.manual_steps_done().to_vec();
-        Ok(())
     }
 
     /// The verdict if everything were repaired now, and what would not settle. The run stays the

@@ -2,21 +2,19 @@
 //! the run is paused, the thread sleeps.
 //!
 //! ```text
-//! Command --> thread "timeline" --> Snapshot with RunStatus
+//! Request --> thread "timeline" --> Snapshot with RunStatus
 //!               Controller <-- the real clock
 //! ```
 
 use std::io;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
 
 use super::Timeline;
 use super::controller::Controller;
-use crate::system::Command;
 use crate::world::RunningWorld;
-use crate::world::running::MAX_WAITING_COMMANDS;
+use crate::world::request::{MAX_WAITING_REQUESTS, Request};
 use crate::world::snapshot_sender::SnapshotSender;
 
 /// The time between two snapshots while simulated time passes.
@@ -34,17 +32,16 @@ pub fn play(
     page: String,
     changed: Box<dyn Fn() + Send>,
 ) -> io::Result<RunningWorld> {
-    let (commands, command_receiver) = bounded(MAX_WAITING_COMMANDS);
+    let (requests, receiver) = bounded(MAX_WAITING_REQUESTS);
     let (snapshot_sender, snapshots) = SnapshotSender::new(changed);
-    let thread = thread::Builder::new().name("timeline".to_owned()).spawn(move || {
+    RunningWorld::spawn("timeline", requests, snapshots, move || {
         let mut controller = Controller::new(timeline);
         controller.page = page;
-        run(controller, &command_receiver, snapshot_sender);
-    })?;
-    Ok(RunningWorld { commands, snapshots, thread })
+        run(controller, &receiver, snapshot_sender);
+    })
 }
 
-fn run(mut controller: Controller, commands: &Receiver<Command>, snapshot_sender: SnapshotSender) {
+fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender: SnapshotSender) {
     let mut last = Instant::now();
     let (mut shown_position, mut shown_at) = (None, last);
     loop {
@@ -54,12 +51,12 @@ fn run(mut controller: Controller, commands: &Receiver<Command>, snapshot_sender
             (shown_position, shown_at) = (position, last);
         }
         let next = if controller.playing {
-            commands.recv_deadline(last + FRAME)
+            requests.recv_deadline(last + FRAME)
         } else {
-            commands.recv().map_err(|_| RecvTimeoutError::Disconnected)
+            requests.recv().map_err(|_| RecvTimeoutError::Disconnected)
         };
         let first = match next {
-            Ok(command) => Some(command),
+            Ok(request) => Some(request),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => break,
         };
@@ -69,8 +66,8 @@ fn run(mut controller: Controller, commands: &Receiver<Command>, snapshot_sender
         if first.is_some() {
             shown_position = None;
         }
-        let waiting = commands.try_iter().take(MAX_WAITING_COMMANDS);
-        if controller.execute(first.into_iter().chain(waiting)).is_break() {
+        let waiting = requests.try_iter().take(MAX_WAITING_REQUESTS);
+        if controller.handle(first.into_iter().chain(waiting)).is_break() {
             break;
         }
     }
@@ -81,6 +78,7 @@ fn run(mut controller: Controller, commands: &Receiver<Command>, snapshot_sender
 mod tests {
     use super::*;
     use crate::run::timeline::controller::tests::timeline;
+    use crate::system::Command;
     use crate::system::run_control::RunControl;
 
     #[test]

@@ -19,7 +19,7 @@ fn lab(lines: &[&str]) -> SimLab {
 
 /// Runs a line, and returns what it has printed so far.
 fn run(lab: &mut SimLab, line: &str) -> String {
-    let count = lab.execute(Command::console(line)).snapshot().lab.console.len();
+    let count = lab.console(line).snapshot().lab.console.len();
     answer(lab, count)
 }
 

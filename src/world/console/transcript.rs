@@ -146,6 +146,7 @@ impl Run {
     }
 
     /// Whether its client has ended, or could not start.
+    #[cfg(feature = "live")]
     pub(crate) fn has_ended(&self) -> bool {
         self.has_left
     }

@@ -26,6 +26,7 @@ use crate::trace::{Endpoint, Event};
 use crate::verdict::{LOST_AFTER, RetainedTopics, is_quiet};
 use crate::world::backend::WorldBackend;
 use crate::world::record::WorldRecord;
+use crate::world::request::LiveRequest;
 use crate::world::snapshot::{BrokerCounts, RunState};
 
 /// How long a cable may take to report a packet after it has arrived.
@@ -66,6 +67,10 @@ impl WorldBackend for World {
 
     fn awaits_consent(&self, index: NodeIndex) -> bool {
         self.awaiting_consent.contains_key(&self.system.node(index).name)
+    }
+
+    async fn handle_live(&mut self, request: LiveRequest) -> Result<(), String> {
+        self.carry_out_live(request).await
     }
 
     fn has_power(&self, host: usize) -> bool {
@@ -114,8 +119,9 @@ impl WorldBackend for World {
         if was_down
             && self.open_boards.contains(&board)
             && matches!(self.node(index), Node::Broker(_))
+            && let Err(why) = self.update_network(&board).await
         {
-            self.update_network(&board).await;
+            self.record_now(Event::Note(why));
         }
         if let Some(target) = self.node(index).target() {
             self.set_target(index, &target);

@@ -1,13 +1,13 @@
 //! Runs a system over real TCP, in real time.
 //!
 //! ```text
-//! Command --> thread "world" (a tokio runtime)                         --> Snapshot
+//! Request --> thread "world" (a tokio runtime)                         --> Snapshot
 //!               World: hosts -- programs (a driver each)
 //!                        |
 //!             thread "board", one per host: broker (owner task, store thread), cables
 //! ```
 //!
-//! One task owns the world and carries out one command after the other. Brokers, programs and
+//! One task owns the world and carries out one request after the other. Brokers, programs and
 //! cables report to it over channels.
 
 mod backend;
@@ -18,11 +18,11 @@ mod command;
 pub mod data;
 mod host;
 mod host_thread;
-mod lab_commands;
 mod ports;
 mod probe;
 mod program;
 mod reports;
+mod requests;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -37,7 +37,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender, bounded, select};
+use crossbeam_channel::{Receiver, Sender, bounded};
 use time::{OffsetDateTime, UtcOffset};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
@@ -49,9 +49,9 @@ use self::host_thread::HostThread;
 use self::ports::PublicPorts;
 use self::reports::{ReportSender, WorldReport};
 use super::commands::{execute, start_everything, stop_everything};
-use super::lab_view::{LabCommand, Launch};
 use super::record::WorldRecord;
-use super::running::{MAX_WAITING_COMMANDS, RunningWorld};
+use super::request::{Launch, MAX_WAITING_REQUESTS, Request};
+use super::running::RunningWorld;
 use super::snapshot::Snapshot;
 use crate::mqtt::ClientId;
 use crate::net::{Clock, ConnectionCounter};
@@ -108,7 +108,7 @@ impl Default for LabOptions {
             ports: PortChoice::Conf,
             folder: None,
             allows_commands: false,
-            network: lab_commands::network_addresses,
+            network: requests::network_addresses,
         }
     }
 }
@@ -128,55 +128,41 @@ pub(crate) fn start_with(
     system: System,
     options: Options,
 ) -> std::io::Result<RunningWorld> {
-    let (commands, receiver) = bounded(MAX_WAITING_COMMANDS);
+    let (requests, receiver) = bounded(MAX_WAITING_REQUESTS);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("world worker")
         .enable_all()
         .build()?;
-    let ((lab_commands, lab_receiver), allows_commands) =
-        (bounded(MAX_WAITING_COMMANDS), lab.allows_commands);
-    let (mut world, snapshots) = World::new((lab, lab_commands), options);
+    let allows_commands = lab.allows_commands;
+    let (mut world, snapshots) = World::new(lab, options, requests.clone());
     let allowed = system.code().filter(|_| allows_commands);
     world.allowed =
         allowed.map(|(_, code)| Launch { folder: world.folder.clone(), code }).collect();
     runtime.block_on(world.place(Arc::new(system)))?;
-    let thread = thread::Builder::new().name("world".to_owned()).spawn(move || {
+    let receiver = forward(receiver)?;
+    RunningWorld::spawn("world", requests, snapshots, move || {
         runtime.block_on(async {
             world.warn();
             world.record.last_error = start_everything(&mut world).await.err();
-            world.run(forward(receiver, lab_receiver)).await;
+            world.run(receiver).await;
         });
-        drop(runtime);
-    })?;
-    Ok(RunningWorld { commands, snapshots, thread })
+    })
 }
 
-enum Request {
-    Command(Command),
-    Lab(LabCommand),
-}
-
-/// Passes commands from the windows' blocking channels to an async one.
-fn forward(
-    commands: Receiver<Command>,
-    lab_commands: Receiver<LabCommand>,
-) -> mpsc::Receiver<Request> {
-    let (sender, receiver) = mpsc::channel(MAX_WAITING_COMMANDS);
+/// Passes requests from the windows' blocking channel to an async one.
+fn forward(requests: Receiver<Request>) -> std::io::Result<mpsc::Receiver<Request>> {
+    let (sender, receiver) = mpsc::channel(MAX_WAITING_REQUESTS);
     let forward = move || {
-        while let Ok(request) = select! {
-            recv(commands) -> command => command.map(Request::Command),
-            recv(lab_commands) -> command => command.map(Request::Lab),
-        } {
-            let last = matches!(request, Request::Command(Command::Quit));
-            if sender.blocking_send(request).is_err() || last {
+        for request in requests {
+            let is_last = matches!(request, Request::Command(Command::Quit));
+            if sender.blocking_send(request).is_err() || is_last {
                 return;
             }
         }
     };
-    let spawned = thread::Builder::new().name("commands".to_owned()).spawn(forward);
-    spawned.expect("the operating system gives one more thread");
-    receiver
+    thread::Builder::new().name("requests".to_owned()).spawn(forward)?;
+    Ok(receiver)
 }
 
 /// The next report, but not before `from`.
@@ -243,7 +229,7 @@ struct World {
     /// This machine's addresses in its networks, at the start of the world.
     own_addresses: Vec<IpAddr>,
     /// For the snapshots.
-    lab_commands: Sender<LabCommand>,
+    requests: Sender<Request>,
     report_sender: ReportSender,
     reports: mpsc::Receiver<WorldReport>,
     record: WorldRecord,
@@ -261,8 +247,9 @@ struct World {
 impl World {
     /// A world without a system, and its snapshots.
     fn new(
-        (lab, lab_commands): (LabOptions, Sender<LabCommand>),
+        lab: LabOptions,
         options: Options,
+        requests: Sender<Request>,
     ) -> (Self, Receiver<Arc<Snapshot>>) {
         let Options { data, auto_ports, offset, program_path, changed, entries } = options;
         let (snapshot_sender, snapshots) = SnapshotSender::new(changed);
@@ -291,7 +278,7 @@ impl World {
             open_boards: BTreeSet::new(),
             network: lab.network,
             own_addresses: (lab.network)(),
-            lab_commands,
+            requests,
             report_sender,
             reports,
             record: WorldRecord::default(),
@@ -446,17 +433,12 @@ impl World {
     }
 
     async fn carry_out(&mut self, request: Request) {
-        match request {
-            Request::Lab(command) => self.execute_for_lab(command).await,
-            Request::Command(command) => {
-                if let Command::ChangeSystem(_, files) = &command
-                    && let Some(folder) = files.path()
-                {
-                    folder.clone_into(&mut self.folder);
-                }
-                execute(self, command).await;
-            }
+        if let Request::Command(Command::ChangeSystem(_, files)) = &request
+            && let Some(folder) = files.path()
+        {
+            folder.clone_into(&mut self.folder);
         }
+        execute(self, request).await;
     }
 
     /// Records the reports that wait now, at most `most`. Later ones must wait: with a message loop

@@ -141,7 +141,7 @@ impl World {
             Some((host.name.clone(), view))
         });
         LiveView {
-            commands: self.lab_commands.clone(),
+            requests: self.requests.clone(),
             programs: programs.collect(),
             awaiting_consent: self.awaiting_consent.clone(),
             cut_clients: cut.collect(),

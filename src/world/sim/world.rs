@@ -223,7 +223,7 @@ impl World {
         if let Command::ChangeSystem(system, _) = &mut command {
             *system = simulated(Arc::clone(system));
         }
-        ready(execute(self, command));
+        ready(execute(self, command.into()));
     }
 
     /// The entries of the trace since the last call.

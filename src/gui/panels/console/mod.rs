@@ -11,6 +11,7 @@ use egui::{
 use lucide_icons::Icon;
 
 use self::rows::Notes;
+use crate::conf::scenario::PrivateStep;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;
@@ -199,7 +200,7 @@ impl Console {
             (Some(lines), _) => self.notes.add(snapshot, text, Ok(lines.join("\n"))),
             (None, Err(why)) => self.notes.add(snapshot, text, Err(why)),
             (None, Ok(_)) => {
-                outbox.send(Command::console(text));
+                outbox.send(PrivateStep::Console(text.to_owned()));
                 if snapshot.run_status.as_ref().is_some_and(|run| !run.playing) {
                     outbox.send(Command::RunControl(RunControl::Play));
                 }

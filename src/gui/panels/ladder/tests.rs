@@ -13,7 +13,7 @@ use crate::cable::{CableCommand, Direction};
 use crate::gui::fixtures::{self, SimLab};
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
 use crate::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
-use crate::system::{CableName, Command, HostName, NodeName};
+use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 
 use Direction::{In, Out};
@@ -266,9 +266,9 @@ fn a_run_can_go_back_and_continue_differently() {
 fn a_click_selects_a_message_with_all_its_packets() {
     let mut lab = SimLab::builtin("dual-board");
     for line in ["-t room1/temp", "-t room2/temp"] {
-        lab.execute(Command::console(&format!("mosquitto_pub {line} -m 21 -q 2 -r")));
+        lab.console(&format!("mosquitto_pub {line} -m 21 -q 2 -r"));
     }
-    let snapshot = lab.execute(Command::console("mosquitto_sub -t room1/temp -q 2")).snapshot();
+    let snapshot = lab.console("mosquitto_sub -t room1/temp -q 2").snapshot();
     let on_room_1 = snapshot.entries.iter().filter(|entry| {
         matches!(&entry.event, Event::Packet(packet) if packet.topic().is_some_and(|own| own.as_str() == "room1/temp"))
     });

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use crate::compat::markers::stopping_old_mosquitto;
 use crate::conf::mosquitto::{Config, is_new_in_2_1};
 use crate::conf::site::Image;
 use crate::lint::system::Link;
@@ -21,9 +22,6 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     find,
 };
 
-/// How a finding ends if mosquitto 2.0 refuses the line.
-pub(in crate::lint::checks) const DOES_NOT_START: &str = ", and does not start";
-
 fn find(system: &System, found: &mut Findings) {
     let mut add = |at, what: String, fix: &str| {
         found.add(Severity::Note, at, what, fix);
@@ -33,16 +31,16 @@ fn find(system: &System, found: &mut Findings) {
     // The reader has a finding for an image that is too old.
     for (conf, options) in of_nodes.chain(of_bridges).filter(|(conf, _)| conf.image().is_none()) {
         for (option, line) in options.iter().filter(|(option, _)| is_new_in_2_1(option)) {
-            let what = format!("mosquitto 2.0 does not know `{option}`{DOES_NOT_START}");
+            let what = stopping_old_mosquitto(&format!("mosquitto 2.0 does not know `{option}`"));
             add(conf.at(*line), what, "leave it out, or install mosquitto 2.1");
         }
     }
     for link in links(system) {
         for (rule, line) in link.rules().filter(|(rule, _)| rule.pattern().contains(' ')) {
-            let what = format!(
-                "mosquitto 2.0 does not accept a topic with a space, such as `{}`{DOES_NOT_START}",
+            let what = stopping_old_mosquitto(&format!(
+                "mosquitto 2.0 does not accept a topic with a space, such as `{}`",
                 rule.pattern()
-            );
+            ));
             add(
                 link.at(line.line),
                 what,

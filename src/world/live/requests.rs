@@ -10,32 +10,30 @@ use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
-use crate::world::lab_view::{LabCommand, Launch};
+use crate::world::request::{Launch, LiveRequest};
 
 impl World {
-    /// An error goes to the snapshots.
-    pub(super) async fn execute_for_lab(&mut self, command: LabCommand) {
-        self.record.reopen_verdict();
-        self.record.last_error = None;
-        match command {
-            LabCommand::Allow(launches) => {
+    pub(super) async fn carry_out_live(&mut self, request: LiveRequest) -> Result<(), String> {
+        match request {
+            LiveRequest::Allow(launches) => {
                 self.allowed.extend(launches);
                 for index in self.awaiting_consent() {
                     self.start(index).await;
                 }
             }
-            LabCommand::Decline => {
+            LiveRequest::Decline => {
                 for index in self.awaiting_consent() {
                     self.end(index, true).await;
                 }
             }
-            LabCommand::CutClient { session, is_cut } => self.cut_client(&session, is_cut),
-            LabCommand::OpenToNetwork { board, is_open } => {
+            LiveRequest::CutClient { session, is_cut } => self.cut_client(&session, is_cut),
+            LiveRequest::OpenToNetwork { board, is_open } => {
                 self.open_boards.remove(&board);
                 self.open_boards.extend(is_open.then(|| board.clone()));
-                self.update_network(&board).await;
+                self.update_network(&board).await?;
             }
         }
+        Ok(())
     }
 
     /// Whether a node may start. If it may not, the windows ask the user.
@@ -69,9 +67,11 @@ impl World {
     }
 
     /// Lets a board's broker listen on the network, or only on this machine, as its switch says.
-    pub(super) async fn update_network(&mut self, board: &HostName) {
-        let Ok(index) = self.system.node_index(&NodeName::new(board.as_str())) else { return };
-        let Node::Broker(broker) = &mut self.hosts[index.host].nodes[index.node] else { return };
+    pub(super) async fn update_network(&mut self, board: &HostName) -> Result<(), String> {
+        let index = self.system.node_index(&NodeName::new(board.as_str()))?;
+        let Node::Broker(broker) = &mut self.hosts[index.host].nodes[index.node] else {
+            return Ok(());
+        };
         broker.front.close_network().await;
         if self.open_boards.contains(board)
             && let Err(why) = broker.open_network(&(self.network)())
@@ -79,9 +79,9 @@ impl World {
             broker.front.close_network().await;
             self.open_boards.remove(board);
             let title = &self.system.hosts[index.host].title;
-            self.record.last_error =
-                Some(format!("{title} cannot be opened to the network: {why}"));
+            return Err(format!("{title} cannot be opened to the network: {why}"));
         }
+        Ok(())
     }
 }
 

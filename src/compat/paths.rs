@@ -1,5 +1,5 @@
-//! The public paths of the modules above `conf`: folders, their editing and their saving. The crate's own code uses
-//! these modules directly.
+//! The released paths in `conf` of items that are now in modules above it: folders, their editing and their saving. The
+//! crate's own code uses those modules directly.
 
 pub use crate::folder::{CheckedScenario, Folder, PartialScenario};
 pub use crate::project::{KnownAddress, UnclearAddress};

@@ -1,0 +1,16 @@
+//! What exists only because released programs and stored files must keep working. `assets/manual/contributing.md` states
+//! these two promises.
+//!
+//! A released struct or enum cannot get a field or a variant. So the rest of the crate uses private types, and this module
+//! translates between them and the released ones. It may import every module, and every module may import it.
+
+#[cfg(feature = "live")]
+pub(crate) mod commands;
+mod controller;
+pub(crate) mod digests;
+pub(crate) mod markers;
+pub(crate) mod paths;
+pub mod preview;
+mod steps;
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) mod windows;

@@ -1,0 +1,61 @@
+//! All that can be asked of a world. The windows send requests over one channel, in real and in simulated time.
+
+use std::path::PathBuf;
+
+use crate::conf::scenario::PrivateStep;
+use crate::system::consent::Code;
+use crate::system::{Command, HostName};
+use crate::verdict::ledger::SessionKey;
+
+/// So many requests may wait for a world.
+pub(crate) const MAX_WAITING_REQUESTS: usize = 256;
+
+/// A request can contain a password. So it has no `Debug` outside of tests, and no log can show it.
+#[derive(Clone, PartialEq)]
+#[cfg_attr(test, derive(Debug))]
+pub(crate) enum Request {
+    Command(Command),
+    Step(PrivateStep),
+    Live(LiveRequest),
+}
+
+/// What only a person at a window can ask for, and only of a live world. No script can do it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum LiveRequest {
+    /// Allows this code until the world ends, and starts the nodes that wait for that.
+    Allow(Vec<Launch>),
+    /// Leaves the nodes that wait for consent stopped.
+    Decline,
+    CutClient {
+        session: SessionKey,
+        is_cut: bool,
+    },
+    OpenToNetwork {
+        board: HostName,
+        is_open: bool,
+    },
+}
+
+/// What a user allows to be executed.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Launch {
+    pub folder: PathBuf,
+    pub code: Code,
+}
+
+impl LiveRequest {
+    /// The error of a simulated world.
+    pub(crate) const NEEDS_REAL_TIME: &str = "this is possible only in real time";
+}
+
+impl From<PrivateStep> for Request {
+    fn from(step: PrivateStep) -> Self {
+        Self::Step(step)
+    }
+}
+
+impl From<LiveRequest> for Request {
+    fn from(request: LiveRequest) -> Self {
+        Self::Live(request)
+    }
+}
