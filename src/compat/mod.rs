@@ -6,9 +6,9 @@
 
 #[cfg(feature = "live")]
 pub(crate) mod commands;
-mod controller;
 pub(crate) mod digests;
 pub(crate) mod markers;
+mod methods;
 pub(crate) mod paths;
 pub mod preview;
 mod steps;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use egui_kittest::{Harness, HarnessBuilder};
 
-use super::widgets::clock::Clock;
+use super::widgets::context::ViewContext;
 use super::widgets::theme;
 use crate::system::run_control::{RunStatus, Speed};
 use crate::world::Snapshot;
@@ -52,9 +52,8 @@ impl eframe::Storage for MemoryStorage {
     fn flush(&mut self) {}
 }
 
-/// The clock of `snapshot`.
-pub(crate) fn clock(snapshot: &Snapshot) -> Clock {
-    Clock::new(snapshot)
+pub(crate) fn context(snapshot: &Snapshot) -> ViewContext {
+    ViewContext::new(Arc::new(snapshot.clone()))
 }
 
 /// A run that was paused after one minute and then set back to 30 seconds.

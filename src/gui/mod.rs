@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! world --- Arc<Snapshot> ---> App --- ProgramWindow ---> sensors, numbers
-//!                               |----- Snapshot -------> lab
+//!                               |----- ViewContext -----> lab
 //! world <----- Request ------ Outbox <--- clicks, keys
 //! ```
 //!

@@ -7,6 +7,8 @@
 //! | the program `card1_monitor` | its heading, which by default is "Card 1 monitor" |
 //! | a bridge | the name in its `connection` line |
 
+use std::collections::BTreeMap;
+
 use super::Endpoint;
 use crate::system::{Host, Node, Role, System};
 use crate::text::capitalized;
@@ -20,6 +22,13 @@ pub(crate) fn board(system: &System, id: &str) -> String {
 /// The name of a broker, a program or a balancer. Anything else, such as a bridge, keeps its id.
 pub(crate) fn part(system: &System, id: &str) -> String {
     find(system, id).map_or_else(|| id.to_owned(), |(host, node)| of_node(host, node))
+}
+
+/// The names of all brokers, programs and balancers, by their ids.
+pub(crate) fn of_parts(system: &System) -> BTreeMap<String, String> {
+    let nodes =
+        system.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
+    nodes.map(|(host, node)| (node.name.to_string(), of_node(host, node))).collect()
 }
 
 /// The name of a board, or else of another part.

@@ -54,9 +54,17 @@ impl Crossing<'_> {
     }
 }
 
+/// Both directions of each bridge between two brokers of a system.
+pub(crate) struct Crossings<'a> {
+    snapshot: &'a Snapshot,
+    /// Sorted by where they lead.
+    pub all: Vec<Crossing<'a>>,
+    /// Whether all parts run and are connected, so that no state can be old.
+    is_healthy: bool,
+}
+
 impl Snapshot {
-    /// Both directions of each bridge between two brokers of the system, sorted by where they lead.
-    pub(crate) fn crossings(&self) -> Vec<Crossing<'_>> {
+    pub(crate) fn crossings(&self) -> Crossings<'_> {
         let down = self.brokers().filter(|(_, broker)| broker.run != RunState::Running);
         let down: BTreeSet<_> = down.map(|(host, _)| &host.name).collect();
         let mut all = Vec::new();
@@ -84,12 +92,23 @@ impl Snapshot {
             }
         }
         all.sort_by_key(|crossing| crossing.to);
-        all
+        let mut nodes = self.hosts.iter().flat_map(|host| &host.nodes);
+        let is_healthy = all.iter().all(|crossing| crossing.works)
+            && self.cables.iter().all(|cable| cable.state == CableState::Whole)
+            && nodes.all(|node| *node.run() == RunState::Running)
+            && self.programs().all(|(_, program)| program.is_online());
+        Crossings { snapshot: self, all, is_healthy }
     }
+}
 
+impl Crossings<'_> {
     /// Since when what a program shows of another board's sensor may be old: it gets no messages, a bridge on the way is
     /// down, or the programs that publish the state are away.
-    pub fn old_since(&self, program: &ProgramView, sensor: &SensorState) -> Option<Duration> {
+    pub(crate) fn old_since(
+        &self,
+        program: &ProgramView,
+        sensor: &SensorState,
+    ) -> Option<Duration> {
         let state = &program.state;
         if sensor.of.is_none() || sensor.state.is_none() {
             return None;
@@ -103,40 +122,35 @@ impl Snapshot {
                 .filter(|(is_up, _)| !is_up && sensor.needs_bridge)
                 .map(|(_, since)| since);
         };
-        let crossings = self.crossings();
-        let mut nodes = self.hosts.iter().flat_map(|host| &host.nodes);
-        let is_healthy = crossings.iter().all(|crossing| crossing.works)
-            && self.cables.iter().all(|cable| cable.state == CableState::Whole)
-            && nodes.all(|node| *node.run() == RunState::Running)
-            && self.programs().all(|(_, other)| other.is_online());
-        let is_fresh =
-            is_healthy || self.is_fresh(&crossings, (program, sensor, topic), MAX_RELAYS);
+        let is_fresh = self.is_healthy || self.is_fresh((program, sensor, topic), MAX_RELAYS);
         (!is_fresh).then(|| sensor.origin.map_or(Duration::ZERO, |(_, at)| at))
     }
 
     /// Whether a change of the sensor would reach the program now.
     fn is_fresh(
         &self,
-        crossings: &[Crossing<'_>],
         (program, sensor, topic): (&ProgramView, &SensorState, &Topic),
         relays: usize,
     ) -> bool {
         if !self.is_reachable(program) {
             return false;
         }
-        let broker = self.broker_of(program);
+        let broker = self.snapshot.broker_of(program);
         let [all, reached] =
-            [false, true].map(|must_work| sources(crossings, broker, topic, must_work));
+            [false, true].map(|must_work| sources(&self.all, broker, topic, must_work));
         let publishes = |other: &ProgramView, sources: &Sources<'_>| {
             let mut brokers =
                 other.setup.facts.publishes.iter().filter_map(|(topic, _)| sources.get(topic));
             // Behind a balancer, a program may be at any broker.
             brokers.any(|brokers| {
-                broker.and(self.broker_of(other)).is_none_or(|own| brokers.contains(own))
+                broker.and(self.snapshot.broker_of(other)).is_none_or(|own| brokers.contains(own))
             })
         };
-        let others =
-            self.programs().map(|(_, other)| other).filter(|other| other.name != program.name);
+        let others = self
+            .snapshot
+            .programs()
+            .map(|(_, other)| other)
+            .filter(|other| other.name != program.name);
         let mut senders = others.filter(|other| publishes(other, &all)).peekable();
         if senders.peek().is_none() {
             // A client outside the system publishes it, at any of these brokers.
@@ -149,16 +163,19 @@ impl Snapshot {
                 .and_then(|own| Some((other, own, own.topic.as_ref()?)));
             self.is_reachable(other)
                 && publishes(other, &reached)
-                && relayed.is_none_or(|relayed| self.is_fresh(crossings, relayed, relays - 1))
+                && relayed.is_none_or(|relayed| self.is_fresh(relayed, relays - 1))
         })
     }
 
     /// Whether packets pass between a program and its broker.
     fn is_reachable(&self, program: &ProgramView) -> bool {
-        let mut cables =
-            self.cables.iter().filter(|cable| cable.name.as_str() == program.name.as_str());
-        let own = self.broker_of(program);
-        let mut brokers = self.brokers().filter(|(host, _)| Some(&host.name) == own);
+        let mut cables = self
+            .snapshot
+            .cables
+            .iter()
+            .filter(|cable| cable.name.as_str() == program.name.as_str());
+        let own = self.snapshot.broker_of(program);
+        let mut brokers = self.snapshot.brokers().filter(|(host, _)| Some(&host.name) == own);
         program.run == RunState::Running
             && program.is_online()
             && cables.all(|cable| cable.state == CableState::Whole)

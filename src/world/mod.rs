@@ -16,6 +16,7 @@ pub(crate) mod fixtures;
 pub(crate) mod follower;
 pub(crate) mod history;
 pub(crate) mod lab_view;
+mod last_action;
 #[cfg(feature = "live")]
 pub mod live;
 mod observed;

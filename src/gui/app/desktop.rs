@@ -54,9 +54,9 @@ impl Waker {
         self.ctx.request_repaint_after_for(self.feed.delay_of_lab(), ViewportId::ROOT);
     }
 
-    /// The snapshot that the windows show.
-    pub(crate) fn snapshot(&self) -> Option<Arc<Snapshot>> {
-        self.feed.newest().map(|(snapshot, _)| snapshot)
+    /// The channel of the live world that the windows show.
+    pub(crate) fn live_world(&self) -> Option<Sender<Request>> {
+        Some(self.feed.newest()?.lab.live.as_ref()?.requests.clone())
     }
 }
 

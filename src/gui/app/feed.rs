@@ -10,7 +10,7 @@ use egui::Context;
 
 use super::geometries::viewport;
 use crate::gui::boards::program_window::ProgramWindow;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::system::NodeName;
 use crate::world::Snapshot;
 
@@ -24,7 +24,7 @@ pub(crate) struct Feed {
 
 #[derive(Debug, Default)]
 struct State {
-    newest: Option<(Arc<Snapshot>, Clock)>,
+    newest: Option<Arc<ViewContext>>,
     has_ended: bool,
     /// The programs that have a window of their own. Only these may be repainted: egui would open an empty window for
     /// any other.
@@ -52,12 +52,11 @@ impl Feed {
                 Err(error) => break state.has_ended = error == TryRecvError::Disconnected,
             }
         }
-        let Some(new) = last else { return };
-        let clock = Clock::new(&new);
-        let old = state.newest.replace((Arc::clone(&new), clock));
+        let Some(new) = last.map(ViewContext::new).map(Arc::new) else { return };
+        let old = state.newest.replace(Arc::clone(&new));
         for name in &state.windows {
-            let window = |snapshot| ProgramWindow::find(snapshot, clock, name);
-            let both = old.as_ref().and_then(|(old, _)| window(old)).zip(window(&new));
+            let window = |cx| ProgramWindow::find(cx, name);
+            let both = old.as_deref().and_then(window).zip(window(&new));
             if !both.is_some_and(|(old, new)| old.looks_like(&new)) {
                 ctx.request_repaint_of(viewport(name));
             }
@@ -66,7 +65,7 @@ impl Feed {
     }
 
     /// `None` before the first snapshot.
-    pub(crate) fn newest(&self) -> Option<(Arc<Snapshot>, Clock)> {
+    pub(crate) fn newest(&self) -> Option<Arc<ViewContext>> {
         self.state().newest.clone()
     }
 
@@ -100,9 +99,9 @@ impl Feed {
     }
 
     /// Waits until there is a newer snapshot than `shown`. Returns false after `timeout`.
-    pub(crate) fn wait_for_newer(&self, shown: &Arc<Snapshot>, timeout: Duration) -> bool {
+    pub(crate) fn wait_for_newer(&self, shown: &Arc<ViewContext>, timeout: Duration) -> bool {
         let is_shown = |state: &mut State| {
-            state.newest.as_ref().is_some_and(|(newest, _)| Arc::ptr_eq(newest, shown))
+            state.newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, shown))
         };
         let waited = self.received.wait_timeout_while(self.state(), timeout, is_shown);
         waited.is_ok_and(|(_, result)| !result.timed_out())
@@ -162,7 +161,7 @@ mod tests {
             feed.receive(&Context::default());
         };
         send();
-        let (shown, _) = feed.newest().expect("a snapshot");
+        let shown = feed.newest().expect("a snapshot");
         assert!(!feed.wait_for_newer(&shown, Duration::ZERO));
         std::thread::scope(|scope| {
             scope.spawn(send);

@@ -47,10 +47,10 @@ use super::boards::program_window::ProgramWindow;
 use super::build::Source;
 use super::dialogs::chooser::{Choice, Scenarios};
 use super::lab::{Lab, LabRequest, Now};
-use super::widgets::clock::Clock;
 use super::widgets::outbox::{AppRequest, Outbox};
 use super::widgets::{IN_BROWSER, theme};
 use crate::conf::scenario::lesson::Lesson;
+use crate::gui::widgets::context::ViewContext;
 use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
 
@@ -64,7 +64,7 @@ pub(crate) struct App {
     requests: Receiver<AppRequest>,
     outbox: Outbox,
     /// The snapshot that the Lab shows.
-    latest: Option<(Arc<Snapshot>, Clock)>,
+    latest: Option<Arc<ViewContext>>,
     windows: Windows,
     pub(super) lab: Lab,
     /// Whether the Lab is the only window.
@@ -151,25 +151,20 @@ impl App {
         }
         repaint_after_resize(ui.ctx());
         let panel = CentralPanel::default().frame(egui::Frame::NONE);
-        let Some((snapshot, clock)) = self.latest.clone() else {
+        let Some(cx) = self.latest.clone() else {
             panel.show(ui, |ui| ui.centered_and_justified(|ui| ui.label("Starting…")));
             return;
         };
         if !self.geometries.are_placed() {
-            self.place_windows(ui.ctx(), &snapshot);
+            self.place_windows(ui.ctx(), &cx);
         }
-        self.follow_size(ui.ctx(), &snapshot);
-        let now = Now {
-            snapshot: &snapshot,
-            clock,
-            outbox: &self.outbox,
-            is_one_window: self.is_one_window,
-        };
+        self.follow_size(ui.ctx(), &cx);
+        let now = Now { cx: &cx, outbox: &self.outbox, is_one_window: self.is_one_window };
         let request = panel.show(ui, |ui| self.lab.show(ui, now)).inner;
         match request {
             None => {}
             Some(LabRequest::Arrange) => {
-                self.geometries.arrange(ui.ctx(), &snapshot, &self.feed.windows());
+                self.geometries.arrange(ui.ctx(), &cx, &self.feed.windows());
             }
             Some(LabRequest::Open(choice)) => {
                 // A second choice comes too late.
@@ -177,7 +172,7 @@ impl App {
                 self.quit();
             }
         }
-        self.show_own_windows(ui.ctx(), &snapshot, clock);
+        self.show_own_windows(ui.ctx(), &cx);
     }
 
     /// Whether the next frame of the Lab would open or close a window.
@@ -207,7 +202,7 @@ impl App {
     fn receive(&mut self, ctx: &Context) {
         self.feed.receive(ctx);
         self.latest = self.feed.newest();
-        if let Some((snapshot, _)) = &self.latest {
+        if let Some(snapshot) = &self.latest {
             self.windows.update(snapshot);
         }
         if self.feed.has_ended() {
@@ -261,7 +256,7 @@ impl App {
     fn handle_request(&mut self, ctx: &Context, request: AppRequest) {
         match request {
             AppRequest::WindowClosed(program) => {
-                let Some((snapshot, _)) = &self.latest else { return };
+                let Some(snapshot) = &self.latest else { return };
                 self.geometries.on_closed(&program);
                 if !snapshot.system.windows {
                     self.windows.hide(&program);
@@ -272,12 +267,12 @@ impl App {
             }
             AppRequest::Reopen(program) => self.windows.reopen(&program),
             AppRequest::OwnWindow(program) => {
-                let Some((snapshot, _)) = &self.latest else { return };
+                let Some(snapshot) = &self.latest else { return };
                 self.geometries.make_room_for(ctx, &program, snapshot, &self.feed.windows());
                 self.windows.open(&program);
             }
             AppRequest::ToggleWindows => {
-                let Some((snapshot, _)) = &self.latest else { return };
+                let Some(snapshot) = &self.latest else { return };
                 self.is_one_window = !self.is_one_window;
                 (self.lab.hints.tells_of_one_window, self.is_alone_for_size) = (false, false);
                 if self.is_one_window {
@@ -295,15 +290,15 @@ impl App {
     /// The programs that are to have a window of their own.
     fn own_windows(&self) -> BTreeSet<NodeName> {
         let latest = self.latest.iter().filter(|_| !self.is_one_window && !self.lab.is_teaching());
-        let programs = latest.flat_map(|(snapshot, _)| snapshot.programs());
+        let programs = latest.flat_map(|cx| cx.programs());
         let names = programs.map(|(_, program)| &program.name);
         names.filter(|name| self.windows.is_open(name)).cloned().collect()
     }
 
-    fn show_own_windows(&self, ctx: &Context, snapshot: &Snapshot, clock: Clock) {
+    fn show_own_windows(&self, ctx: &Context, cx: &ViewContext) {
         let names = self.own_windows();
-        for (board, program) in snapshot.programs().filter(|(_, own)| names.contains(&own.name)) {
-            let title = ProgramWindow::new(snapshot, board, program, clock).title();
+        for (board, program) in cx.programs().filter(|(_, own)| names.contains(&own.name)) {
+            let title = ProgramWindow::new(cx, board, program).title();
             let geometry = self.geometries.initial(program);
             let mut builder = ViewportBuilder::default()
                 .with_title(title)
@@ -315,17 +310,17 @@ impl App {
             let (name, feed, outbox) =
                 (program.name.clone(), Arc::clone(&self.feed), self.outbox.clone());
             ctx.show_viewport_deferred(viewport(&program.name), builder, move |ui, class| {
-                let Some((snapshot, clock)) = feed.newest() else { return };
+                let Some(cx) = feed.newest() else { return };
                 // A browser cannot wait, and there all windows are part of one frame.
                 let is_clicked =
                     class == ViewportClass::Deferred && ui.input(|input| input.pointer.any_click());
                 if is_clicked {
                     feed.note_click();
                 }
-                if let Some(window) = ProgramWindow::find(&snapshot, clock, &name) {
-                    show_window(ui, &snapshot, &window, &outbox);
+                if let Some(window) = ProgramWindow::find(&cx, &name) {
+                    show_window(ui, &cx, &window, &outbox);
                 }
-                if is_clicked && feed.wait_for_newer(&snapshot, CLICK_WAIT) {
+                if is_clicked && feed.wait_for_newer(&cx, CLICK_WAIT) {
                     ui.ctx().request_discard("the result of a click has come");
                 }
             });

@@ -58,9 +58,9 @@ impl TestApp {
     pub(crate) fn window(snapshot: &Snapshot, program: &str, size: Vec2) -> Self {
         let program = NodeName::new(program);
         let show = move |app: &mut App, ui: &mut Ui| {
-            let (snapshot, clock) = app.latest.as_ref().expect("a snapshot");
-            let window = ProgramWindow::find(snapshot, *clock, &program).expect("a program");
-            show_window(ui, snapshot, &window, &app.outbox);
+            let cx = app.latest.as_ref().expect("a snapshot");
+            let window = ProgramWindow::find(cx, &program).expect("a program");
+            show_window(ui, cx, &window, &app.outbox);
         };
         Self::build(snapshot, size, None, |_| {}, show)
     }

@@ -254,7 +254,7 @@ impl Page {
 
     /// Shows the verdict in the title of the page.
     fn show_title(&mut self) {
-        let Some((snapshot, _)) = &self.app.latest else { return };
+        let Some(snapshot) = &self.app.latest else { return };
         let verdict = &self.app.lab.verdict;
         let title = format!("{}: {}", snapshot.system.title, verdict.text);
         if self.title != title {

@@ -31,7 +31,7 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
             }
             show_numbers(ui, window, (body.height() * 0.3).min(120.0));
             program_window::show_notes(ui, &program_window::notes(window));
-            number_chart::show(ui, &shown.points, &window.clock);
+            number_chart::show(ui, &shown.points, &window.cx.clock);
         });
     });
     program_window::totals(ui, window, totals);
@@ -89,7 +89,7 @@ fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
             Level::Bad => palette.bad,
         };
         let text = match at {
-            Some(at) => format!("{}: {text}", window.clock.hms(*at)),
+            Some(at) => format!("{}: {text}", window.cx.clock.hms(*at)),
             None => text.clone(),
         };
         ui.add(Label::new(RichText::new(text).small().color(colour)).wrap());
@@ -101,7 +101,7 @@ fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     let grid = Grid::new(("messages", name)).min_row_height(theme::sizes(ui).line());
     grid.num_columns(3).striped(true).show(ui, |ui| {
         for message in &shown.messages {
-            let time = RichText::new(window.clock.hms(message.at)).small().color(palette.weak);
+            let time = RichText::new(window.cx.clock.hms(message.at)).small().color(palette.weak);
             ui.label(time);
             let retained = if message.retain { " (retained)" } else { "" };
             ui.label(format!("{}{retained}", message.topic));

@@ -8,16 +8,15 @@ use lucide_icons::Icon;
 
 use super::sensor;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::truth::{Accuracies, Accuracy};
+use crate::gui::widgets::truth::Accuracy;
 use crate::gui::widgets::{controls, names, text, theme};
 use crate::program::{ConnectionState, SensorState};
 use crate::system::{Action, Command, HostName, NodeName};
 use crate::text::counted;
-use crate::world::Snapshot;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
 
 /// From this width on, the buttons and the state of the connection have words; in points.
@@ -26,9 +25,7 @@ const WIDE: f32 = 440.0;
 /// All that a program's window may know.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ProgramWindow<'a> {
-    pub(super) snapshot: &'a Snapshot,
-    /// Converts times to wall clock times.
-    pub clock: Clock,
+    pub(super) cx: &'a ViewContext,
     /// The name of the program's board, for commands.
     pub board: &'a HostName,
     /// The title of the board, for people.
@@ -40,21 +37,16 @@ pub(crate) struct ProgramWindow<'a> {
 }
 
 impl<'a> ProgramWindow<'a> {
-    /// The window of the program `name`, if `snapshot` has that program.
-    pub(crate) fn find(snapshot: &'a Snapshot, clock: Clock, name: &NodeName) -> Option<Self> {
-        let (board, program) = snapshot.program(name)?;
-        Some(Self::new(snapshot, board, program, clock))
+    /// The window of the program `name`, if the snapshot has that program.
+    pub(crate) fn find(cx: &'a ViewContext, name: &NodeName) -> Option<Self> {
+        let (board, program) = cx.program(name)?;
+        Some(Self::new(cx, board, program))
     }
 
     /// The window of `program` on `board`.
-    pub(crate) fn new(
-        snapshot: &'a Snapshot,
-        board: &'a HostView,
-        program: &'a ProgramView,
-        clock: Clock,
-    ) -> Self {
+    pub(crate) fn new(cx: &'a ViewContext, board: &'a HostView, program: &'a ProgramView) -> Self {
         let (power, board_title) = (board.power, board.title.as_str());
-        Self { snapshot, clock, board: &board.name, board_title, power, program }
+        Self { cx, board: &board.name, board_title, power, program }
     }
 
     /// The text of the title bar.
@@ -78,8 +70,8 @@ impl<'a> ProgramWindow<'a> {
 
     /// Why the program's broker does not run, if so. The program itself sees only that its cable closes the connection.
     fn broker_trouble(&self) -> Option<&'static str> {
-        let host = self.snapshot.broker_of(self.program)?;
-        match self.snapshot.brokers().find(|(own, _)| own.name == *host)?.1.run {
+        let host = self.cx.broker_of(self.program)?;
+        match self.cx.brokers().find(|(own, _)| own.name == *host)?.1.run {
             RunState::Running | RunState::Frozen => None,
             RunState::Stopped | RunState::Killed => Some("its broker does not run"),
             RunState::Failed(_) => Some("its broker has failed; the Lab says why"),
@@ -96,13 +88,13 @@ impl<'a> ProgramWindow<'a> {
     }
 
     fn accuracies(&self) -> Vec<Accuracy> {
-        let (all, sensors) = (Accuracies::of(self.snapshot), &self.program.state.remote_sensors);
+        let (all, sensors) = (self.cx.accuracies(), &self.program.state.remote_sensors);
         sensors.iter().map(|sensor| all.get(&self.program.name, &sensor.name)).collect()
     }
 
     /// Since when the shown state of another board's sensor may be old.
     pub(crate) fn old_since(&self, sensor: &SensorState) -> Option<Duration> {
-        self.snapshot.old_since(self.program, sensor)
+        self.cx.old_since(self.program, sensor)
     }
 }
 
@@ -156,11 +148,15 @@ fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
         ConnectionState::Online { since, session_present } => {
             let session =
                 if *session_present { "resumed its session" } else { "began a new session" };
-            ("Connected", Level::Good, format!("It {session} at {}.", window.clock.hms(*since)))
+            ("Connected", Level::Good, format!("It {session} at {}.", window.cx.clock.hms(*since)))
         }
         ConnectionState::Offline { since, reason } => {
             let reason = window.broker_trouble().unwrap_or(reason);
-            ("Not connected", Level::Warn, format!("Since {}: {reason}", window.clock.hms(*since)))
+            (
+                "Not connected",
+                Level::Warn,
+                format!("Since {}: {reason}", window.cx.clock.hms(*since)),
+            )
         }
     }
 }
@@ -187,7 +183,7 @@ pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
         }
         left = place.right() + space::M;
     }
-    let texts = match state.updated.map(|at| window.clock.hms(at)) {
+    let texts = match state.updated.map(|at| window.cx.clock.hms(at)) {
         Some(time) => vec![format!("Updated: {time}"), time],
         None => vec!["Not updated yet".to_owned()],
     };
@@ -211,7 +207,8 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
         notes.push((state.note.clone(), Level::Normal));
     }
     if let Some(ignored) = &state.ignored {
-        let (count, at) = (counted(state.ignored_count, "message"), window.clock.hms(ignored.at));
+        let (count, at) =
+            (counted(state.ignored_count, "message"), window.cx.clock.hms(ignored.at));
         let text =
             format!("{count} ignored, the last at {at} on {}: {}", ignored.topic, ignored.reason);
         notes.push((text, Level::Warn));

@@ -302,7 +302,7 @@ mod tests {
 
     #[test]
     fn the_accessible_name_of_a_sensor() {
-        let clock = fixtures::clock(&fixtures::dual_board());
+        let clock = Clock::new(&fixtures::dual_board());
         let check = |state, origin: Option<Origin>, unsent, as_of: Option<u64>, expected: &str| {
             let origin = origin.map(|origin| (origin, Duration::from_secs(4)));
             let unknown = SensorState::unknown(2.into(), 0);

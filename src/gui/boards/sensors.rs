@@ -54,7 +54,7 @@ pub(crate) fn least_height(program: &ProgramView, sizes: Sizes) -> f32 {
 /// Shows the program in all of `ui`.
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let (sizes, groups) = (theme::sizes(ui), groups(window.program));
-    let accuracies = Accuracies::of(window.snapshot);
+    let accuracies = window.cx.accuracies();
     program_window::head(ui, window, outbox);
     let all = ui.available_rect_before_wrap();
     let (body, totals) = all.split_top_bottom_at_y(all.bottom() - sizes.line());
@@ -90,7 +90,7 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 /// "Received from Board 1".
 fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&SensorState]) {
     let (palette, sizes) = (theme::palette(ui), theme::sizes(ui));
-    let board = text::capitalized(&names::board(&window.snapshot.system, board));
+    let board = text::capitalized(&names::board(&window.cx.system, board));
     let (texts, colour) = if sensors.iter().any(|sensor| window.old_since(sensor).is_some()) {
         let old =
             ["Received from", "From"].map(|from| format!("{from} {board}: may be out of date"));
@@ -118,7 +118,7 @@ fn show_row(
         let rect = egui::Rect::from_min_size(corner, vec2(step - space::XS, height));
         let face = SensorFace {
             sensor,
-            clock: window.clock,
+            clock: window.cx.clock,
             old_since: window.old_since(sensor),
             accuracy: &accuracies.get(&window.program.name, &sensor.name),
             runs: true,

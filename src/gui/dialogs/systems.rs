@@ -77,7 +77,7 @@ impl Systems {
         let cards = builtin::NAMES.iter().filter_map(|name| {
             let system = Arc::new(RunSpec::new(Folder::builtin(name)?, 1).to_system().ok()?);
             let picture =
-                Picture::of(&World::with_fixed_latency(Arc::clone(&system), 1).ok()?.snapshot());
+                Picture::of(World::with_fixed_latency(Arc::clone(&system), 1).ok()?.snapshot());
             Some(Card { name, system, picture })
         });
         let recent = scenarios.recent.iter().filter(|path| !discarded.contains(path));

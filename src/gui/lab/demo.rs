@@ -16,6 +16,7 @@ use super::notice_line::Action;
 use crate::conf::scenario::{Step, StepAction};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::run::script::{Script, ScriptAction, timeout_in_titles};
@@ -53,14 +54,14 @@ impl Demos {
     /// Starts the system again with an empty state, and then the demo: its counts are those of a new run.
     pub(super) fn play(&mut self, now: Now<'_>) {
         now.outbox.send(Command::FreshStart);
-        if now.snapshot.run_status.is_some() {
+        if now.cx.run_status.is_some() {
             // At a higher speed, a step would miss what lasts only for a moment.
             now.outbox.send(Command::RunControl(RunControl::Speed(Speed::Real)));
         }
-        let mut demo = Demo::new(now.snapshot);
+        let mut demo = Demo::new(now.cx);
         // A program that the script stops first must not publish while the window waits for the fresh start.
         if let Some(Step { action: action @ StepAction::Stop(_), at: None, .. }) =
-            now.snapshot.system.steps.first()
+            now.cx.system.steps.first()
         {
             now.outbox.send(to_command(action));
             demo.is_first_sent = true;
@@ -75,10 +76,10 @@ impl Demos {
     /// Lets the demo go on.
     pub(super) fn advance(&mut self, ui: &Ui, now: Now<'_>) {
         if let Some(demo) = &mut self.demo {
-            demo.advance(ui, now.snapshot, now.clock, now.outbox);
+            demo.advance(ui, now.cx, now.outbox);
         }
         // A simulated run that has a script plays it by itself after a fresh start.
-        self.demo.take_if(|_| !can_play(now.snapshot));
+        self.demo.take_if(|_| !can_play(now.cx));
     }
 
     pub(super) fn act(&mut self, action: DemoAction, clock: Clock) {
@@ -239,17 +240,15 @@ impl Demo {
     }
 
     /// Does all steps that are due.
-    fn advance(&mut self, ui: &Ui, snapshot: &Snapshot, clock: Clock, outbox: &Outbox) {
+    fn advance(&mut self, ui: &Ui, cx: &ViewContext, outbox: &Outbox) {
         if let Some((done, archived)) = &self.starting {
-            if snapshot.commands_done <= *done
-                && snapshot.archived_states.first() == archived.as_ref()
-            {
+            if cx.commands_done <= *done && cx.archived_states.first() == archived.as_ref() {
                 return;
             }
             self.starting = None;
         }
         while self.problem.is_none() && (self.is_playing || self.does_one_step) {
-            let now = clock.now().saturating_sub(self.paused);
+            let now = cx.clock.now().saturating_sub(self.paused);
             let (next, _) = self.script.progress();
             let say = self.script.steps().get(next).and_then(|step| step.say.clone());
             if let Some(say) = say.filter(|say| *say != self.sentence) {
@@ -259,7 +258,7 @@ impl Demo {
                 }
                 (self.sentence, self.told, self.next_at) = (say, next, now + READING_TIME);
             }
-            match self.script.next_action(snapshot, now) {
+            match self.script.next_action(cx, now) {
                 ScriptAction::Send(0, _) if self.is_first_sent => {}
                 ScriptAction::Send(_, command) => outbox.send(command),
                 ScriptAction::StepDone(_) => {}
@@ -268,7 +267,7 @@ impl Demo {
                     return;
                 }
                 ScriptAction::TimedOut(step) => {
-                    self.problem = timeout_in_titles(&self.script.steps()[step], snapshot);
+                    self.problem = timeout_in_titles(&self.script.steps()[step], cx);
                 }
                 ScriptAction::Wait { until: None } => return,
                 ScriptAction::Done => {
@@ -319,8 +318,7 @@ mod tests {
         for frame in 0..2_000 {
             let snapshot = controller.snapshot();
             let now = Now {
-                snapshot: &snapshot,
-                clock: Clock::new(&snapshot),
+                cx: &crate::gui::fixtures::context(&snapshot),
                 outbox: &outbox,
                 is_one_window: true,
             };

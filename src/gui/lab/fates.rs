@@ -37,8 +37,8 @@ impl Fates {
         self.subjects.iter().flatten().find(|own| matches!(own, Subject::Sensor(..)))
     }
 
-    fn update(&mut self, ui: &Ui, Now { snapshot, outbox, .. }: Now<'_>, wrong: &[Tile<'_>]) {
-        let sensors = snapshot
+    fn update(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>, wrong: &[Tile<'_>]) {
+        let sensors = cx
             .programs()
             .flat_map(|(_, own)| own.state.own_sensors.iter().map(move |sensor| (own, sensor)));
         let clicks = sensors.filter_map(|(program, sensor)| match sensor.origin? {
@@ -53,20 +53,17 @@ impl Fates {
             .iter()
             .map(|tile| Subject::Sensor(tile.owner.name.clone(), tile.truth.name.clone()));
         let subjects = [click.clone(), wrong.find(|own| Some(own) != click.as_ref())];
-        let (state, now) = (
-            (snapshot.entries.last_number(), snapshot.lab.held.len()),
-            ui.input(|input| input.time),
-        );
+        let (state, now) =
+            ((cx.entries.last_number(), cx.lab.held.len()), ui.input(|input| input.time));
         if subjects == self.subjects && state == self.read.0 {
             return;
         } else if subjects[0] == self.subjects[0] && now < self.read.1 + READ_EVERY {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(READ_EVERY));
         }
-        let (follower, tiles) = (snapshot.follower(), crate::world::truth::tiles(snapshot));
         self.known = subjects
             .iter()
             .flatten()
-            .filter_map(|subject| Fate::of(&follower, &tiles, subject))
+            .filter_map(|subject| Fate::of(cx.follower(), cx.tiles(), subject))
             .collect();
         // One cause needs one callout.
         self.known.dedup_by(|one, other| one.caption == other.caption);
@@ -78,14 +75,14 @@ impl Fates {
 impl Lab {
     /// Gives the map its callouts.
     pub(super) fn follow_fates(&mut self, ui: &Ui, now: Now<'_>, wrong: &[Tile<'_>]) {
-        let Now { snapshot, clock, .. } = now;
+        let Now { cx, .. } = now;
         if self.demos.is_open() {
             // Its messages are no clicks.
             *now.outbox.publisher() = None;
         }
         self.fates.update(ui, now, wrong);
-        let last_command = snapshot.lab.history.last_command.as_ref().map(|entry| entry.at);
-        let mut callouts = loop_callout(snapshot).into_iter().collect::<Vec<_>>();
+        let last_command = cx.lab.history.last_command.as_ref().map(|entry| entry.at);
+        let mut callouts = loop_callout(cx).into_iter().collect::<Vec<_>>();
         for index in 0..self.fates.subjects.len() {
             let fate =
                 self.fates.known.get(index).filter(|fate| !self.fates.closed.contains(&fate.began));
@@ -98,11 +95,11 @@ impl Lab {
                 continue;
             };
             let mut callout = callout(fate);
-            let waited = clock.now().saturating_sub(fate.since).as_secs();
+            let waited = cx.clock.now().saturating_sub(fate.since).as_secs();
             if fate.caption.tone == Tone::Waits && waited > 0 {
                 callout.title += &format!(", for {}", text::duration(waited));
             }
-            if is_open && clock.is_real_time() {
+            if is_open && cx.clock.is_real_time() {
                 // The timeline counts the seconds, too.
                 ui.ctx().request_repaint_after(Duration::from_secs(if waited < 120 {
                     1

@@ -43,7 +43,7 @@ type Item = (Entry, Icon, &'static str, &'static str);
 
 impl Lab {
     pub(super) fn header(&mut self, ui: &Ui, rect: Rect, now: Now<'_>) -> Option<LabRequest> {
-        let (palette, sizes, snapshot) = (theme::palette(ui), theme::sizes(ui), now.snapshot);
+        let (palette, sizes, snapshot) = (theme::palette(ui), theme::sizes(ui), now.cx);
         paint_bar(ui, rect, palette.card, rect.bottom() - 0.5);
         let (id, is_narrow) = (ui.scope_id().with("header"), rect.width() < NARROW);
         let room = rect.with_min_x(rect.left() + space::L).with_max_x(rect.right() - space::S);
@@ -120,7 +120,7 @@ impl Lab {
         let reset = "Return to the original files, state and layout. This can be undone.";
         let all = [
             (
-                is_lab && !now.snapshot.system.steps.is_empty(),
+                is_lab && !now.cx.system.steps.is_empty(),
                 (
                     Entry::Demo,
                     Icon::Play,
@@ -170,7 +170,7 @@ impl Lab {
         let is_lab = !self.is_teaching();
         let (can_build, has_windows) = (is_lab && self.rules.can_build(), is_lab && !IN_BROWSER);
         let windows = if now.is_one_window { "Separate windows" } else { "One window" };
-        let share = if now.snapshot.run_status.is_some() { "Save run…" } else { "Copy link" };
+        let share = if now.cx.run_status.is_some() { "Save run…" } else { "Copy link" };
         let files = vec![
             (is_lab, (Entry::Undo(true), Icon::Undo2, "Undo", "Ctrl+Z")),
             (is_lab, (Entry::Undo(false), Icon::Redo2, "Redo", "Ctrl+Y")),
@@ -181,13 +181,10 @@ impl Lab {
         ];
         let others = vec![
             (
-                is_lab && WhyRestore::fits(&now.snapshot.system),
+                is_lab && WhyRestore::fits(&now.cx.system),
                 (Entry::Why, Icon::Lightbulb, why_restore::TITLE, ""),
             ),
-            (
-                now.snapshot.run_status.is_none(),
-                (Entry::StoredData, Icon::Database, "Stored data…", ""),
-            ),
+            (now.cx.run_status.is_none(), (Entry::StoredData, Icon::Database, "Stored data…", "")),
             (is_lab, (Entry::ArrangeMap, Icon::LayoutGrid, "Arrange the map", "")),
             (has_windows, (Entry::ToggleWindows, Icon::AppWindow, windows, "F9")),
             (
@@ -220,7 +217,7 @@ impl Lab {
                         let what = self.next_step(is_undo);
                         item.enabled(what.is_some()).hint(what.unwrap_or_default().to_owned())
                     }
-                    Entry::Demo => item.enabled(demo::can_play(now.snapshot)),
+                    Entry::Demo => item.enabled(demo::can_play(now.cx)),
                     _ => item,
                 };
                 chosen = item.clicked(ui).then_some(entry).or(chosen);
@@ -244,7 +241,7 @@ impl Lab {
     }
 
     fn carry_out(&mut self, ui: &Ui, entry: Entry, now: Now<'_>) -> Option<LabRequest> {
-        let Now { snapshot, outbox, .. } = now;
+        let Now { cx, outbox, .. } = now;
         match entry {
             Entry::Demo => self.play_demo(now),
             Entry::Reset => self.reset(ui, now),
@@ -255,7 +252,7 @@ impl Lab {
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
             Entry::Undo(is_undo) => self.step(ui, is_undo, now),
             Entry::Save(action) => self.rules.save(action),
-            Entry::Share if snapshot.run_status.is_some() => self.save_run.open(outbox),
+            Entry::Share if cx.run_status.is_some() => self.save_run.open(outbox),
             Entry::Share => {
                 match self.rules.link() {
                     Ok(link) => {

@@ -27,7 +27,7 @@ impl Lab {
             Some(Selection::Cable(cable)) => (None, Some(cable)),
             Some(Selection::Host(_) | Selection::Client(_)) | None => (None, None),
         };
-        if !keys::handle(ui, now.snapshot, part, now.outbox) {
+        if !keys::handle(ui, now.cx, part, now.outbox) {
             self.line.failure =
                 Some("Select a broker or a program on the map, and then press R.".to_owned());
         }
@@ -54,7 +54,7 @@ impl Lab {
                 (Event::Paste(text), _) => self.rules.paste(&text, now.outbox),
                 (Event::Copy, Some(Selection::Host(host))) => self.rules.copy(host).map(|text| {
                     ui.ctx().copy_text(text);
-                    let name = names::board(&now.snapshot.system, host.as_str());
+                    let name = names::board(&now.cx.system, host.as_str());
                     self.line.confirm(ui, format!("Copied {name}. Ctrl+V adds the copy."));
                 }),
                 _ => continue,

@@ -1,17 +1,17 @@
 //! Finds a message that is missing or came twice although no promise was broken.
 
+use crate::gui::widgets::context::ViewContext;
 use crate::mqtt::QoS;
 use crate::verdict::journey::{Beginning, Hop, HopState, Journey};
-use crate::world::Snapshot;
 
 /// So many of the newest messages are searched.
 const MAX_JOURNEYS: usize = 5_000;
 
 /// The number of the entry with the last PUBLISH of the newest such message; none if the trace does not have it any more.
-pub(super) fn last_packet(snapshot: &Snapshot) -> Option<u64> {
-    let (follower, first) = (snapshot.follower(), snapshot.entries.first_number());
+pub(super) fn last_packet(cx: &ViewContext) -> Option<u64> {
+    let (follower, first) = (cx.follower(), cx.entries.first_number());
     let newest =
-        snapshot.lab.journeys.since(first).rev().filter(Beginning::is_message).take(MAX_JOURNEYS);
+        cx.lab.journeys.since(first).rev().filter(Beginning::is_message).take(MAX_JOURNEYS);
     newest.filter_map(|own| follower.journey(own.key)).find_map(|journey| {
         let lost = journey.stops().find(|hop| hop.state.is_loss());
         let hop = lost.or_else(|| journey.hops.iter().rfind(|hop| is_repeated(&journey, hop)))?;

@@ -49,11 +49,10 @@ use super::panels::console::Console;
 use super::panels::ladder::LadderView;
 use super::panels::timeline::Timeline;
 use super::panels::topics::Topics;
-use super::widgets::clock::Clock;
 use super::widgets::outbox::Outbox;
 use super::widgets::{controls, theme, truth};
+use crate::gui::widgets::context::ViewContext;
 use crate::system::{CableName, HostName, NodeName};
-use crate::world::Snapshot;
 
 /// What the Lab remembers between frames.
 #[derive(Debug, Default)]
@@ -91,8 +90,7 @@ pub(crate) struct Lab {
 /// What all parts of the Lab get in one frame.
 #[derive(Clone, Copy)]
 pub(crate) struct Now<'a> {
-    pub snapshot: &'a Snapshot,
-    pub clock: Clock,
+    pub cx: &'a ViewContext,
     pub outbox: &'a Outbox,
     /// Whether the programs have no windows of their own.
     pub is_one_window: bool,
@@ -189,22 +187,22 @@ impl Lab {
     /// Shows the Lab in all of `ui`. Its parts come in reading order, which is the order of the Tab key.
     pub(crate) fn show(&mut self, ui: &mut Ui, now: Now<'_>) -> Option<LabRequest> {
         theme::adapt_to_screen(ui);
-        let Now { snapshot, outbox, .. } = now;
+        let Now { cx, outbox, .. } = now;
         self.demos.advance(ui, now);
-        let wrong = truth::wrong_tiles(ui, snapshot);
-        self.judge(ui, snapshot, &wrong);
+        let wrong = truth::wrong_tiles(ui, cx);
+        self.judge(ui, cx, &wrong);
         if !self.is_teaching() {
             self.follow_fates(ui, now, &wrong);
         }
         let notice = self.notice(ui, now);
         let old_failure = self.line.failure.take();
         let has_time =
-            snapshot.run_status.is_some() && self.lesson.as_ref().is_none_or(|own| own.shows_time);
+            cx.run_status.is_some() && self.lesson.as_ref().is_none_or(|own| own.shows_time);
         let mut bars = regions::bars(ui, notice.as_ref(), has_time);
         let request = self.header(ui, bars.header, now);
         self.show_lesson(ui, &mut bars, now);
         self.show_map_and_tabs(ui, &bars, now);
-        if let Some(status) = snapshot.run_status.as_ref().filter(|_| has_time) {
+        if let Some(status) = cx.run_status.as_ref().filter(|_| has_time) {
             match time_bar::show(ui, bars.time, status, outbox) {
                 None => {}
                 Some(time_bar::Dialog::SaveRun) => self.save_run.open(outbox),
@@ -221,15 +219,15 @@ impl Lab {
     }
 
     /// Returns the scenario that the user wants to open.
-    fn show_dialogs(&mut self, ui: &Ui, Now { snapshot, outbox, .. }: Now<'_>) -> Option<Choice> {
-        if let Some(status) = &snapshot.run_status {
-            self.what_if.show(ui, &snapshot.system, status, outbox);
+    fn show_dialogs(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>) -> Option<Choice> {
+        if let Some(status) = &cx.run_status {
+            self.what_if.show(ui, &cx.system, status, outbox);
             self.save_run.show(ui, status, outbox);
         }
-        self.shows_help = self.shows_help && help::show(ui, &snapshot.system);
-        self.fresh_start.show(ui, snapshot, outbox);
-        consent::show(ui, snapshot, outbox);
-        match self.export.show(ui, snapshot) {
+        self.shows_help = self.shows_help && help::show(ui, &cx.system);
+        self.fresh_start.show(ui, cx, outbox);
+        consent::show(ui, cx, outbox);
+        match self.export.show(ui, cx) {
             None => {}
             Some(Ok(text)) => self.line.confirm(ui, text),
             Some(Err(why)) => self.line.failure = Some(why),
@@ -243,7 +241,7 @@ impl Lab {
         }
         self.line.failure = self.rules.take_error().or(self.line.failure.take());
         self.chooser.remember(self.rules.place());
-        self.chooser.open_dropped(ui, snapshot.run_status.is_some());
+        self.chooser.open_dropped(ui, cx.run_status.is_some());
         self.chooser.show(ui)
     }
 
@@ -253,18 +251,18 @@ impl Lab {
     }
 
     fn show_map(&mut self, ui: &mut Ui, rect: Rect, arranged: Arranged, now: Now<'_>) {
-        let Now { snapshot, clock, outbox, .. } = now;
+        let Now { cx, outbox, .. } = now;
         let request = controls::show_in(ui, "map", rect, |ui| {
             ui.set_clip_rect(rect);
-            self.map.show(ui, (snapshot, clock), arranged, self.ladder.way(), outbox)
+            self.map.show(ui, cx, arranged, self.ladder.way(), outbox)
         });
         if let Some(request) = request {
             self.request(ui, request, now);
         }
         // The picture has the header, too.
-        self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), snapshot);
+        self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), cx);
         if let Some((from, to)) = self.map.new_bridge.drawn.take() {
-            match self.rules.add_bridge(snapshot, (&from, &to), outbox) {
+            match self.rules.add_bridge(cx, (&from, &to), outbox) {
                 Ok(bridge) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
                 Err(why) => self.line.failure = Some(why),
             }

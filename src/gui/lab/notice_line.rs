@@ -208,7 +208,7 @@ fn is_before(ui: &Ui, time: f64) -> bool {
 impl Lab {
     /// What the line shows now. A lesson has the line only for errors.
     pub(super) fn notice(&mut self, ui: &Ui, now: Now<'_>) -> Option<Notice> {
-        let snapshot = now.snapshot;
+        let snapshot = now.cx;
         let failure = self.line.failure.iter().map(|text| (Kind::NotPossible, text.clone()));
         let all: Vec<_> = failure.chain(errors(snapshot)).collect();
         // If an error goes away and comes again, it is shown again.
@@ -306,7 +306,7 @@ impl Lab {
     }
 
     pub(super) fn act(&mut self, ui: &Ui, action: Action, now: Now<'_>) {
-        let Now { snapshot, outbox, .. } = now;
+        let Now { cx, outbox, .. } = now;
         match action {
             Action::Dismiss(text) => {
                 self.line.dismissed.insert(text);
@@ -322,20 +322,20 @@ impl Lab {
             }
             Action::CloseStopped => self.line.closed = None,
             Action::Replay => {
-                self.map.replay(ui, snapshot, self.line.start.as_deref());
+                self.map.replay(ui, cx, self.line.start.as_deref());
                 (self.covers_map, self.split.is_large) = (false, false);
             }
             Action::Why => {
-                let told = self.line.restore.explanation(snapshot);
-                self.why_restore = Some(WhyRestore::new(snapshot, told));
+                let told = self.line.restore.explanation(cx);
+                self.why_restore = Some(WhyRestore::new(cx, told));
             }
             Action::CloseRestore => self.line.restore.is_dismissed = true,
             Action::PlayDemo => self.play_demo(now),
-            Action::Demo(action) => self.demos.act(action, now.clock),
+            Action::Demo(action) => self.demos.act(action, now.cx.clock),
             Action::Help => self.shows_help = true,
             Action::OpenDraft => {
                 if let Some((path, _)) = self.hints.draft.take() {
-                    self.chooser.open_folder(&path, snapshot.run_status.is_some());
+                    self.chooser.open_folder(&path, cx.run_status.is_some());
                 }
             }
             Action::Close(hint) => self.hints.close(hint),
@@ -345,7 +345,7 @@ impl Lab {
     }
 
     pub(super) fn play_demo(&mut self, now: Now<'_>) {
-        self.forget_old_reset(now.snapshot);
+        self.forget_old_reset(now.cx);
         self.demos.play(now);
         (self.hints.are_done, self.line.confirmation, self.covers_map) = (true, None, false);
     }

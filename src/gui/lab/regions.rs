@@ -81,7 +81,7 @@ impl Lab {
             let (names, content) = body.split_top_bottom_at_y(body.top() + bar_height(ui));
             self.tab_names(ui, names, true, None);
             let height = Rangef::point(size.y - names.height());
-            let arranged = self.map.arrange(ui, now.snapshot, room(size.x, height));
+            let arranged = self.map.arrange(ui, now.cx, room(size.x, height));
             if self.covers_map {
                 self.map.unplaced = None;
                 self.tab_content(ui, content, now);
@@ -97,12 +97,12 @@ impl Lab {
             self.split.part.map(|part| (part * size[axis]).clamp(MIN_MAP[axis], most).round());
         let usual = chosen.unwrap_or((MAP_PART * size[axis]).min(most).round());
         let (arranged, (map, tabs)) = if is_beside {
-            let arranged = self.map.arrange(ui, now.snapshot, room(usual, Rangef::point(size.y)));
+            let arranged = self.map.arrange(ui, now.cx, room(usual, Rangef::point(size.y)));
             (arranged, body.split_left_right_at_x(body.left() + usual))
         } else {
             let heights =
                 Rangef::new(chosen.unwrap_or((usual * 1.1).min(most)), chosen.unwrap_or(most));
-            let arranged = self.map.arrange(ui, now.snapshot, room(size.x, heights));
+            let arranged = self.map.arrange(ui, now.cx, room(size.x, heights));
             let height = arranged.height.clamp(usual, heights.max.max(usual));
             (arranged, body.split_top_bottom_at_y(body.top() + height))
         };

@@ -31,7 +31,7 @@ impl Lab {
         let is_repeated = self.is_reset_last()
             && self.map.custom_grid().is_none()
             && self.before_reset.as_ref().is_some_and(|before| before.sent == now.outbox.sent());
-        if is_repeated && now.snapshot.run_status.is_none() {
+        if is_repeated && now.cx.run_status.is_none() {
             // Clients from outside may have published since.
             now.outbox.send(Command::FreshStart);
             self.before_reset.iter_mut().for_each(|before| before.sent += 1);
@@ -39,7 +39,7 @@ impl Lab {
             return self.command_failed(why);
         }
         self.map.rearrange(None);
-        self.demos.act(DemoAction::End, now.clock);
+        self.demos.act(DemoAction::End, now.cx.clock);
         (self.map.selected, self.line.failure, self.line.closed) = (None, None, None);
         self.rules.take_message();
         self.line.confirm_change(
@@ -49,9 +49,9 @@ impl Lab {
         );
     }
 
-    fn archive_and_reset(&mut self, Now { snapshot, outbox, .. }: Now<'_>) -> Result<(), String> {
+    fn archive_and_reset(&mut self, Now { cx, outbox, .. }: Now<'_>) -> Result<(), String> {
         // A simulated run is archived with its system. Real brokers must not keep anything from the old one.
-        let is_simulated = snapshot.run_status.is_some();
+        let is_simulated = cx.run_status.is_some();
         if is_simulated {
             outbox.send(Command::FreshStart);
         }
@@ -59,10 +59,10 @@ impl Lab {
         if !is_simulated {
             outbox.send(Command::FreshStart);
         }
-        self.export.keep(snapshot, outbox);
+        self.export.keep(cx, outbox);
         self.before_reset = Some(BeforeReset {
             grid: self.map.custom_grid().cloned(),
-            archived: snapshot.archived_states.first().cloned(),
+            archived: cx.archived_states.first().cloned(),
             has_changed_files,
             depth: self.rules.undo_depth(),
             sent: outbox.sent(),
@@ -92,7 +92,7 @@ impl Lab {
     }
 
     /// Undoes the last change of the system, or does it again.
-    pub(super) fn step(&mut self, ui: &Ui, is_undo: bool, Now { snapshot, outbox, .. }: Now<'_>) {
+    pub(super) fn step(&mut self, ui: &Ui, is_undo: bool, Now { cx, outbox, .. }: Now<'_>) {
         let reset = self.before_reset.as_ref().filter(|_| is_undo && self.is_reset_last());
         let undoes_reset = reset.is_some();
         if reset.is_none_or(|before| before.has_changed_files) {
@@ -105,8 +105,7 @@ impl Lab {
         else {
             return;
         };
-        let newer =
-            snapshot.archived_states.iter().take_while(|own| Some(*own) != archived.as_ref());
+        let newer = cx.archived_states.iter().take_while(|own| Some(*own) != archived.as_ref());
         if let Some(aside) = newer.last() {
             outbox.send(Command::RestoreState { aside: aside.clone() });
         }

@@ -87,7 +87,7 @@ impl Lab {
 
     /// Shows the chosen tab in `rect`.
     pub(super) fn tab_content(&mut self, ui: &mut Ui, rect: Rect, now: Now<'_>) {
-        let Now { snapshot, clock, outbox, .. } = now;
+        let Now { cx, outbox, .. } = now;
         ui.painter().rect_filled(rect, 0.0, theme::palette(ui).card);
         let side = if rect.width() < NARROW { space::M } else { space::L };
         let inner = rect.shrink2(vec2(side, 0.0)).with_min_y(rect.top() + space::S);
@@ -96,42 +96,39 @@ impl Lab {
             match self.tab {
                 Tab::Details => self.details(ui, now),
                 Tab::Topics => {
-                    if let Some(hops) = self.topics.show(ui, snapshot, clock, outbox) {
-                        self.map.show_hops(ui, snapshot, &hops);
+                    if let Some(hops) = self.topics.show(ui, cx, outbox) {
+                        self.map.show_hops(ui, cx, &hops);
                     }
                 }
                 Tab::Timeline => {
-                    if let Some(number) =
-                        self.timeline.show(ui, (snapshot, clock), self.fates.sensor(), outbox)
-                    {
+                    if let Some(number) = self.timeline.show(ui, cx, self.fates.sensor(), outbox) {
                         self.tab = Tab::Packets;
                         self.ladder.show_entry(number);
                     }
                 }
-                Tab::Packets => self.ladder.show(ui, snapshot, clock),
-                Tab::Console => self.console.show(ui, snapshot, outbox),
+                Tab::Packets => self.ladder.show(ui, cx),
+                Tab::Console => self.console.show(ui, cx, outbox),
                 Tab::Files => {
-                    self.rules.show_files(ui, snapshot, self.map.selected.as_ref(), outbox);
+                    self.rules.show_files(ui, cx, self.map.selected.as_ref(), outbox);
                 }
             }
         });
     }
 
     /// The state and the buttons of the selected part, with its settings.
-    fn details(&mut self, ui: &mut Ui, Now { snapshot, clock, outbox, .. }: Now<'_>) {
-        let selected = self.map.selected.clone().filter(|part| inspector::exists(snapshot, part));
+    fn details(&mut self, ui: &mut Ui, Now { cx, outbox, .. }: Now<'_>) {
+        let selected = self.map.selected.clone().filter(|part| inspector::exists(cx, part));
         let next = &mut self.map.selected;
         let state = |ui: &mut Ui, section| match &selected {
             Some(part) => {
-                *next =
-                    inspector::show(ui, (snapshot, clock), (part, section), outbox).or(next.take());
+                *next = inspector::show(ui, cx, (part, section), outbox).or(next.take());
             }
             None if section == Section::Main => {
                 controls::remark(ui, "Click a board, a broker, a program or a bridge on the map.");
             }
             None => {}
         };
-        match self.rules.show_details(ui, snapshot, selected.as_ref(), outbox, state) {
+        match self.rules.show_details(ui, cx, selected.as_ref(), outbox, state) {
             Ok(None) => {}
             Ok(Some(bridge)) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
             Err(why) => self.line.failure = Some(why),

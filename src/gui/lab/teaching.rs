@@ -72,7 +72,7 @@ impl Lab {
         &mut self,
         ui: &mut Ui,
         bars: &mut Bars,
-        Now { snapshot, outbox, .. }: Now<'_>,
+        Now { cx, outbox, .. }: Now<'_>,
     ) {
         let Some((lesson, files)) = self.lesson.as_mut().zip(self.rules.folder_mut()) else {
             return;
@@ -104,11 +104,11 @@ impl Lab {
         } else {
             vec2(space::M, space::S)
         };
-        let mut lab = Surroundings { snapshot, clicked, files, outbox };
+        let mut lab = Surroundings { snapshot: cx, clicked, files, outbox };
         let requests =
             controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
         (self.map.hides_arrows, self.map.scenes, self.is_selection_new) =
-            (lesson.is_asking(), lesson.scenes(snapshot), false);
+            (lesson.is_asking(), lesson.scenes(cx), false);
         for request in requests {
             match request {
                 PageRequest::ShowMap(packet) => {
@@ -123,7 +123,7 @@ impl Lab {
                     self.rules.show_file(&solution.file, &solution.old);
                 }
                 PageRequest::Finished => {
-                    self.chooser.finish_lesson(&snapshot.system.name);
+                    self.chooser.finish_lesson(&cx.system.name);
                     self.begin_lesson_again();
                 }
             }

@@ -10,6 +10,7 @@ use super::{Lab, missing};
 use crate::conf::scenario::BreachKind;
 use crate::gui::map::Selection;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::truth::lasts;
 use crate::gui::widgets::{names, text};
@@ -17,7 +18,7 @@ use crate::system::NodeName;
 use crate::text::counted;
 use crate::verdict::Breach;
 use crate::world::snapshot::RunState;
-use crate::world::truth::{self, Tile};
+use crate::world::truth::Tile;
 use crate::world::{Snapshot, is_at_rest};
 
 /// In real time, programs and cables report one after the other. What they show is a fault only after this time, in
@@ -27,6 +28,8 @@ const SETTLE_TIME: f64 = 1.0;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Verdict {
     pub text: String,
+    /// The text without its reason, for a header that has no room for both.
+    without_reason: Option<String>,
     /// For a narrow header.
     short: String,
     pub level: Level,
@@ -54,7 +57,13 @@ impl Default for Verdict {
 
 impl Verdict {
     fn new(level: Level, text: impl Into<String>, short: impl Into<String>) -> Self {
-        Self { text: text.into(), short: short.into(), level, cause: Cause::Timeline }
+        Self {
+            text: text.into(),
+            without_reason: None,
+            short: short.into(),
+            level,
+            cause: Cause::Timeline,
+        }
     }
 
     fn leading_to(self, cause: Cause) -> Self {
@@ -63,22 +72,18 @@ impl Verdict {
 
     /// `wrong` are the tiles that are marked. `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
     pub(super) fn of(
-        snapshot: &Snapshot,
+        cx: &ViewContext,
         wrong: &[Tile<'_>],
         lasts: impl Fn(&str, bool) -> bool,
     ) -> Self {
-        let tiles = truth::tiles(snapshot);
-        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(snapshot));
-        let has_found = lasts("found", !snapshot.lab.breaches.is_empty());
-        let breach = snapshot.verdict.breaches.first().or(snapshot
-            .lab
-            .breaches
-            .first()
-            .filter(|_| has_found));
+        let tiles = cx.tiles();
+        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx));
+        let has_found = lasts("found", !cx.lab.breaches.is_empty());
+        let breach = cx.verdict.breaches.first().or(cx.lab.breaches.first().filter(|_| has_found));
         if !wrong.is_empty() {
-            return Self::of_wrong(snapshot, wrong, stays_wrong || breach.is_some());
+            return Self::of_wrong(cx, wrong, stays_wrong || breach.is_some());
         }
-        let counts = &snapshot.verdict.counts;
+        let counts = &cx.verdict.counts;
         let incomplete = (counts.missed > 0).then(|| {
             Self::new(
                 Level::Warn,
@@ -86,9 +91,9 @@ impl Verdict {
                 "Incomplete",
             )
         });
-        (breach.map(|breach| Self::of_breach(snapshot, breach)).or(incomplete))
-            .or_else(|| Self::of_unknown(snapshot, &tiles))
-            .unwrap_or_else(|| Self::of_messages(snapshot, !tiles.is_empty()))
+        (breach.map(|breach| Self::of_breach(cx, breach)).or(incomplete))
+            .or_else(|| Self::of_unknown(cx, tiles))
+            .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()))
     }
 
     /// `is_final` says that no message is going to correct the tiles, or that a promise is broken anyway.
@@ -105,7 +110,9 @@ impl Verdict {
             Self::new(Level::Bad, format!("{who} {shows} {what}"), "Wrong state")
         } else {
             let why = unfinished(snapshot).map(|words| format!(": {words}")).unwrap_or_default();
-            Self::new(Level::Warn, format!("{who} {is} behind{why}"), "Display is behind")
+            let behind = format!("{who} {is} behind");
+            let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
+            Self { without_reason: Some(behind), ..verdict }
         };
         verdict.leading_to(Cause::WrongTile)
     }
@@ -216,40 +223,40 @@ fn unfinished(snapshot: &Snapshot) -> Option<String> {
 }
 
 impl Lab {
-    pub(super) fn judge(&mut self, ui: &Ui, snapshot: &Snapshot, wrong: &[Tile<'_>]) {
+    pub(super) fn judge(&mut self, ui: &Ui, cx: &ViewContext, wrong: &[Tile<'_>]) {
         let id = ui.scope_id().with("verdict");
         self.verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
-            Verdict::of(snapshot, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
+            Verdict::of(cx, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
         };
     }
 
     /// Shows the verdict at the left edge of `room`, and returns its place.
-    pub(super) fn show_verdict(&mut self, ui: &Ui, room: Rect, snapshot: &Snapshot) -> Rect {
-        let Verdict { text, short, level, cause } = &self.verdict;
+    pub(super) fn show_verdict(&mut self, ui: &Ui, room: Rect, cx: &ViewContext) -> Rect {
+        let Verdict { text, without_reason, short, level, cause } = &self.verdict;
         let hint = if *level == Level::Good {
             "Show the counts and the timeline"
         } else {
             "Show the cause"
         };
         let badge = |shown: &str| Button::badge(shown.to_owned(), *level).named(text).hint(hint);
-        let first = text.split_once(':').map_or(&**text, |(first, _)| first);
-        let badge = [text, first]
+        let badge = [text]
             .into_iter()
-            .map(badge)
+            .chain(without_reason)
+            .map(|text| badge(text))
             .find(|own| own.size(ui).x <= room.width())
             .unwrap_or_else(|| badge(short));
         let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
         if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
-            self.show_cause(ui, cause.clone(), snapshot);
+            self.show_cause(ui, cause.clone(), cx);
         }
         place
     }
 
-    fn show_cause(&mut self, ui: &Ui, cause: Cause, snapshot: &Snapshot) {
+    fn show_cause(&mut self, ui: &Ui, cause: Cause, cx: &ViewContext) {
         let entry = match cause {
-            Cause::WrongTile => return self.show_wrong_tile(ui, snapshot),
+            Cause::WrongTile => return self.show_wrong_tile(ui, cx),
             Cause::Program(name) => {
                 self.covers_map = true;
                 return self.select(Selection::Node(name));
@@ -258,14 +265,14 @@ impl Lab {
                 self.line.explain(
                     ui,
                     "Cause:",
-                    format!("{}.", names::unquoted(&snapshot.system, &description)),
+                    format!("{}.", names::unquoted(&cx.system, &description)),
                 );
-                entry.filter(|number| snapshot.entries.get(*number).is_some())
+                entry.filter(|number| cx.entries.get(*number).is_some())
             }
-            Cause::Missing => missing::last_packet(snapshot),
+            Cause::Missing => missing::last_packet(cx),
             Cause::Timeline => {
-                let counts = &snapshot.verdict.counts;
-                let published = counts.published.saturating_sub(snapshot.lab.history.fences);
+                let counts = &cx.verdict.counts;
+                let published = counts.published.saturating_sub(cx.lab.history.fences);
                 let (lost, twice) = (
                     counts.lost + counts.lost_on_the_way + counts.dropped,
                     counts.doubled + counts.repeats,
@@ -302,7 +309,10 @@ mod tests {
         let mut check = |counts: Counts, missing, expected: &str| {
             set_count(&mut snapshot, "tally", "missing", missing);
             snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
-            assert_eq!(Verdict::of(&snapshot, &[], |_, holds| holds).text, expected);
+            assert_eq!(
+                Verdict::of(&fixtures::context(&snapshot), &[], |_, holds| holds).text,
+                expected
+            );
         };
         let counts = Counts { published: 12, delivered: 30, ..Counts::default() };
         check(Counts::default(), 0, "No messages yet");

@@ -12,6 +12,7 @@ use super::node::NodeCard;
 use super::traffic::Traffic;
 use super::{Selection, client};
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::tokens::space;
@@ -32,9 +33,10 @@ pub(super) struct BoardCard {
 
 /// What the cards of all boards are made of.
 pub(super) struct Sources<'a> {
-    pub snapshot: &'a Snapshot,
+    pub cx: &'a ViewContext,
     pub traffic: &'a Traffic,
-    pub accuracies: Accuracies,
+    /// None while the tiles are not compared with their sensors.
+    pub accuracies: Option<&'a Accuracies>,
     /// The ids of the cables that let nothing pass.
     pub cut: BTreeSet<&'a str>,
     /// Whether the user can change the rules of bridges.
@@ -46,11 +48,8 @@ pub(super) struct Sources<'a> {
 impl BoardCard {
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
         let nodes = host.nodes.iter().map(|node| NodeCard::new(sources, host, node));
-        let clients = if sources.are_tiles {
-            Vec::new()
-        } else {
-            client::outside_cards(sources.snapshot, host)
-        };
+        let clients =
+            if sources.are_tiles { Vec::new() } else { client::outside_cards(sources.cx, host) };
         Self {
             id: host.name.clone(),
             title: host.title.clone(),

@@ -58,7 +58,7 @@ pub(super) struct CableCard {
 
 /// The cables that leave one of these boards for another one.
 pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCard> {
-    let snapshot = sources.snapshot;
+    let snapshot = sources.cx;
     let nodes = hosts.iter().enumerate().flat_map(|(index, host)| {
         let nodes = host.nodes.iter().map(|node| node.name().as_str());
         nodes.chain([host.name.as_str()]).map(move |id| (id, index))
@@ -132,13 +132,13 @@ pub(super) fn possible_links(
 
 impl CableCard {
     fn new(
-        &Sources { snapshot, traffic, can_edit, .. }: &Sources<'_>,
+        &Sources { cx, traffic, can_edit, .. }: &Sources<'_>,
         hosts: &[&HostView],
         (cable, bridge): (&CableView, Option<&BridgeView>),
         (from, to): (usize, Option<usize>),
     ) -> Self {
         let state = bridge.map_or(cable.state, |bridge| bridge.cable);
-        let is_connected = is_connected(snapshot, cable, bridge);
+        let is_connected = is_connected(cx, cable, bridge);
         let (words, level) = match (state, is_connected) {
             (CableState::Cut, _) => ("Cut", Level::Bad),
             (CableState::Silent, _) => ("Cut silently", Level::Bad),
@@ -146,14 +146,13 @@ impl CableCard {
             (CableState::Whole, true) => ("Connected", Level::Good),
             (CableState::Whole, false) => ("Not connected", Level::Warn),
         };
-        let queued = queued_text(bridge.map_or(0, |bridge| snapshot.waiting_at(bridge)));
+        let queued = queued_text(bridge.map_or(0, |bridge| cx.waiting_at(bridge)));
         let mut texts = vec![format!("{words}{queued}"), words.to_owned()];
         if state == CableState::Whole && is_connected && !cable.faults.is_empty() {
             texts.insert(0, text::capitalized(&cable.faults_text()));
         }
-        let settings = bridge.and_then(|_| {
-            snapshot.system.find(&NodeName::new(hosts[from].name.as_str()))?.as_broker()
-        });
+        let settings = bridge
+            .and_then(|_| cx.system.find(&NodeName::new(hosts[from].name.as_str()))?.as_broker());
         let file = settings.map(|broker| broker.conf.file_name());
         let own = settings.and_then(|broker| {
             broker.settings.bridges.iter().find(|own| own.name == cable.name.as_str())
@@ -165,11 +164,10 @@ impl CableCard {
         let name = match &cable.dialer {
             // Nobody has chosen the id of this cable.
             Some(balancer @ Endpoint::Balancer(_)) => {
-                let ends =
-                    [balancer, &cable.target].map(|end| names::endpoint(&snapshot.system, end));
+                let ends = [balancer, &cable.target].map(|end| names::endpoint(&cx.system, end));
                 ends.join(" to ")
             }
-            _ => names::part(&snapshot.system, cable.name.as_str()),
+            _ => cx.name_of(cable.name.as_str()).to_owned(),
         };
         Self {
             id: cable.name.clone(),
@@ -344,7 +342,7 @@ impl CableCard {
             .show_at(canvas.ui, id, place);
         // Both have the same place, so the second click of a double click does nothing.
         if response.clicked() && !response.double_clicked() {
-            cut_or_mend(canvas.snapshot, &self.id, canvas.outbox);
+            cut_or_mend(canvas.cx, &self.id, canvas.outbox);
         }
         let kind = if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
         if self.is_one_line(canvas.look) && *level == Level::Good {

@@ -9,13 +9,12 @@ use lucide_icons::Icon;
 use super::Request;
 use super::Selection;
 use super::look::Look;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::{Palette, radius, space};
 use crate::gui::widgets::{controls, text};
 use crate::system::CableName;
-use crate::world::Snapshot;
 use std::collections::BTreeSet;
 
 /// One frame of the map.
@@ -23,8 +22,7 @@ pub(super) struct Canvas<'a> {
     pub ui: &'a Ui,
     pub palette: &'a Palette,
     pub look: Look,
-    pub snapshot: &'a Snapshot,
-    pub clock: Clock,
+    pub cx: &'a ViewContext,
     pub outbox: &'a Outbox,
     pub selected: Option<Selection>,
     /// Whether the cards have buttons that restart parts and switch the power. In a lesson they have not.

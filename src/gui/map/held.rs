@@ -15,6 +15,7 @@ use super::scene::DOT;
 use crate::cable::fault::{Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::theme::packet_colour;
@@ -77,7 +78,7 @@ impl Held {
     /// Moves and paints the packets. Returns the callout of the chosen one, or else of the first message.
     pub(super) fn show(&mut self, canvas: &Canvas<'_>, routes: &Routes) -> Option<Callout> {
         let (snapshot, (now, step)) =
-            (canvas.snapshot, canvas.ui.input(|input| (input.time, input.unstable_dt.min(0.25))));
+            (canvas.cx, canvas.ui.input(|input| (input.time, input.unstable_dt.min(0.25))));
         let holding = snapshot.cables.iter().filter(|cable| cable.is_holding());
         let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
         self.slow.retain(|cable, asked| holding.contains(cable) || now <= *asked + ANSWER_TIME);
@@ -124,13 +125,12 @@ impl Held {
         Some(self.callout(snapshot, packet))
     }
 
-    fn callout(&self, snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
+    fn callout(&self, cx: &ViewContext, packet: &PacketEvent) -> Callout {
         let is_slow = self.slow.contains_key(&packet.connection.cable);
         let (is_moving, boxed) = (is_slow && self.chosen.is_none(), || Box::new(packet.clone()));
         let state =
             if is_moving { "It is on its way." } else { "It is held until you release it." };
-        let mut callout =
-            describe(snapshot, packet, &format!("{state} {}", if_dropped(snapshot, packet)));
+        let mut callout = describe(cx, packet, &format!("{state} {}", if_dropped(cx, packet)));
         callout.tone = if is_moving { Tone::Normal } else { Tone::Waits };
         let go = match (is_slow, is_moving) {
             (true, true) => (Button::new("Hold").icon(Icon::Pause), Request::Choose(boxed())),
@@ -168,12 +168,12 @@ pub(super) fn describe(snapshot: &Snapshot, packet: &PacketEvent, more: &str) ->
     )
 }
 
-fn if_dropped(snapshot: &Snapshot, packet: &PacketEvent) -> &'static str {
+fn if_dropped(cx: &ViewContext, packet: &PacketEvent) -> &'static str {
     match packet.packet() {
         Some(Packet::Publish(publish)) if publish.qos == QoS::AtMostOnce => {
             "If you drop it, it is lost."
         }
-        _ if !snapshot.follower().has_persistent_session(packet.connection.cable.as_str()) => {
+        _ if !cx.follower().has_persistent_session(packet.connection.cable.as_str()) => {
             "If you drop it, it is not sent again: the session is clean."
         }
         Some(Packet::Publish(_)) => "If you drop it, it is sent again only on a new connection.",

@@ -43,13 +43,13 @@ use self::layout::{Conditions, Layout, Places};
 use self::new_bridge::NewBridge;
 pub(crate) use self::picture::Picture;
 use self::traffic::Traffic;
-use super::widgets::clock::Clock;
 use super::widgets::outbox::Outbox;
 use super::widgets::rule_switch::Switch;
 use super::widgets::theme;
 use super::widgets::tokens::{radius, space};
 use super::widgets::truth::Accuracies;
 use crate::cable::CableCommand;
+use crate::gui::widgets::context::ViewContext;
 use crate::run::story::{Place, Scene, Tone};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
@@ -146,15 +146,16 @@ struct Cards {
 
 impl Cards {
     fn new(
-        snapshot: &Snapshot,
+        cx: &ViewContext,
         traffic: &Traffic,
-        (accuracies, can_edit): (Accuracies, bool),
+        accuracies: Option<&Accuracies>,
+        can_edit: bool,
     ) -> Self {
-        let hosts = shown_hosts(snapshot);
+        let hosts = shown_hosts(cx);
         let are_tiles = hosts.len() > MANY;
-        let cut = snapshot.cables.iter().filter(|cable| cable.state != CableState::Whole);
+        let cut = cx.cables.iter().filter(|cable| cable.state != CableState::Whole);
         let sources = Sources {
-            snapshot,
+            cx,
             traffic,
             accuracies,
             can_edit,
@@ -163,8 +164,7 @@ impl Cards {
         };
         let boards = hosts.iter().map(|host| BoardCard::new(&sources, host));
         let cables = cable::cables(&sources, &hosts);
-        let links =
-            if are_tiles { Vec::new() } else { cable::possible_links(snapshot, &hosts, &cables) };
+        let links = if are_tiles { Vec::new() } else { cable::possible_links(cx, &hosts, &cables) };
         Self { boards: boards.collect(), cables, links, are_tiles }
     }
 }
@@ -180,15 +180,14 @@ pub(crate) struct Arranged {
 
 impl Map {
     /// Reads the snapshot, and finds the places of the cards in `room`.
-    pub(crate) fn arrange(&mut self, ui: &Ui, snapshot: &Snapshot, mut room: Room) -> Arranged {
-        self.layout.custom.take_if(|grid| grid.system != snapshot.system.name);
-        self.traffic.update(ui, snapshot, &self.held.slow_cables());
+    pub(crate) fn arrange(&mut self, ui: &Ui, cx: &ViewContext, mut room: Room) -> Arranged {
+        self.layout.custom.take_if(|grid| grid.system != cx.system.name);
+        self.traffic.update(ui, cx, &self.held.slow_cables());
         // A story stops the time while its messages are on their way.
         let is_playing = self.scenes.iter().any(|(_, done)| done.is_some());
-        let accuracies = if is_playing { Accuracies::default() } else { Accuracies::of(snapshot) };
-        let cards = Cards::new(snapshot, &self.traffic, (accuracies, self.can_build));
-        let beside =
-            cluster::height(ui, snapshot) + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
+        let accuracies = (!is_playing).then(|| cx.accuracies());
+        let cards = Cards::new(cx, &self.traffic, accuracies, self.can_build);
+        let beside = cluster::height(ui, cx) + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
         (room.heights.min, room.heights.max) =
             (room.heights.min - beside, room.heights.max - beside);
         let conditions = Conditions {
@@ -206,16 +205,16 @@ impl Map {
     pub(crate) fn show(
         &mut self,
         ui: &mut Ui,
-        (snapshot, clock): (&Snapshot, Clock),
+        cx: &ViewContext,
         Arranged { cards, places, height }: Arranged,
         way: Option<&BTreeSet<CableName>>,
         outbox: &Outbox,
     ) -> Option<Request> {
-        let height = height - cluster::height(ui, snapshot);
-        cluster::show(ui, snapshot, outbox);
+        let height = height - cluster::height(ui, cx);
+        cluster::show(ui, cx, outbox);
         let view = ui.available_size();
         // egui saves the position, and a browser has one storage for all systems.
-        let area = ScrollArea::vertical().id_salt(("map", &snapshot.system.name));
+        let area = ScrollArea::vertical().id_salt(("map", &cx.system.name));
         let area = area.auto_shrink(false).min_scrolled_height(0.0);
         let shown = area.show(ui, |ui| {
             let (id, all) = ui.allocate_space(vec2(view.x, height.max(view.y - 1.0)));
@@ -230,10 +229,8 @@ impl Map {
             if let Some(new) = places.boards.get(before).filter(|_| before > 0) {
                 ui.scroll_to_rect(new.expand(space::S), None);
             }
-            let wanted = self
-                .scrolls_to
-                .take()
-                .map_or_else(|| self.new_scene_parts(snapshot), |id| vec![id]);
+            let wanted =
+                self.scrolls_to.take().map_or_else(|| self.new_scene_parts(cx), |id| vec![id]);
             let wanted = wanted.iter().filter_map(|id| callout::find(&cards, &places, id));
             if let Some(place) = wanted.reduce(Rect::union) {
                 ui.scroll_to_rect(place.expand(space::S), None);
@@ -242,8 +239,7 @@ impl Map {
                 ui,
                 palette: theme::palette(ui),
                 look: places.look,
-                snapshot,
-                clock,
+                cx,
                 outbox,
                 selected: self.selected.clone(),
                 has_buttons: !self.is_of_lesson,
@@ -257,7 +253,7 @@ impl Map {
             self.show_traffic(&mut canvas, &cards, &places, way);
             self.new_bridge.finish(&mut canvas, &cards.boards, &places.boards);
             if let Some(program) = &canvas.followed {
-                self.traffic.show_way(ui, snapshot, program);
+                self.traffic.show_way(ui, cx, program);
             }
             if let Some(part) = canvas.clicked {
                 (self.selected, self.was_clicked) = (Some(part), true);
@@ -367,7 +363,7 @@ impl Map {
         );
         canvas.ui.ctx().set_cursor_icon(egui::CursorIcon::Grabbing);
         if title.drag_stopped() {
-            self.layout.move_board(&canvas.snapshot.system.name, board.id.as_str(), cell);
+            self.layout.move_board(&canvas.cx.system.name, board.id.as_str(), cell);
             canvas.ui.ctx().request_repaint();
         }
     }
@@ -395,8 +391,7 @@ impl Map {
         for route in way.into_iter().flatten().filter_map(|cable| routes.get(cable)) {
             route.paint(painter, Stroke::new(5.0, palette.accent.gamma_multiply(0.5)), false);
         }
-        if self.is_of_lesson && canvas.snapshot.run_status.as_ref().is_some_and(|run| !run.playing)
-        {
+        if self.is_of_lesson && canvas.cx.run_status.as_ref().is_some_and(|run| !run.playing) {
             // A lesson jumps in time.
             self.traffic.hide_new();
         }
@@ -438,16 +433,16 @@ impl Map {
     }
 
     /// Whether [`Self::replay`] has something to show.
-    pub(crate) fn can_replay(snapshot: &Snapshot, start: Option<&Entry>) -> bool {
-        start.is_some() || traffic::first_again(snapshot).is_some()
+    pub(crate) fn can_replay(cx: &ViewContext, start: Option<&Entry>) -> bool {
+        start.is_some() || cx.last_action().is_some()
     }
 
     /// Shows what came back after `start` again, slowly, or else the packets of the last click or message.
-    pub(crate) fn replay(&mut self, ui: &Ui, snapshot: &Snapshot, start: Option<&Entry>) {
-        if !start.is_some_and(|start| self.traffic.show_restore(ui, snapshot, start))
-            && let Some(first) = traffic::first_again(snapshot)
+    pub(crate) fn replay(&mut self, ui: &Ui, cx: &ViewContext, start: Option<&Entry>) {
+        if !start.is_some_and(|start| self.traffic.show_restore(ui, cx, start))
+            && let Some(first) = cx.last_action()
         {
-            self.traffic.show_from(ui, snapshot, first);
+            self.traffic.show_from(ui, cx, first);
         }
     }
 

@@ -178,8 +178,11 @@ impl NodeCard {
         let sensors = state.own_sensors.iter().chain(&state.remote_sensors).map(|sensor| {
             let shown =
                 sources.traffic.earlier_state(&program.name, &sensor.name).unwrap_or(sensor);
-            let old = (!sources.are_tiles).then(|| sources.snapshot.old_since(program, sensor));
-            let accuracy = sources.accuracies.get(&program.name, &sensor.name);
+            let old = (!sources.are_tiles).then(|| sources.cx.old_since(program, sensor));
+            let accuracy = sources
+                .accuracies
+                .map(|all| all.get(&program.name, &sensor.name))
+                .unwrap_or_default();
             ShownSensor { state: shown.clone(), old_since: old.flatten(), accuracy }
         });
         self.sensors = sensors.collect();
@@ -210,7 +213,7 @@ impl NodeCard {
         self.lines
             .push(Line::Session(clients::session_texts(!facts.session.clean_session, filters)));
         if !program.setup.is_built_in() {
-            self.describe_own(sources.snapshot, program);
+            self.describe_own(sources.cx, program);
         }
     }
 
@@ -402,7 +405,7 @@ impl NodeCard {
         } + &accuracy.remark();
         let face = SensorFace {
             sensor,
-            clock: canvas.clock,
+            clock: canvas.cx.clock,
             old_since: *old_since,
             accuracy,
             runs: self.runs,

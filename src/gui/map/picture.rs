@@ -5,6 +5,7 @@ use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
 use super::Cards;
 use super::grid::Grid;
 use super::traffic::Traffic;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::theme;
 use crate::gui::widgets::tokens::space;
@@ -18,8 +19,9 @@ pub(crate) struct Picture {
 }
 
 impl Picture {
-    pub(crate) fn of(snapshot: &Snapshot) -> Self {
-        let cards = Cards::new(snapshot, &Traffic::default(), Default::default());
+    pub(crate) fn of(snapshot: Snapshot) -> Self {
+        let cards =
+            Cards::new(&ViewContext::new(snapshot.into()), &Traffic::default(), None, false);
         let ids: Vec<_> = cards.boards.iter().map(|board| board.id.as_str()).collect();
         let grid = Grid::plan(3, &ids, &cards.links);
         let cells = ids.iter().filter_map(|id| grid.boards.get(*id));

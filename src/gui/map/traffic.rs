@@ -15,6 +15,7 @@ use super::scene::DOT;
 use super::{Request, held};
 use crate::cable::Direction;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::theme::packet_colour;
 use crate::gui::widgets::{names, restore_text};
 use crate::mqtt::{PacketKind, Topic};
@@ -22,7 +23,7 @@ use crate::program;
 use crate::program::count::CountMessage;
 use crate::program::fence::is_internal;
 use crate::program::sensor::Kept;
-use crate::program::{Origin, SensorName, SensorState};
+use crate::program::{SensorName, SensorState};
 use crate::run::story::Tone;
 use crate::run::story::payload_text;
 use crate::system::{Action, CableName, NodeName, System};
@@ -155,32 +156,32 @@ struct Dot {
 
 impl Traffic {
     /// Reads the new entries of the trace. The packets of the `slow` cables were shown before they arrived.
-    pub(crate) fn update(&mut self, ui: &Ui, snapshot: &Snapshot, slow: &BTreeSet<CableName>) {
+    pub(crate) fn update(&mut self, ui: &Ui, cx: &ViewContext, slow: &BTreeSet<CableName>) {
         let time = ui.input(|input| input.time);
         if let Some((_, at)) = self.stopped {
             self.paused = time - at;
         }
-        let last = snapshot.entries.last_number();
+        let last = cx.entries.last_number();
         // In simulated time, a changed system begins again.
-        let start = snapshot.lab.history.start;
+        let start = cx.lab.history.start;
         let is_same = self.start == start
-            && (snapshot.run_status.is_none() || Arc::ptr_eq(&self.system, &snapshot.system));
+            && (cx.run_status.is_none() || Arc::ptr_eq(&self.system, &cx.system));
         let before = self.seen.filter(|before| is_same && *before <= last);
         if before.is_none() {
             // The first look, a fresh start, or a step back in simulated time.
-            *self = Self { system: Arc::clone(&snapshot.system), start, ..Self::default() };
+            *self = Self { system: Arc::clone(&cx.system), start, ..Self::default() };
         }
         let now = time - self.paused;
         (self.seen, self.now) = (Some(last), now);
         let is_new = before.is_some();
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
         let (mut last_hop, mut received) = (None, BTreeMap::new());
-        for entry in snapshot.entries.since(since + 1) {
+        for entry in cx.entries.since(since + 1) {
             match &entry.event {
                 Event::Packet(event) => {
                     if event.message().is_some() && event.outcome.arrived() {
                         last_hop = Some((entry, event));
-                        received.extend(news_for(snapshot, event).map(|program| (program, entry)));
+                        received.extend(news_for(cx, event).map(|program| (program, entry)));
                     } else if event.message().is_some() {
                         *self.lost.entry(event.connection.cable.clone()).or_default() += 1;
                     }
@@ -200,15 +201,12 @@ impl Traffic {
             }
         }
         if let Some((entry, event)) = last_hop {
-            let will = if snapshot.lab.journeys.is_will(entry) { ", will message" } else { "" };
-            self.last_hop = hop_text(snapshot, event) + will;
+            let will = if cx.lab.journeys.is_will(entry) { ", will message" } else { "" };
+            self.last_hop = hop_text(cx, event) + will;
         }
-        if !received.is_empty() {
-            let follower = snapshot.follower();
-            self.received.extend(received.into_iter().filter_map(|(program, entry)| {
-                Some((CableName::new(program.as_str()), Received::of(&follower, entry)?))
-            }));
-        }
+        self.received.extend(received.into_iter().filter_map(|(program, entry)| {
+            Some((CableName::new(program.as_str()), Received::of(cx.follower(), entry)?))
+        }));
     }
 
     /// What a program received last.
@@ -249,7 +247,7 @@ impl Traffic {
             }
         }
         if let Some((packet, _)) = &self.stopped {
-            return Some(stopped_callout(canvas.snapshot, packet));
+            return Some(stopped_callout(canvas.cx, packet));
         } else if !self.dots.is_empty() {
             canvas.ui.ctx().request_repaint_after(FRAME);
         }
@@ -489,31 +487,6 @@ fn hop_text(snapshot: &Snapshot, event: &PacketEvent) -> String {
     let payload = payload_text(&publish.payload);
     let payload = if payload.is_empty() { payload } else { format!(" \"{payload}\"") };
     format!("{topic}{payload} reached {receiver} with {}", publish.qos)
-}
-
-/// The entry of the last click on a sensor, or of the last message; none if its packets are not known any more.
-pub(crate) fn first_again(snapshot: &Snapshot) -> Option<&Arc<Entry>> {
-    let is_click = |entry: &&Arc<Entry>| {
-        let Event::Program { program, event: program::Event::Sensor { sensor, .. } } = &entry.event
-        else {
-            return false;
-        };
-        let program = snapshot.program(program);
-        let mut own = program.iter().flat_map(|(_, program)| &program.state.own_sensors);
-        own.any(|known| known.name == *sensor && matches!(known.origin, Some((Origin::Clicked, _))))
-    };
-    let click = snapshot.trace.iter().rev().find(is_click);
-    click.filter(|click| click.number >= snapshot.entries.first_number()).or_else(|| {
-        let is_published = |entry: &&Arc<Entry>| match &entry.event {
-            Event::Packet(event) => {
-                event.direction == Direction::Out
-                    && event.message().is_some_and(|message| !is_internal(&message.topic))
-                    && event.connection.dialer.as_board().is_none()
-            }
-            _ => false,
-        };
-        snapshot.entries.iter().rev().take(MAX_DOTS * 10).find(is_published)
-    })
 }
 
 impl Dot {

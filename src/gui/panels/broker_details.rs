@@ -7,7 +7,7 @@ use egui::{CollapsingHeader, Grid, Label, RichText, ScrollArea, Ui};
 use crate::conf::mosquitto::without_passwords;
 use crate::conf::reach::{COLUMNS, Reach};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::{AppRequest, Outbox};
 use crate::gui::widgets::part_text::queued_text;
@@ -26,29 +26,27 @@ const MAX_LOG: usize = 50;
 /// Shows the details of a host's broker.
 pub(crate) fn show(
     ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
+    cx: &ViewContext,
     host: &HostView,
     broker: &BrokerView,
     outbox: &Outbox,
 ) {
     let runs = host.power && broker.run.is_alive();
     // A simulated run cannot record a new client.
-    if runs && snapshot.run_status.is_none() {
+    if runs && cx.run_status.is_none() {
         let hint = "Add a client to the scenario that subscribes to everything";
         if Button::new("Add client").icon(Icon::Plus).of(&host.title).hint(hint).clicked(ui) {
             outbox.request(AppRequest::AddClient(host.name.clone()));
         }
     }
     if runs {
-        sessions(ui, snapshot, host, broker, outbox);
+        sessions(ui, cx, host, broker, outbox);
     }
-    if let Some(Role::Broker(settings)) = snapshot.system.find(&broker.name).map(|node| &node.role)
-    {
+    if let Some(Role::Broker(settings)) = cx.system.find(&broker.name).map(|node| &node.role) {
         reach(ui, &settings.conf.origins.reach);
     }
-    log(ui, snapshot, clock, host);
-    if let Some(Role::Broker(settings)) = snapshot.system.find(&broker.name).map(|node| &node.role)
+    log(ui, cx, host);
+    if let Some(Role::Broker(settings)) = cx.system.find(&broker.name).map(|node| &node.role)
         && !settings.conf.text.is_empty()
     {
         CollapsingHeader::new(format!("Config file {}", settings.conf.file)).id_salt("conf").show(
@@ -134,7 +132,7 @@ fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
     }
 }
 
-fn log(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, host: &HostView) {
+fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
     let is_own = |entry: &&Arc<Entry>| match &entry.event {
         Event::Broker { board, .. }
         | Event::EngineSays { board, .. }
@@ -144,9 +142,9 @@ fn log(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, host: &HostView) {
         _ => false,
     };
     CollapsingHeader::new("Log").id_salt("log").show(ui, |ui| {
-        let last: Vec<_> = snapshot.trace.iter().rev().filter(is_own).take(MAX_LOG).collect();
+        let last: Vec<_> = cx.trace.iter().rev().filter(is_own).take(MAX_LOG).collect();
         for entry in last.into_iter().rev() {
-            ui.horizontal_wrapped(|ui| event_text::show(ui, snapshot, clock, entry));
+            ui.horizontal_wrapped(|ui| event_text::show(ui, cx, entry));
         }
     });
 }

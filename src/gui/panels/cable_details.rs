@@ -9,6 +9,7 @@ use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::part_text;
@@ -36,17 +37,9 @@ const KINDS: [PacketKind; 5] = [
 ];
 
 /// Shows the name of a cable, the buttons of its bridge, and its faults.
-pub(super) fn show(
-    ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
-    name: &CableName,
-    outbox: &Outbox,
-) {
-    ui.add(
-        Label::new(RichText::new(names::part(&snapshot.system, name.as_str())).heading()).wrap(),
-    );
-    if let Some((host, bridge)) = snapshot.bridge_of(name) {
+pub(super) fn show(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
+    ui.add(Label::new(RichText::new(cx.name_of(name.as_str())).heading()).wrap());
+    if let Some((host, bridge)) = cx.bridge_of(name) {
         let run = if bridge.state == BridgeState::Stopped {
             RunState::Stopped
         } else {
@@ -58,38 +51,32 @@ pub(super) fn show(
             outbox.send(Command::Bridge { bridge: bridge.name.clone(), action });
         }
     }
-    faults(ui, snapshot, clock, name, outbox);
+    faults(ui, cx, name, outbox);
 }
 
 /// Shows the connection, the rules and the counts of a cable's bridge, if it has one.
-pub(super) fn show_bridge(
-    ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
-    name: &CableName,
-    outbox: &Outbox,
-) {
-    let Some((host, bridge)) = snapshot.bridge_of(name) else { return };
+pub(super) fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
+    let Some((host, bridge)) = cx.bridge_of(name) else { return };
     ui.spacing_mut().item_spacing.y = space::XS;
     let palette = theme::palette(ui);
-    state(ui, bridge, clock, outbox);
-    let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
+    state(ui, bridge, cx.clock, outbox);
+    let remote = cx.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let remote = remote.map_or("the remote broker", |remote| remote.title.as_str());
-    let broker = snapshot.system.bridge_index(&bridge.name).ok().and_then(|(node, index)| {
-        snapshot.system.node(node).as_broker()?.settings.bridges.get(index)
-    });
+    let broker =
+        cx.system.bridge_index(&bridge.name).ok().and_then(|(node, index)| {
+            cx.system.node(node).as_broker()?.settings.bridges.get(index)
+        });
     for rule in broker.into_iter().flat_map(|own| own.rules.iter()) {
         ui.add(Label::new(sentence(rule, [&host.title, remote])).wrap());
     }
-    show_end_states(ui, palette, snapshot, host, bridge);
+    show_end_states(ui, palette, cx, host, bridge);
     let (sent, received) = bridge.crossed;
     let blocked_by = bridge
         .waits_for
         .iter()
         .map(|subscriber| format!(" · paused until the queue of {subscriber} has room"));
     let blocked_by: String = blocked_by.collect();
-    let text =
-        format!("{sent} out · {received} in · {} queued{blocked_by}", snapshot.waiting_at(bridge));
+    let text = format!("{sent} out · {received} in · {} queued{blocked_by}", cx.waiting_at(bridge));
     ui.label(RichText::new(text).color(palette.weak));
 }
 
@@ -105,16 +92,10 @@ fn sentence(rule: &BridgeRule, ends: [&str; 2]) -> String {
 }
 
 /// The faults of a cable, with the buttons that set and remove them.
-pub(crate) fn faults(
-    ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
-    name: &CableName,
-    outbox: &Outbox,
-) {
+pub(crate) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
     let palette = theme::palette(ui);
-    let cable = snapshot.cables.iter().find(|cable| cable.name == *name);
-    let bridge = snapshot.bridge_of(name).map(|(_, bridge)| bridge.cable);
+    let cable = cx.cables.iter().find(|cable| cable.name == *name);
+    let bridge = cx.bridge_of(name).map(|(_, bridge)| bridge.cable);
     let state = bridge.or(cable.map(|cable| cable.state));
     let (level, text) = match state.unwrap_or_default() {
         CableState::Whole => (Level::Good, "plugged in"),
@@ -161,7 +142,7 @@ pub(crate) fn faults(
         },
         (Button::new("Delay").hint("Each packet takes half a second more").enabled(is_open), delay),
     ];
-    let what = format!("the cable of {}", names::part(&snapshot.system, name.as_str()));
+    let what = format!("the cable of {}", cx.name_of(name.as_str()));
     ui.horizontal_wrapped(|ui| {
         ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
         // Two of them change their texts, and no button may move then.
@@ -179,7 +160,7 @@ pub(crate) fn faults(
         ui.label(RichText::new(fault.to_string()).color(palette.warn));
     }
     if state == Some(CableState::Silent) {
-        notice_times(ui, snapshot, clock, name);
+        notice_times(ui, cx, name);
     }
     for packet in held {
         let text = format!("Held until you release it: {}", packet.description);
@@ -187,15 +168,15 @@ pub(crate) fn faults(
     }
     let unfinished = cable.map_or(&[][..], |cable| &cable.unfinished);
     for message in unfinished {
-        let sender = Endpoint::Outside(names::endpoint(&snapshot.system, &message.sender));
+        let sender = Endpoint::Outside(names::endpoint(&cx.system, &message.sender));
         ui.add(Label::new(UnfinishedMessage { sender, ..message.clone() }.to_string()).wrap());
     }
 }
 
 /// After a silent cut: how long it takes until each end notices it, at the latest.
-fn notice_times(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, name: &CableName) {
+fn notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
     let packets = || {
-        snapshot.entries.iter().rev().filter_map(|entry| match &entry.event {
+        cx.entries.iter().rev().filter_map(|entry| match &entry.event {
             Event::Packet(event) if event.connection.cable == *name => Some((entry.at, event)),
             _ => None,
         })
@@ -219,14 +200,14 @@ fn notice_times(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, name: &CableName
             event.direction == direction && event.outcome.arrived() && is_own(event)
         };
         let Some((at, _)) = packets().find(arrived) else { continue };
-        let left = clock.until(at + wait);
+        let left = cx.clock.until(at + wait);
         if left.is_zero() {
             continue;
         }
-        let end = names::endpoint(&snapshot.system, end);
+        let end = names::endpoint(&cx.system, end);
         let text = format!("{end} notices it in {:.0} s at the latest", left.as_secs_f32().ceil());
         ui.label(RichText::new(text).color(theme::palette(ui).warn));
-        if clock.is_real_time() {
+        if cx.clock.is_real_time() {
             ui.ctx().request_repaint_after(until_next_second(left));
         }
     }

@@ -10,7 +10,7 @@ use crate::gui::boards::sensors;
 use crate::gui::map::Selection;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clients::OutsideClient;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::{AppRequest, Outbox};
 use crate::gui::widgets::part_text::queued_text;
@@ -46,69 +46,56 @@ pub(crate) fn exists(snapshot: &Snapshot, part: &Selection) -> bool {
 /// Shows a section about a part. A board lists its parts; this returns the one that the user selects there.
 pub(crate) fn show(
     ui: &mut Ui,
-    (snapshot, clock): (&Snapshot, Clock),
+    cx: &ViewContext,
     (part, section): (&Selection, Section),
     outbox: &Outbox,
 ) -> Option<Selection> {
     match (part, section) {
         (Selection::Host(name), Section::Main) => {
-            return board(
-                ui,
-                snapshot,
-                snapshot.hosts.iter().find(|host| host.name == *name)?,
-                outbox,
-            );
+            return board(ui, cx, cx.hosts.iter().find(|host| host.name == *name)?, outbox);
         }
         (Selection::Host(_), Section::More) => {}
         (Selection::Node(name), Section::Main) => {
-            node(ui, (snapshot, clock), snapshot.node(name)?, outbox);
+            node(ui, cx, cx.node(name)?, outbox);
         }
-        (Selection::Node(name), Section::More) => match snapshot.node(name)? {
+        (Selection::Node(name), Section::More) => match cx.node(name)? {
             (host, NodeView::Broker(broker)) => {
-                broker_details::show(ui, snapshot, clock, host, broker, outbox);
+                broker_details::show(ui, cx, host, broker, outbox);
             }
             (host, NodeView::Program(program)) => {
-                snapshot
-                    .lab
+                cx.lab
                     .command(&program.name)
                     .into_iter()
                     .for_each(|own| client_details::output(ui, own));
                 if program.setup.has_window_content() {
-                    content(ui, &ProgramWindow::new(snapshot, host, program, clock), outbox);
+                    content(ui, &ProgramWindow::new(cx, host, program), outbox);
                 }
-                snapshot
-                    .lab
+                cx.lab
                     .client_of(&program.name)
                     .into_iter()
-                    .for_each(|own| client_details::messages(ui, clock, own));
+                    .for_each(|own| client_details::messages(ui, cx.clock, own));
             }
             (_, NodeView::Balancer(_)) => {}
         },
         (Selection::Client(session), Section::Main) => {
-            client_details::show_outside(
-                ui,
-                snapshot,
-                &OutsideClient::find(snapshot, session)?,
-                outbox,
-            );
+            client_details::show_outside(ui, cx, &OutsideClient::find(cx, session)?, outbox);
         }
         (Selection::Client(session), Section::More) => {
-            client_details::messages(ui, clock, OutsideClient::find(snapshot, session)?.seen?);
+            client_details::messages(ui, cx.clock, OutsideClient::find(cx, session)?.seen?);
         }
         (Selection::Cable(name), Section::More)
-            if let Some((host, NodeView::Broker(_))) =
-                snapshot.node(&NodeName::new(name.as_str())) =>
+            if let Some((host, NodeView::Broker(_))) = cx.node(&NodeName::new(name.as_str())) =>
         {
-            return client_details::list(ui, snapshot, host)
+            return client_details::list(ui, cx, host)
                 .map(|client| Selection::Client(client.session));
         }
         (Selection::Cable(name), _) => {
-            let opposite = snapshot.system.opposite_bridge(&BridgeName::new(name.as_str()));
+            let opposite = cx.system.opposite_bridge(&BridgeName::new(name.as_str()));
             let opposite = opposite.map(|bridge| CableName::new(bridge.as_str()));
             for cable in [name].into_iter().chain(&opposite) {
                 ui.push_id(cable, |ui| match section {
-                    Section::Main => cable_details::show(ui, snapshot, clock, cable, outbox),
-                    Section::More => cable_details::show_bridge(ui, snapshot, clock, cable, outbox),
+                    Section::Main => cable_details::show(ui, cx, cable, outbox),
+                    Section::More => cable_details::show_bridge(ui, cx, cable, outbox),
                 });
             }
         }
@@ -117,38 +104,31 @@ pub(crate) fn show(
 }
 
 /// A board's power, and its parts. Returns the one that is clicked.
-fn board(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) -> Option<Selection> {
+fn board(ui: &mut Ui, cx: &ViewContext, host: &HostView, outbox: &Outbox) -> Option<Selection> {
     ui.heading(&host.title);
     let button = if host.power { Button::new("Power off") } else { Button::primary("Power on") };
     let hint = controls::power_hint(host.power);
     if button.icon(Icon::Power).of(&format!("the board {}", host.title)).hint(hint).clicked(ui) {
         outbox.send(Command::Power { board: host.name.clone(), on: !host.power });
     }
-    client_details::network(ui, snapshot, host, outbox);
+    client_details::network(ui, cx, host, outbox);
     let nodes = host.nodes.iter().map(|node| Selection::Node(node.name().clone()));
     let bridges = host.broker().into_iter().flat_map(|broker| &broker.bridges);
     let bridges = bridges.map(|bridge| Selection::Cable(CableName::new(bridge.name.as_str())));
     let list = ui.scope(|ui| {
         ui.spacing_mut().item_spacing.y = 0.0;
         let clicked = nodes.chain(bridges).filter(|part| {
-            Button::item(names::part(&snapshot.system, part.name()))
-                .icon(Icon::ChevronRight)
-                .clicked(ui)
+            Button::item(cx.name_of(part.name())).icon(Icon::ChevronRight).clicked(ui)
         });
         clicked.fold(None, |_, part| Some(part))
     });
     list.inner
 }
 
-fn node(
-    ui: &mut Ui,
-    (snapshot, clock): (&Snapshot, Clock),
-    (host, node): (&HostView, &NodeView),
-    outbox: &Outbox,
-) {
-    let (id, name) = (node.name(), names::part(&snapshot.system, node.name().as_str()));
-    ui.add(Label::new(RichText::new(&name).heading()).wrap());
-    if let Some(action) = controls::actions(ui, &name, node.run(), host.power, true) {
+fn node(ui: &mut Ui, cx: &ViewContext, (host, node): (&HostView, &NodeView), outbox: &Outbox) {
+    let (id, name) = (node.name(), cx.name_of(node.name().as_str()));
+    ui.add(Label::new(RichText::new(name).heading()).wrap());
+    if let Some(action) = controls::actions(ui, name, node.run(), host.power, true) {
         outbox.send(Command::Node { node: id.clone(), action });
         if matches!(action, Action::Start | Action::Restart) {
             outbox.request(AppRequest::Reopen(id.clone()));
@@ -157,18 +137,18 @@ fn node(
     match node {
         NodeView::Broker(broker) => {
             broker_part(ui, host, broker);
-            client_details::network(ui, snapshot, host, outbox);
+            client_details::network(ui, cx, host, outbox);
         }
         NodeView::Program(program) if program.setup.is_built_in() => {
             program_part(ui, host, program);
         }
-        NodeView::Program(program) => client_details::show_program(ui, snapshot, host, program),
-        NodeView::Balancer(balancer) => balancer_part(ui, snapshot, host, balancer),
+        NodeView::Program(program) => client_details::show_program(ui, cx, host, program),
+        NodeView::Balancer(balancer) => balancer_part(ui, cx, host, balancer),
     }
     let cable = CableName::new(id.as_str());
-    if snapshot.cables.iter().any(|found| found.name == cable) {
+    if cx.cables.iter().any(|found| found.name == cable) {
         ui.separator();
-        cable_details::faults(ui, snapshot, clock, &cable, outbox);
+        cable_details::faults(ui, cx, &cable, outbox);
     }
 }
 

@@ -139,6 +139,7 @@ fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], cont
             .map(|(entry, _)| entry.number)
             .collect::<Vec<_>>()
     };
+    let cx = crate::gui::fixtures::context(snapshot);
     for journey in journeys.iter().rev().step_by(1 + journeys.len() / VIEWED) {
         let own = numbers(journey);
         assert_eq!(
@@ -146,8 +147,7 @@ fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], cont
             Some(&own),
             "{context}"
         );
-        let Some(selected) = own.last().and_then(|last| MessagePackets::find(snapshot, *last))
-        else {
+        let Some(selected) = own.last().and_then(|last| MessagePackets::find(&cx, *last)) else {
             continue;
         };
         let is_marked = |number: &u64| {

@@ -182,10 +182,10 @@ fn a_program_says_that_its_broker_does_not_run() {
 fn a_window_is_painted_again_when_its_states_get_old() {
     let mut lab = SimLab::builtin("dual-board");
     let snapshots = [lab.snapshot(), lab.act("card2_monitor", Action::Kill).snapshot()];
-    let [before, after] = snapshots.each_ref().map(|snapshot| {
-        ProgramWindow::find(snapshot, fixtures::clock(snapshot), &program("global_display"))
-            .expect("a program")
-    });
+    let contexts = snapshots.each_ref().map(fixtures::context);
+    let [before, after] = contexts
+        .each_ref()
+        .map(|cx| ProgramWindow::find(cx, &program("global_display")).expect("a program"));
     assert_eq!(before.program.state, after.program.state);
     assert!(before.looks_like(&before) && !before.looks_like(&after));
 }

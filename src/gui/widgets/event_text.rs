@@ -3,12 +3,12 @@
 use egui::Color32;
 use lucide_icons::Icon;
 
-use super::clock::Clock;
 use super::names;
 use super::theme;
 use super::tokens::Palette;
 use crate::broker;
 use crate::broker::event::DropReason;
+use crate::gui::widgets::context::ViewContext;
 use crate::program::Event as ProgramEvent;
 use crate::program::fence::is_fence;
 use crate::system::System;
@@ -149,13 +149,14 @@ fn program_text(event: &ProgramEvent) -> (String, Level) {
 }
 
 /// Adds the time, the subject and the text of an event to a row.
-pub(crate) fn show(ui: &mut Ui, snapshot: &Snapshot, clock: Clock, entry: &Entry) {
+pub(crate) fn show(ui: &mut Ui, cx: &ViewContext, entry: &Entry) {
     let palette = theme::palette(ui);
-    let EventText { subject, text, level } = EventText::of(snapshot, &entry.event);
+    let EventText { subject, text, level } = EventText::of(cx, &entry.event);
     // Simulated time is often stepped event by event, so it needs milliseconds.
-    let at = if clock.is_real_time() { clock.hms(entry.at) } else { clock.hms_milli(entry.at) };
+    let at =
+        if cx.clock.is_real_time() { cx.clock.hms(entry.at) } else { cx.clock.hms_milli(entry.at) };
     let at = RichText::new(at).monospace().color(palette.weak);
-    ui.label(at).on_hover_text(format!("{}, event {}", clock.hms_milli(entry.at), entry.number));
+    ui.label(at).on_hover_text(format!("{}, event {}", cx.clock.hms_milli(entry.at), entry.number));
     ui.add(Label::new(theme::bold(subject)));
     ui.label(RichText::new(text.replace('\n', " ")).color(colour(palette, level)));
 }

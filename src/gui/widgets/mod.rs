@@ -4,6 +4,7 @@ pub(super) mod button;
 pub(super) mod clients;
 pub(super) mod clock;
 pub(super) mod comparison;
+pub(super) mod context;
 pub(super) mod controls;
 pub(super) mod dialog;
 pub(super) mod event_text;

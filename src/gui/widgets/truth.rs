@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use egui::{Id, Ui};
 
+use crate::gui::widgets::context::ViewContext;
 use crate::program::SensorName;
 use crate::system::NodeName;
 use crate::world::Snapshot;
-use crate::world::truth::{self, Tile};
+use crate::world::truth::Tile;
 
 /// A tile is behind for a moment after each change of its sensor. It is marked after this time, in seconds.
 pub(crate) const USUAL_DELAY: f64 = 0.2;
@@ -38,8 +39,8 @@ impl Accuracy {
 pub(crate) struct Accuracies(BTreeMap<(NodeName, SensorName), Accuracy>);
 
 impl Accuracies {
-    pub(crate) fn of(snapshot: &Snapshot) -> Self {
-        let all = truth::tiles(snapshot).into_iter().filter_map(|tile| {
+    pub(crate) fn of(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Self {
+        let all = tiles.iter().filter_map(|tile| {
             let accuracy = if tile.is_wrong() {
                 Accuracy::Wrong(tile.truth.words().to_owned())
             } else {
@@ -57,8 +58,8 @@ impl Accuracies {
 }
 
 /// The tiles that have been wrong for longer than usual.
-pub(crate) fn wrong_tiles<'a>(ui: &Ui, snapshot: &'a Snapshot) -> Vec<Tile<'a>> {
-    let mut tiles = truth::tiles(snapshot);
+pub(crate) fn wrong_tiles<'a>(ui: &Ui, cx: &'a ViewContext) -> Vec<Tile<'a>> {
+    let mut tiles = cx.tiles().to_vec();
     tiles.retain(|tile| {
         lasts(ui, Id::unique((&tile.viewer.name, &tile.shown.name)), tile.is_wrong(), USUAL_DELAY)
     });

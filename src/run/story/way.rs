@@ -255,7 +255,7 @@ fn distances<'a>(
     snapshot: &'a Snapshot,
     board: Option<&'a HostName>,
 ) -> BTreeMap<&'a HostName, usize> {
-    let (crossings, mut found) = (snapshot.crossings(), BTreeMap::new());
+    let (crossings, mut found) = (snapshot.crossings().all, BTreeMap::new());
     let mut next: Vec<_> = board.into_iter().collect();
     for distance in 0.. {
         found.extend(next.iter().map(|own| (*own, distance)));

@@ -13,6 +13,7 @@ use lucide_icons::Icon;
 use self::rows::Notes;
 use crate::conf::scenario::PrivateStep;
 use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, theme};
@@ -55,7 +56,7 @@ impl Console {
     }
 
     /// Shows the tab in all of `ui`.
-    pub(crate) fn show(&mut self, ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
+    pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext, outbox: &Outbox) {
         let all = ui.available_rect_before_wrap();
         let field = all
             .with_min_y(all.bottom() - theme::sizes(ui).control - space::S)
@@ -63,14 +64,14 @@ impl Console {
         let buttons =
             field.with_min_y(field.top() - self.buttons_height - space::XS).with_max_y(field.top());
         controls::show_in(ui, "output", all.with_max_y(buttons.top() - space::XS), |ui| {
-            rows::show(ui, snapshot, &mut self.notes);
+            rows::show(ui, cx, &mut self.notes);
         });
         let height =
-            controls::show_in(ui, "buttons", buttons, |ui| self.show_buttons(ui, snapshot, outbox));
+            controls::show_in(ui, "buttons", buttons, |ui| self.show_buttons(ui, cx, outbox));
         if (std::mem::replace(&mut self.buttons_height, height) - height).abs() > 0.5 {
             ui.ctx().request_discard("the buttons of the console need another height");
         }
-        self.show_field(ui, field, snapshot, outbox);
+        self.show_field(ui, field, cx, outbox);
     }
 
     /// Shows the buttons of the running clients and of the kept lines, and returns their height.

@@ -3,6 +3,7 @@
 use egui::text::LayoutJob;
 use egui::{Align, Label, ScrollArea, TextFormat, TextStyle, Ui};
 
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::{controls, theme};
 use crate::text::{counted, shortened, visible};
 use crate::world::Snapshot;
@@ -30,7 +31,7 @@ enum Row<'a> {
     Typed(&'a str),
     /// The client is named if the row before is of another one.
     Printed(&'a str, &'a Printed),
-    Answer(String),
+    Answer(&'a str),
     Help(&'a str),
     Error(&'a str),
     Dropped(&'a str, u64),
@@ -51,18 +52,18 @@ fn now(snapshot: &Snapshot) -> Order {
     (snapshot.entries.last_number(), snapshot.lab.console.last().map_or(0, |run| run.number))
 }
 
-pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, notes: &mut Notes) {
+pub(super) fn show(ui: &mut Ui, cx: &ViewContext, notes: &mut Notes) {
     // A simulated run may have gone back, or begun again.
-    notes.all.retain(|(order, ..)| *order <= now(snapshot));
-    notes.cleared.take_if(|order| *order > now(snapshot));
+    notes.all.retain(|(order, ..)| *order <= now(cx));
+    notes.cleared.take_if(|order| *order > now(cx));
     let scrolls = std::mem::take(&mut notes.scrolls);
-    let rows = rows(snapshot, notes);
+    let rows = rows(cx, notes);
     let area =
         ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0).stick_to_bottom(true);
     area.animated(false).show(ui, |ui| {
         ui.spacing_mut().item_spacing.y = 2.0;
         if rows.is_empty() {
-            controls::remark(ui, introduction(snapshot));
+            controls::remark(ui, introduction(cx));
         }
         let mut last = "";
         for (client, row) in &rows {
@@ -88,10 +89,9 @@ fn introduction(snapshot: &Snapshot) -> String {
 }
 
 /// The last rows, each with the name of its client.
-fn rows<'a>(snapshot: &'a Snapshot, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)> {
+fn rows<'a>(cx: &'a ViewContext, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)> {
     let mut rows = Vec::new();
-    let follower = snapshot.follower();
-    for run in &snapshot.lab.console {
+    for (run, outcome) in cx.lab.console.iter().zip(cx.console_outcomes()) {
         let name = run.name.as_str();
         let order = (run.after, run.number);
         rows.push((order, name, Row::Typed(&run.line.text)));
@@ -106,7 +106,7 @@ fn rows<'a>(snapshot: &'a Snapshot, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)>
         );
         // With `-d`, the answer follows the packets.
         let end = run.output.back().map_or(order, |(entry, _)| (*entry, run.number));
-        rows.extend(run.outcome(&follower).into_iter().map(|text| (end, name, Row::Answer(text))));
+        rows.extend(outcome.iter().map(|text| (end, name, Row::Answer(text))));
     }
     rows.retain(|(order, ..)| notes.cleared.is_none_or(|cleared| *order > cleared));
     for (order, line, answer) in &notes.all {

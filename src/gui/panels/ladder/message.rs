@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::gui::widgets::context::ViewContext;
 use crate::mqtt::{Packet, PacketId};
 use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey};
-use crate::world::Snapshot;
 
 /// The sender and the receiver of a PUBLISH, and its packet id. A handshake can continue on a new
 /// connection, so the connection is not part of it.
@@ -28,18 +28,18 @@ pub(crate) struct MessagePackets {
 
 impl MessagePackets {
     /// Finds the message that an entry belongs to; none if the entry is no PUBLISH and no part of a handshake.
-    pub(crate) fn find(snapshot: &Snapshot, number: u64) -> Option<Self> {
-        let entry = snapshot.entries.get(number)?;
+    pub(crate) fn find(cx: &ViewContext, number: u64) -> Option<Self> {
+        let entry = cx.entries.get(number)?;
         let Event::Packet(selected) = &entry.event else { return None };
         let is_its_publish = |entry: &&Entry| matches!(&entry.event, Event::Packet(own) if own.publish().is_some() && handshake(own) == handshake(selected));
         let mut earlier =
-            snapshot.entries.iter().rev().map(|own| &**own).skip_while(|own| own.number > number);
+            cx.entries.iter().rev().map(|own| &**own).skip_while(|own| own.number > number);
         let publish =
             if handshake(selected).is_some() { earlier.find(is_its_publish)? } else { entry };
-        let key = snapshot.lab.journeys.key_of(publish)?;
+        let key = cx.lab.journeys.key_of(publish)?;
         let (open, numbers, cables) = Default::default();
         let mut message = Self { key, journey: None, open, numbers, cables, next: key.0 };
-        message.update(snapshot);
+        message.update(cx);
         Some(message)
     }
 
@@ -67,19 +67,19 @@ impl MessagePackets {
     }
 
     /// Reads the new entries.
-    pub(crate) fn update(&mut self, snapshot: &Snapshot) {
-        let end = snapshot.entries.last_number() + 1;
+    pub(crate) fn update(&mut self, cx: &ViewContext) {
+        let end = cx.entries.last_number() + 1;
         if self.next >= end {
             return;
         }
-        for entry in snapshot.entries.since(self.next) {
+        for entry in cx.entries.since(self.next) {
             if let Event::Packet(event) = &entry.event
-                && self.add(event, || snapshot.lab.journeys.key_of(entry))
+                && self.add(event, || cx.lab.journeys.key_of(entry))
             {
                 self.numbers.insert(entry.number);
             }
         }
-        self.journey = snapshot.follower().journey(self.key).or(self.journey.take());
+        self.journey = cx.follower().journey(self.key).or(self.journey.take());
         let arrivals =
             self.journey.iter().flat_map(|journey| &journey.hops).filter_map(|hop| hop.arrival());
         self.cables = arrivals.map(|(_, packet)| packet.connection.cable.clone()).collect();

@@ -33,7 +33,7 @@ use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::tokens::{Palette, space};
@@ -90,12 +90,12 @@ pub(crate) struct LadderView {
 
 impl LadderView {
     /// Shows the ladder in all of `ui`.
-    pub(crate) fn show(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock) {
+    pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext) {
         let palette = theme::palette(ui);
         self.row_height = theme::sizes(ui).target + space::XS;
         self.show_controls(ui);
-        self.update(snapshot);
-        if let Some(entry) = self.selected().and_then(|number| snapshot.entries.get(number)) {
+        self.update(cx);
+        if let Some(entry) = self.selected().and_then(|number| cx.entries.get(number)) {
             let (panel, margin) = if ui.available_width() >= WIDE {
                 let panel = Panel::right("ladder details beside").exact_size(DETAILS_WIDTH);
                 (panel, Margin { left: 8, ..Margin::ZERO })
@@ -108,7 +108,7 @@ impl LadderView {
                 .frame(egui::Frame::new().inner_margin(margin))
                 .show_separator_line(false)
                 .resizable(false)
-                .show(ui, |ui| show_details(ui, snapshot, clock, entry, self.message.as_ref()))
+                .show(ui, |ui| show_details(ui, cx, entry, self.message.as_ref()))
                 .inner;
             match selected {
                 None => (self.selected, self.message) = (None, None),
@@ -117,13 +117,13 @@ impl LadderView {
             }
         }
         if self.rows.len() == 0 {
-            let is_empty = snapshot.entries.last_number() == 0;
+            let is_empty = cx.entries.last_number() == 0;
             controls::remark(
                 ui,
                 if is_empty { "No packets yet." } else { "No row matches the filter." },
             );
         } else {
-            self.show_rows(ui, snapshot, clock, palette);
+            self.show_rows(ui, cx, palette);
         }
     }
 
@@ -180,8 +180,8 @@ impl LadderView {
     }
 
     /// Reads the new entries, and finds the place of the visible rows again.
-    fn update(&mut self, snapshot: &Snapshot) {
-        let log = &snapshot.entries;
+    fn update(&mut self, cx: &ViewContext) {
+        let log = &cx.entries;
         let (top, below_top) = (self.rows.number(self.top), self.offset - self.height_of(self.top));
         let went_back = self.rows.update(log, &self.filter);
         if let Some(selected) = self.selected {
@@ -192,9 +192,9 @@ impl LadderView {
                 self.rows.update(log, &self.filter);
             }
             if std::mem::take(&mut self.is_new_selection) || went_back {
-                self.message = MessagePackets::find(snapshot, selected);
+                self.message = MessagePackets::find(cx, selected);
             } else if let Some(message) = &mut self.message {
-                message.update(snapshot);
+                message.update(cx);
             }
         }
         let end = (self.height_of(self.rows.len()) - self.height).max(0.0);
@@ -212,7 +212,7 @@ impl LadderView {
         }
     }
 
-    fn show_rows(&mut self, ui: &mut Ui, snapshot: &Snapshot, clock: Clock, palette: &Palette) {
+    fn show_rows(&mut self, ui: &mut Ui, cx: &ViewContext, palette: &Palette) {
         let (_, header) = ui.allocate_space(vec2(ui.available_width(), HEADER_HEIGHT));
         ui.spacing_mut().item_spacing.y = 0.0;
         // When the list grows, egui would pull the new offset back to the earlier end.
@@ -226,13 +226,13 @@ impl LadderView {
                 self.top = rows.start;
                 let numbers = rows.filter_map(|row| self.rows.number(row));
                 let entries: Vec<&Arc<Entry>> =
-                    numbers.filter_map(|number| snapshot.entries.get(number)).collect();
-                self.update_columns(snapshot, &entries);
-                self.draw_rows(ui, snapshot, clock, palette, &entries)
+                    numbers.filter_map(|number| cx.entries.get(number)).collect();
+                self.update_columns(cx, &entries);
+                self.draw_rows(ui, cx, palette, &entries)
             });
         let view = output.inner_rect;
         let left = view.left() - output.state.unclamped_offset().x;
-        Diagram::new(&self.columns, view.width()).show_header(ui, snapshot, header, left);
+        Diagram::new(&self.columns, view.width()).show_header(ui, cx, header, left);
         self.follow_or_hold(output.state.unclamped_offset().y, view.height());
         if (self.height - view.height()).abs() > 0.5 {
             // The newest row or the selected one may be out of view now.
@@ -279,8 +279,7 @@ impl LadderView {
     fn draw_rows(
         &self,
         ui: &mut Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
+        cx: &ViewContext,
         palette: &Palette,
         entries: &[&Arc<Entry>],
     ) -> Option<u64> {
@@ -294,10 +293,10 @@ impl LadderView {
             commits
                 .extend(self.rows.commits_after(row).map(|number| (number, rect.bottom() - 1.0)));
             let response = ui.interact(rect, row_id(entry.number), Sense::click());
-            let time = clock.hms_milli(entry.at);
+            let time = cx.clock.hms_milli(entry.at);
             let is_selected = self.selected == Some(entry.number);
             response.widget_info(|| {
-                let text = format!("{time} {}", text(&snapshot.system, &entry.event));
+                let text = format!("{time} {}", text(&cx.system, &entry.event));
                 WidgetInfo::selected(Role::Button, true, is_selected, text)
             });
             let is_related =
@@ -323,10 +322,10 @@ impl LadderView {
             }
             diagram.draw_row(
                 ui,
-                &snapshot.system,
+                &cx.system,
                 (rect, left, fill),
                 (&time, entry),
-                snapshot.lab.journeys.is_will(entry),
+                cx.lab.journeys.is_will(entry),
             );
             if response.clicked() {
                 response.request_focus();
@@ -338,7 +337,7 @@ impl LadderView {
         }
         // They lie over the text of the next row.
         for (number, y) in commits {
-            let Some(commit) = snapshot.entries.get(number) else { continue };
+            let Some(commit) = cx.entries.get(number) else { continue };
             let mark = diagram.draw_commit(ui.painter(), (left, y), commit, palette.text);
             if let Some(mark) = mark {
                 ui.interact(mark.expand(3.0), row_id(number), Sense::hover())
@@ -369,12 +368,11 @@ impl LadderView {
 /// Shows the whole packet or event. Returns the entry that is selected then; none if the user closes it.
 fn show_details(
     ui: &mut Ui,
-    snapshot: &Snapshot,
-    clock: Clock,
+    cx: &ViewContext,
     entry: &Entry,
     message: Option<&MessagePackets>,
 ) -> Option<u64> {
-    let (log, system) = (&snapshot.entries, &*snapshot.system);
+    let (log, system) = (&cx.entries, &*cx.system);
     let mut selected = Some(entry.number);
     ui.horizontal_wrapped(|ui| {
         ui.spacing_mut().item_spacing.x = 4.0;
@@ -395,7 +393,7 @@ fn show_details(
     area.min_scrolled_height(0.0).show(ui, |ui| {
         ui.spacing_mut().item_spacing.y = 2.0;
         ui.add(Label::new(theme::bold(text(system, &entry.event))).wrap());
-        let mut more = format!("{}, entry {}", clock.hms_milli(entry.at), entry.number);
+        let mut more = format!("{}, entry {}", cx.clock.hms_milli(entry.at), entry.number);
         let journey = message.and_then(|message| message.journey.as_ref());
         if journey.is_some_and(Journey::is_will) {
             ui.add(Label::new(WILL).wrap());

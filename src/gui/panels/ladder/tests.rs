@@ -101,9 +101,8 @@ fn publish(topic: &str, id: u16, payload: &str) -> Packet {
 type State = (LadderView, Snapshot);
 
 fn harness(snapshot: Snapshot, size: Vec2) -> Harness<'static, State> {
-    let clock = fixtures::clock(&snapshot);
     let show = move |ui: &mut Ui, (ladder, snapshot): &mut State| {
-        ladder.show(ui, snapshot, clock);
+        ladder.show(ui, &fixtures::context(snapshot));
     };
     let mut harness =
         fixtures::harness(size).build_ui_state(show, (LadderView::default(), snapshot));

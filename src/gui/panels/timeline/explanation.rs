@@ -5,7 +5,7 @@ use lucide_icons::Icon;
 
 use crate::cable::{CableCommand, FaultKind};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;
@@ -74,16 +74,16 @@ impl Explanation {
     pub(super) fn show(
         &mut self,
         ui: &mut Ui,
-        (snapshot, clock): (&Snapshot, Clock),
+        cx: &ViewContext,
         outbox: &Outbox,
     ) -> Option<Choice> {
-        let (numbers, at) = (self.numbers(snapshot), self.change.at);
-        let is_kept = snapshot.entries.get(self.change.number).is_some();
+        let (numbers, at) = (self.numbers(cx), self.change.at);
+        let is_kept = cx.entries.get(self.change.number).is_some();
         let begin = at.saturating_sub(std::time::Duration::from_millis(5));
         if self.read.replace(numbers.end) != Some(numbers.end) && is_kept {
-            self.scenes = tell_part(snapshot, numbers.clone(), begin, &Focus::default());
+            self.scenes = tell_part(cx, numbers.clone(), begin, &Focus::default());
         }
-        let mut packets = snapshot.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end).filter(|entry| {
+        let mut packets = cx.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end).filter(|entry| {
             entry.at >= begin && matches!(&entry.event, Event::Packet(own) if own.packet().is_some_and(|own| !own.kind().is_ping()))
         });
         let (packet, mut choice) =
@@ -102,8 +102,7 @@ impl Explanation {
             for (button, own) in buttons {
                 choice = button.clicked(ui).then_some(own).or(choice.take());
             }
-            if snapshot.run_status.is_some()
-                && Button::quiet("Go there").icon(Icon::History).clicked(ui)
+            if cx.run_status.is_some() && Button::quiet("Go there").icon(Icon::History).clicked(ui)
             {
                 outbox.send(Command::RunControl(RunControl::Pause));
                 outbox.send(Command::RunControl(RunControl::Jump(at)));
@@ -116,11 +115,9 @@ impl Explanation {
         area.show(ui, |ui| {
             ui.spacing_mut().item_spacing.y = space::XS;
             ui.add(
-                Label::new(theme::bold(format!("{} {}", clock.hms(at), self.title(snapshot))))
-                    .wrap(),
+                Label::new(theme::bold(format!("{} {}", cx.clock.hms(at), self.title(cx)))).wrap(),
             );
-            if let Some(meaning) = self.change.command().and_then(|event| meaning(snapshot, event))
-            {
+            if let Some(meaning) = self.change.command().and_then(|event| meaning(cx, event)) {
                 ui.add(Label::new(meaning).wrap());
             }
             for scene in self.scenes.iter().take(MAX_SCENES) {

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::cable::{CableCommand, FaultKind};
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::{names, text};
 use crate::program::{SensorName, SensorState};
 use crate::run::story::Subject;
 use crate::system::{Action, HostName, NodeName};
 use crate::text::counted;
 use crate::trace::Event;
+use crate::world::Snapshot;
 use crate::world::history::{Change, MAX_CHANGES, What};
 use crate::world::snapshot::{HostView, NodeView, ProgramView};
-use crate::world::{Snapshot, truth};
 
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
@@ -54,11 +55,11 @@ pub(super) enum SpanKind {
 }
 
 /// All lanes, from the top down: the sensor in `focus`, the bridges and brokers, the other sensors, and the programs.
-pub(super) fn sources<'a>(snapshot: &'a Snapshot, focus: Option<&Subject>) -> Vec<Source<'a>> {
-    let (tiles, mut sensors) = (truth::tiles(snapshot), Vec::new());
+pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<'a>> {
+    let (tiles, mut sensors) = (cx.tiles(), Vec::new());
     let owned: BTreeSet<_> =
         tiles.iter().map(|tile| (&tile.viewer.name, &tile.shown.name)).collect();
-    for (_, program) in snapshot.programs() {
+    for (_, program) in cx.programs() {
         for SensorState { name, .. } in &program.state.own_sensors {
             let shown = tiles.iter().filter(|tile| tile.is_of(program, name));
             let shown = shown.map(|tile| Source::Shown(tile.viewer, name, Some(program)));
@@ -75,11 +76,9 @@ pub(super) fn sources<'a>(snapshot: &'a Snapshot, focus: Option<&Subject>) -> Ve
             .filter(|own| !owned.contains(&(&program.name, &own.name)));
         sensors.extend(others.map(|own| vec![Source::Shown(program, &own.name, None)]));
     }
-    let numbers =
-        snapshot.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
-    let bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
-    let nodes =
-        snapshot.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
+    let numbers = cx.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
+    let bridges = cx.brokers().flat_map(|(_, broker)| &broker.bridges);
+    let nodes = cx.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
     // The clients of the console come and go.
     let nodes = nodes.filter(|(_, node)| !node.is_of_console());
     let (programs, brokers): (Vec<_>, Vec<_>) =

@@ -17,6 +17,7 @@ use self::explanation::{Choice, Explanation};
 use self::lanes::Source;
 use crate::gui::widgets::button;
 use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::{NARROW, space};
 use crate::gui::widgets::{controls, text, theme};
@@ -64,15 +65,15 @@ impl Timeline {
     pub(crate) fn show(
         &mut self,
         ui: &mut Ui,
-        (snapshot, clock): (&Snapshot, Clock),
+        cx: &ViewContext,
         focus: Option<&Subject>,
         outbox: &Outbox,
     ) -> Option<u64> {
         self.focus = focus.cloned().or(self.focus.take());
-        let start = snapshot.lab.history.start.unwrap_or_default();
-        self.explanation.take_if(|own| own.change.number < start.0 || own.change.at > snapshot.now);
+        let start = cx.lab.history.start.unwrap_or_default();
+        self.explanation.take_if(|own| own.change.number < start.0 || own.change.at > cx.now);
         let (sources, mut all) =
-            (lanes::sources(snapshot, self.focus.as_ref()), ui.available_rect_before_wrap());
+            (lanes::sources(cx, self.focus.as_ref()), ui.available_rect_before_wrap());
         let mut packet = None;
         if let Some(explanation) = &mut self.explanation {
             let place = all.with_min_x(if all.width() < 2.0 * EXPLANATION {
@@ -81,21 +82,19 @@ impl Timeline {
                 all.right() - EXPLANATION
             });
             all.max.x = place.left() - space::L;
-            match controls::show_in(ui, "mark", place, |ui| {
-                explanation.show(ui, (snapshot, clock), outbox)
-            }) {
+            match controls::show_in(ui, "mark", place, |ui| explanation.show(ui, cx, outbox)) {
                 None => {}
                 Some(Choice::Close) => self.explanation = None,
                 Some(Choice::Packet(number)) => packet = Some(number),
                 Some(Choice::Step(step)) => {
                     self.explanation =
-                        self.neighbour(snapshot, &sources, step).or(self.explanation.take());
+                        self.neighbour(cx, &sources, step).or(self.explanation.take());
                 }
             }
         }
         if all.is_positive() {
             controls::show_in(ui, "lanes", all, |ui| {
-                self.show_lanes(ui, (snapshot, clock), &sources, outbox);
+                self.show_lanes(ui, cx, &sources, outbox);
             });
         }
         packet
@@ -138,14 +137,14 @@ impl Timeline {
     fn show_lanes(
         &mut self,
         ui: &mut Ui,
-        (snapshot, clock): (&Snapshot, Clock),
+        cx: &ViewContext,
         sources: &[Source<'_>],
         outbox: &Outbox,
     ) {
-        let (all, sizes, now) = (ui.available_rect_before_wrap(), theme::sizes(ui), clock.now());
+        let (all, sizes, now) = (ui.available_rect_before_wrap(), theme::sizes(ui), cx.clock.now());
         // On a phone, the title of a lane is above it.
         let titles = if all.width() < NARROW { 0.0 } else { TITLES };
-        let has_charts = snapshot.programs().any(|(_, own)| {
+        let has_charts = cx.programs().any(|(_, own)| {
             !own.state.shown.points.is_empty() || own.state.sensors().any(|own| own.text.is_some())
         });
         let range = Rangef::new(
@@ -156,13 +155,13 @@ impl Timeline {
         let lengths = LENGTHS.iter().enumerate().map(|(index, (_, words))| (index, *words));
         let choices =
             ui.horizontal(|ui| button::choices(ui, &mut self.length, lengths)).response.rect;
-        let frame = Frame { snapshot, outbox, axis: self.axis(snapshot, now, range), now };
+        let frame = Frame { snapshot: cx, outbox, axis: self.axis(cx, now, range), now };
         let place = if titles > 0.0 {
             choices
         } else {
             ui.allocate_space(vec2(all.width(), sizes.target)).1
         };
-        show_axis(ui, frame, clock, Rect::from_x_y_ranges(range, place.y_range()));
+        show_axis(ui, frame, cx.clock, Rect::from_x_y_ranges(range, place.y_range()));
         let area = ScrollArea::vertical()
             .id_salt(("lanes", &self.focus))
             .auto_shrink(false)

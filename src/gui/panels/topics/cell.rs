@@ -11,7 +11,7 @@ use super::tree::{Place, Tree};
 use crate::broker::status::WaitingMessage;
 use crate::broker::topics::TopicState;
 use crate::gui::panels::ladder;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::{names, theme};
 use crate::system::BridgeName;
 use crate::text::shortened;
@@ -34,8 +34,7 @@ impl Cell {
     /// `title` is the name of its board, if no column has that.
     pub(crate) fn new(
         ui: &Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
+        cx: &ViewContext,
         tree: &Tree,
         (broker, place): (&BrokerView, &Place),
         (title, width): (Option<&str>, f32),
@@ -56,12 +55,12 @@ impl Cell {
             );
         };
         let mut numbers = Vec::new();
-        if let Some(title) = title.filter(|_| other.is_some() || state(snapshot, place).is_some()) {
+        if let Some(title) = title.filter(|_| other.is_some() || state(cx, place).is_some()) {
             add(&format!("{title}: "), sizes.text, palette.weak);
         }
-        if let Some(own) = state(snapshot, place) {
+        if let Some(own) = state(cx, place) {
             let others = other
-                .and_then(|other| state(snapshot, other))
+                .and_then(|other| state(cx, other))
                 .map(|other| value_text(&other.last.payload));
             for part in value_text(&own.last.payload).split_inclusive(", ") {
                 let differs = others
@@ -69,11 +68,7 @@ impl Cell {
                     .is_some_and(|others| !others.split_inclusive(", ").any(|other| other == part));
                 add(part, sizes.text, if differs { palette.bad } else { palette.text });
             }
-            add(
-                &format!("\n{}", origin_text(snapshot, clock, place, own)),
-                sizes.small,
-                palette.weak,
-            );
+            add(&format!("\n{}", origin_text(cx, place, own)), sizes.small, palette.weak);
             numbers.extend(own.history.iter().filter_map(|payload| number(payload)));
         } else if other.is_some() {
             add("missing here", sizes.text, palette.bad);
@@ -85,7 +80,7 @@ impl Cell {
                 add(
                     &format!(
                         "\n{count}{more} queued in the session of {}",
-                        names::client(&snapshot.system, client)
+                        names::client(&cx.system, client)
                     ),
                     sizes.small,
                     palette.warn,
@@ -131,12 +126,7 @@ pub(crate) fn queues(
 }
 
 /// "retained, QoS 2, 12:00:04 over bridge_to_broker1".
-fn origin_text(
-    snapshot: &Snapshot,
-    clock: Clock,
-    (board, topic): &Place,
-    state: &TopicState,
-) -> String {
+fn origin_text(cx: &ViewContext, (board, topic): &Place, state: &TopicState) -> String {
     let last = &state.last;
     let (retained, older) = match &state.retained {
         Some(retained) if retained == last => ("retained", String::new()),
@@ -145,16 +135,16 @@ fn origin_text(
         }
         None => ("not retained", String::new()),
     };
-    let at = last.at.map_or_else(|| "read from disk".to_owned(), |at| clock.hms(at));
+    let at = last.at.map_or_else(|| "read from disk".to_owned(), |at| cx.clock.hms(at));
     let client = last.client.iter().map(|client| {
-        let name = names::client(&snapshot.system, client.as_str());
+        let name = names::client(&cx.system, client.as_str());
         format!(
             ", {} {name}",
-            if snapshot.bridge(&BridgeName::new(&name)).is_some() { "over" } else { "from" }
+            if cx.bridge(&BridgeName::new(&name)).is_some() { "over" } else { "from" }
         )
     });
-    let is_will = last.at.is_some()
-        && snapshot.lab.journeys.ends_with_will(&Endpoint::Board(board.clone()), topic);
+    let is_will =
+        last.at.is_some() && cx.lab.journeys.ends_with_will(&Endpoint::Board(board.clone()), topic);
     let will = if is_will { "will message, " } else { "" };
     format!("{will}{retained}, {}, {at}{}{older}", last.qos, client.collect::<String>())
 }

@@ -26,7 +26,7 @@ use super::ladder;
 use crate::broker::topics::{MAX_TOPICS, TopicTable};
 use crate::gui::map;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clock::Clock;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::NARROW;
 use crate::gui::widgets::{controls, names, symbol, text, theme};
@@ -115,21 +115,20 @@ impl Topics {
     pub(crate) fn show(
         &mut self,
         ui: &mut Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
+        cx: &ViewContext,
         outbox: &Outbox,
     ) -> Option<Vec<PacketEvent>> {
-        self.update(ui, snapshot);
-        self.show_controls(ui, snapshot);
-        self.show_selected(ui, snapshot, outbox);
+        self.update(ui, cx);
+        self.show_controls(ui, cx);
+        self.show_selected(ui, cx, outbox);
         let rows = self.rows.take().filter(|(choice, _)| *choice == self.choice);
         let rows = rows.unwrap_or_else(|| (self.choice.clone(), self.tree.rows(&self.choice)));
-        let place = self.show_table(ui, snapshot, clock, &rows.1);
+        let place = self.show_table(ui, cx, &rows.1);
         self.rows = Some(rows);
         let place = place?;
-        let last = &cell::state(snapshot, &place)?.last;
-        let hops = last.at.map(|_| way(snapshot, &place)).unwrap_or_default();
-        let name = |end| names::endpoint(&snapshot.system, end);
+        let last = &cell::state(cx, &place)?.last;
+        let hops = last.at.map(|_| way(cx, &place)).unwrap_or_default();
+        let name = |end| names::endpoint(&cx.system, end);
         let way = match hops.first() {
             None if last.at.is_none() => "was read from the disk".to_owned(),
             None => "has no packets in the trace".to_owned(),
@@ -139,15 +138,15 @@ impl Topics {
                 })
             }
         };
-        let at = last.at.map(|at| format!(" of {}", clock.hms(at))).unwrap_or_default();
+        let at = last.at.map(|at| format!(" of {}", cx.clock.hms(at))).unwrap_or_default();
         let text = format!("The message{at} on {} {way}.", place.1);
         self.selected = Some((place, text));
         Some(hops)
     }
 
-    fn update(&mut self, ui: &Ui, snapshot: &Snapshot) {
-        let (tables, old) = (&snapshot.lab.topics, &self.source.0);
-        let bridges: Vec<_> = snapshot.crossings().iter().map(|crossing| crossing.works).collect();
+    fn update(&mut self, ui: &Ui, cx: &ViewContext) {
+        let (tables, old) = (&cx.lab.topics, &self.source.0);
+        let bridges: Vec<_> = cx.crossings().all.iter().map(|crossing| crossing.works).collect();
         let is_same = |(host, table): (_, &TopicTable)| {
             old.get(host).is_some_and(|old| table.is_copy_of(old))
         };
@@ -158,7 +157,7 @@ impl Topics {
         if now < self.next_tree {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(self.next_tree - now));
         }
-        (self.tree, self.rows, self.source) = (Tree::of(snapshot), None, (tables.clone(), bridges));
+        (self.tree, self.rows, self.source) = (Tree::of(cx), None, (tables.clone(), bridges));
         self.counts = self.tree.counts();
         let size =
             u32::try_from(tables.values().map(TopicTable::size).sum::<usize>()).unwrap_or(u32::MAX);
@@ -212,14 +211,8 @@ impl Topics {
     }
 
     /// Returns the place that was clicked.
-    fn show_table(
-        &mut self,
-        ui: &mut Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
-        rows: &[Row],
-    ) -> Option<Place> {
-        let columns = Columns::new(snapshot, ui.available_width());
+    fn show_table(&mut self, ui: &mut Ui, cx: &ViewContext, rows: &[Row]) -> Option<Place> {
+        let columns = Columns::new(cx, ui.available_width());
         ui.spacing_mut().item_spacing.y = 0.0;
         let height = if columns.is_stacked { 0.0 } else { LINE };
         let (_, header) = ui.allocate_space(vec2(ui.available_width(), height));
@@ -248,8 +241,7 @@ impl Topics {
                         let above =
                             if columns.name_width > 0.0 { 0.0 } else { self.heights[index] };
                         let at = pos2(corner.x, top + above);
-                        let (height, place) =
-                            self.show_cells(ui, snapshot, clock, &columns, topic, at);
+                        let (height, place) = self.show_cells(ui, cx, &columns, topic, at);
                         self.heights[index] = self.heights[index].max(above + height);
                         clicked = clicked.take().or(place);
                     }
@@ -261,7 +253,7 @@ impl Topics {
                 ui.weak(if self.counts.0 == 0 { "No messages yet." } else { "No topic matches." });
             }
             ui.set_max_width(header.width());
-            show_queues(ui, snapshot, &columns);
+            show_queues(ui, cx, &columns);
             corner.x
         });
         if !columns.is_stacked {
@@ -317,8 +309,7 @@ impl Topics {
     fn show_cells(
         &self,
         ui: &Ui,
-        snapshot: &Snapshot,
-        clock: Clock,
+        cx: &ViewContext,
         columns: &Columns<'_>,
         topic: &Topic,
         at: egui::Pos2,
@@ -326,18 +317,7 @@ impl Topics {
         let cells = columns.visible(at.x, ui.clip_rect()).map(|(host, broker, x)| {
             let place = (host.name.clone(), topic.clone());
             let title = columns.is_stacked.then_some(host.title.as_str());
-            (
-                Cell::new(
-                    ui,
-                    snapshot,
-                    clock,
-                    &self.tree,
-                    (broker, &place),
-                    (title, columns.cell_width),
-                ),
-                place,
-                x,
-            )
+            (Cell::new(ui, cx, &self.tree, (broker, &place), (title, columns.cell_width)), place, x)
         });
         let cells: Vec<_> = cells.filter(|(cell, ..)| !cell.text.text().is_empty()).collect();
         let least = theme::sizes(ui).target;
@@ -358,7 +338,7 @@ impl Topics {
                     true,
                     format!(
                         "{topic} at {}: {}",
-                        names::board(&snapshot.system, place.0.as_str()),
+                        names::board(&cx.system, place.0.as_str()),
                         cell.text.text()
                     ),
                 )
@@ -372,7 +352,7 @@ impl Topics {
                     StrokeKind::Inside,
                 );
             }
-            let Some(state) = cell::state(snapshot, &place) else { continue };
+            let Some(state) = cell::state(cx, &place) else { continue };
             let hint = format!("{}\nClick to see its way.", ladder::payload(&state.last.payload));
             if response.on_hover_text(hint).clicked() {
                 clicked = Some(place);
@@ -436,13 +416,10 @@ fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox
 }
 
 /// The packets by which the last message on a topic has come to its broker.
-fn way(snapshot: &Snapshot, (board, topic): &Place) -> Vec<PacketEvent> {
+fn way(cx: &ViewContext, (board, topic): &Place) -> Vec<PacketEvent> {
     let broker = Endpoint::Board(board.clone());
-    let journey = snapshot
-        .lab
-        .journeys
-        .last_on(&broker, topic)
-        .and_then(|key| snapshot.follower().journey(key));
+    let journey =
+        cx.lab.journeys.last_on(&broker, topic).and_then(|key| cx.follower().journey(key));
     let packets = journey.as_ref().and_then(|journey| {
         let visit =
             journey.visits.iter().rfind(|visit| visit.broker == broker && visit.topic == *topic)?;

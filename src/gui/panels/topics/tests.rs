@@ -2,13 +2,13 @@
 
 use super::*;
 use crate::gui::app::test_app::TestApp;
-use crate::gui::fixtures::SimLab;
+use crate::gui::fixtures::{SimLab, context};
 use crate::system::{Action, NodeName};
 
 const BRIDGE: &str = "bridge_to_broker1";
 
 fn differing(lab: &mut SimLab) -> Vec<String> {
-    Tree::of(&lab.snapshot())
+    Tree::of(&context(&lab.snapshot()))
         .differences
         .keys()
         .map(|(host, topic)| format!("{host} {topic}"))
@@ -85,7 +85,7 @@ fn ten_thousand_topics_are_in_branches_and_can_be_filtered() {
         let message = Message::new(topic.clone(), n.to_string(), QoS::AtMostOnce, false);
         table.publish(&topic, crate::broker::topics::TopicMessage::new(&message, None, None));
     }
-    let tree = Tree::of(&snapshot);
+    let tree = Tree::of(&context(&snapshot));
     let rows = |choice: Choice| tree.rows(&choice).len();
     assert_eq!(rows(Choice::default()), 1 + 3, "plant/ is closed, sensors/ is open");
     assert_eq!(rows(Choice { filter: "plant/+/part7".to_owned(), ..Choice::default() }), 1 + 100);

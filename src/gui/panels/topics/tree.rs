@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::topics::{TopicMessage, TopicState, TopicTable};
+use crate::gui::widgets::context::ViewContext;
 use crate::mqtt::Topic;
 use crate::program::fence::is_internal;
 use crate::system::HostName;
-use crate::world::Snapshot;
 use crate::world::crossing::Crossing;
 
 /// A branch with more topics is closed at first.
@@ -53,15 +53,15 @@ pub(crate) struct Choice {
 }
 
 impl Tree {
-    pub(crate) fn of(snapshot: &Snapshot) -> Self {
-        let tables = &snapshot.lab.topics;
+    pub(crate) fn of(cx: &ViewContext) -> Self {
+        let tables = &cx.lab.topics;
         let all =
             tables.values().flat_map(TopicTable::iter).filter(|(topic, _)| !is_internal(topic));
         let mut tree = Self {
             topics: all.map(|(topic, _)| (topic.clone(), false)).collect(),
             ..Self::default()
         };
-        for crossing in snapshot.crossings().iter().filter(|crossing| crossing.has_rules()) {
+        for crossing in cx.crossings().all.iter().filter(|crossing| crossing.has_rules()) {
             let (Some(from), Some(to)) = (tables.get(crossing.from), tables.get(crossing.to))
             else {
                 continue;
