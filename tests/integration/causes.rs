@@ -42,7 +42,7 @@ fn the_cause_comes_first() {
         (
             "mosquitto",
             "topic count both 1\ntry_private false",
-            "cause   100 times: count came back to near as an echo",
+            "cause   100 times: count came back to `near` as an echo",
             true,
         ),
         (

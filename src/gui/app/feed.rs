@@ -14,6 +14,14 @@ use crate::gui::widgets::context::ViewContext;
 use crate::system::NodeName;
 use crate::world::Snapshot;
 
+/// With more entries of the trace in a second, nobody can follow single packets.
+const FLOOD_RATE: u128 = 1_000;
+/// The time between two frames of the Lab during such a flood. A key has to wait while a frame is painted, and without a
+/// graphics card the frames would follow each other without a gap.
+const FLOOD_DELAY: Duration = Duration::from_millis(100);
+/// For so long after a command, its effects are shown without that delay.
+const EFFECT_TIME: Duration = Duration::from_millis(300);
+
 /// Receives the world's snapshots. The windows and the world's thread share it.
 #[derive(Debug)]
 pub(crate) struct Feed {
@@ -31,6 +39,26 @@ struct State {
     windows: BTreeSet<NodeName>,
     /// When the user last clicked in one of these windows.
     clicked: Option<Instant>,
+    /// The time of the last snapshot that showed a new command.
+    last_command: Option<Duration>,
+}
+
+impl State {
+    /// The context of the snapshot that follows the newest one.
+    fn context(&mut self, new: Arc<Snapshot>) -> ViewContext {
+        let mut cx = ViewContext::new(new);
+        let Some(old) = self.newest.as_ref().filter(|_| cx.clock.is_real_time()) else { return cx };
+        if cx.commands_done != old.commands_done {
+            self.last_command = Some(cx.now);
+        }
+        let entries =
+            u128::from(cx.entries.last_number().saturating_sub(old.entries.last_number()));
+        let is_flood = entries * 1_000 > FLOOD_RATE * cx.now.saturating_sub(old.now).as_millis();
+        if is_flood && self.last_command.is_none_or(|at| cx.now >= at + EFFECT_TIME) {
+            cx.frame_delay = FLOOD_DELAY;
+        }
+        cx
+    }
 }
 
 impl Feed {
@@ -52,7 +80,7 @@ impl Feed {
                 Err(error) => break state.has_ended = error == TryRecvError::Disconnected,
             }
         }
-        let Some(new) = last.map(ViewContext::new).map(Arc::new) else { return };
+        let Some(new) = last.map(|new| Arc::new(state.context(new))) else { return };
         let old = state.newest.replace(Arc::clone(&new));
         for name in &state.windows {
             let window = |cx| ProgramWindow::find(cx, name);
@@ -95,7 +123,10 @@ impl Feed {
         /// One thread paints all windows, and a frame of the Lab takes longest. So the programs' windows get this time to show
         /// the result of a click first.
         const HEAD_START: Duration = Duration::from_millis(120);
-        self.state().clicked.map_or(Duration::ZERO, |at| HEAD_START.saturating_sub(at.elapsed()))
+        let state = self.state();
+        let head_start =
+            state.clicked.map_or(Duration::ZERO, |at| HEAD_START.saturating_sub(at.elapsed()));
+        state.newest.as_ref().map_or(head_start, |cx| head_start.max(cx.frame_delay))
     }
 
     /// Waits until there is a newer snapshot than `shown`. Returns false after `timeout`.
@@ -117,7 +148,8 @@ impl Feed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::gui::fixtures::{dual_board, program_mut};
+    use crate::gui::fixtures::{SimLab, dual_board, program_mut};
+    use crate::system::Command;
 
     const LONG: Duration = Duration::from_mins(1);
 
@@ -150,6 +182,28 @@ mod tests {
         repainted.lock().expect("no panic").clear();
         feed.receive(&ctx);
         assert_eq!(*repainted.lock().expect("no panic"), [viewport(&names[0])]);
+    }
+
+    #[test]
+    fn the_lab_has_fewer_frames_during_a_flood_but_not_after_a_command() {
+        let (world, snapshots) = crossbeam_channel::unbounded();
+        let (feed, mut lab) = (Feed::new(snapshots), SimLab::builtin("counting"));
+        let mut delay = |numbers, (ms, commands_done)| {
+            if numbers > 0 {
+                lab.execute(Command::Publish { program: NodeName::new("counter"), count: numbers });
+            }
+            let now = Duration::from_millis(ms);
+            world
+                .send(Arc::new(Snapshot { now, commands_done, ..lab.snapshot() }))
+                .expect("the feed listens");
+            feed.receive(&Context::default());
+            feed.delay_of_lab()
+        };
+        assert_eq!(delay(0, (0, 0)), Duration::ZERO);
+        assert_eq!(delay(50, (30, 0)), FLOOD_DELAY);
+        assert_eq!(delay(50, (60, 1)), Duration::ZERO, "the effect of a command");
+        assert_eq!(delay(200, (400, 1)), FLOOD_DELAY);
+        assert_eq!(delay(1, (60_000, 1)), Duration::ZERO, "the flood is over");
     }
 
     #[test]

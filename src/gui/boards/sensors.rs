@@ -74,7 +74,7 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
                 for row in sensors.chunks(in_a_row) {
                     show_row(
                         ui,
-                        (window, &accuracies),
+                        (window, accuracies),
                         row,
                         (sensors.len().min(in_a_row), height),
                         outbox,

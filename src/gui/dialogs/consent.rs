@@ -44,7 +44,8 @@ pub(crate) fn show(ui: &Ui, snapshot: &Snapshot, outbox: &Outbox) {
     });
     match shown.inner {
         (true, _) => {
-            outbox.send(LiveRequest::Allow(waiting.iter().map(|(_, own)| (*own).clone()).collect()))
+            outbox
+                .send(LiveRequest::Allow(waiting.iter().map(|(_, own)| (*own).clone()).collect()));
         }
         (false, declines) if declines || shown.is_closed => outbox.send(LiveRequest::Decline),
         (false, _) => {}

@@ -249,7 +249,7 @@ impl Traffic {
         if let Some((packet, _)) = &self.stopped {
             return Some(stopped_callout(canvas.cx, packet));
         } else if !self.dots.is_empty() {
-            canvas.ui.ctx().request_repaint_after(FRAME);
+            canvas.ui.ctx().request_repaint_after(FRAME.max(canvas.cx.frame_delay));
         }
         let (label, packet) = newest?;
         let tone = if packet.outcome.arrived() { Tone::Normal } else { Tone::Lost };

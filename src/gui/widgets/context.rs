@@ -23,6 +23,8 @@ use crate::world::truth::{self, Tile};
 pub(crate) struct ViewContext {
     snapshot: Arc<Snapshot>,
     pub clock: Clock,
+    /// How long the Lab may wait with its next frame, unless the user does something.
+    pub frame_delay: Duration,
     borrowed: OnceLock<BorrowedCell>,
     accuracies: OnceLock<Accuracies>,
     names: OnceLock<BTreeMap<String, String>>,
@@ -52,6 +54,7 @@ impl ViewContext {
     pub(crate) fn new(snapshot: Arc<Snapshot>) -> Self {
         Self {
             clock: Clock::new(&snapshot),
+            frame_delay: Duration::ZERO,
             snapshot,
             borrowed: OnceLock::new(),
             accuracies: OnceLock::new(),
