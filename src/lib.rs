@@ -65,7 +65,7 @@
 //! bench/          loads against brokers, over sockets only
 //! gui/  tui/      show a Snapshot, send Requests
 //! report/         text, JSON, JUnit, HTML, pcapng
-//! run/            what can be done with a system: scripts, matrix, explorer, timeline, saved runs, lessons
+//! run/            what can be done with a system: scripts, trials, matrix, explorer, timeline, saved runs, lessons
 //! world/          runs a system: live/ in real time, sim/ in simulated time; snapshots
 //! verdict/        reads the trace: tracker/ follows sessions, protocol/ checks rules, ledger/ knows what is owed,
 //!                 clients/ finds the mistakes of the user's clients, journey/ tells of one message

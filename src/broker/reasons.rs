@@ -70,6 +70,7 @@ reasons! {
     /// The ends of a connection, or of a bridge, that other code reacts to. The other ends are only shown.
     Ending {
         TakenOver => "another connection has taken over the client id",
+        Shutdown => "the broker stops",
         RetainNotAvailable => "retained messages are not available",
         StartTypeOnce => "mosquitto never connects with `start_type once`",
     }

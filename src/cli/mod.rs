@@ -17,6 +17,7 @@ mod replay;
 mod run;
 mod script;
 mod sim;
+mod test;
 mod trace;
 mod watch;
 mod watch_input;
@@ -64,6 +65,7 @@ Examples:
   twinboard                          open the windows of the dual-board system
   twinboard counting                 count the messages that a bridge loses or duplicates
   twinboard my-scenario/             open the windows of your own scenario
+  twinboard test -- python3 lamp.py  test whether your program survives failures
   twinboard run dual-board           run the script without windows, and print the verdict
   twinboard run --engine mosquitto   the same, with mosquitto as the boards' brokers
   twinboard new my-scenario          write the files of a small scenario, for you to change
@@ -95,6 +97,8 @@ const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Test whether your MQTT program survives restarts and network failures
+    Test(test::Test),
     /// Run a scenario's script without windows, and check its expectations
     Run(run::Run),
     /// Run a scenario in simulated time, once or with thousands of random schedules
@@ -212,6 +216,7 @@ pub fn run() -> ExitCode {
     let result = match cli.command {
         None if is_plain => first_start(&cli.windows, offset),
         None => windows::windows(&cli.windows, offset),
+        Some(Command::Test(args)) => test::test(&args, offset),
         Some(Command::Run(run)) => run::run(&run, offset),
         Some(Command::Sim(sim)) => sim::run(&sim, offset),
         Some(Command::Replay(replay)) => replay::run(&replay, offset),
@@ -281,8 +286,8 @@ fn first_start(args: &windows::Windows, offset: UtcOffset) -> anyhow::Result<Exi
 fn supervise(lab: i32, command: &[OsString]) -> anyhow::Result<ExitCode> {
     let (program, arguments) = command.split_first().context("no program is given")?;
     // It must outlive its program, also if a signal is sent to its group or to all processes of this name.
-    process::signals::on_stop(|| {})?;
-    let status = crate::engine::process_tree::supervise(lab, program, arguments);
+    let is_stopping = process::signals::stop_flag()?;
+    let status = crate::engine::process_tree::supervise(lab, program, arguments, &is_stopping);
     let status = status.with_context(|| format!("{} cannot be started", program.display()))?;
     Ok(u8::try_from(status).map_or(ExitCode::FAILURE, ExitCode::from))
 }
@@ -290,6 +295,14 @@ fn supervise(lab: i32, command: &[OsString]) -> anyhow::Result<ExitCode> {
 fn replace_process(command: &[OsString]) -> anyhow::Result<ExitCode> {
     let (program, arguments) = command.split_first().context("no program is given")?;
     let error = die_with_parent::exec_program(program, arguments);
+    if error.kind() == std::io::ErrorKind::NotFound
+        && program.to_string_lossy().trim().contains(' ')
+    {
+        anyhow::bail!(
+            "there is no program `{}`: write each word of the command by itself",
+            program.display()
+        );
+    }
     Err(error).with_context(|| format!("{} cannot be started", program.display()))
 }
 

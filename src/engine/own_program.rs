@@ -34,18 +34,24 @@ struct Tail {
     bytes: VecDeque<u8>,
     /// The same as a text, until more is printed.
     text: Option<Arc<str>>,
+    /// False while it has only lines of the lab.
+    has_printed: bool,
 }
 
 impl Output {
     pub(crate) fn push(&self, new: &[u8]) {
-        let Tail { bytes, text } = &mut *self.0.lock();
+        let Tail { bytes, text, .. } = &mut *self.0.lock();
         bytes.extend(new);
         bytes.drain(..bytes.len().saturating_sub(MAX_OUTPUT));
         *text = None;
     }
 
+    pub(crate) fn has_printed(&self) -> bool {
+        self.0.lock().has_printed
+    }
+
     pub(crate) fn text(&self) -> Arc<str> {
-        let Tail { bytes, text } = &mut *self.0.lock();
+        let Tail { bytes, text, .. } = &mut *self.0.lock();
         Arc::clone(
             text.get_or_insert_with(|| String::from_utf8_lossy(bytes.make_contiguous()).into()),
         )
@@ -57,7 +63,8 @@ pub(crate) struct OwnProgramOptions<'a> {
     /// The program and its arguments.
     pub words: &'a [String],
     pub folder: &'a Path,
-    pub environment: Vec<(&'static str, String)>,
+    /// A variable without a value is removed.
+    pub environment: Vec<(String, Option<String>)>,
     /// The file of this program, see `process_tree`.
     pub own_executable: &'a Path,
     pub output: Output,
@@ -70,6 +77,9 @@ pub(crate) struct OwnProgramOptions<'a> {
 pub(crate) struct OwnProgram {
     child: Child,
     input: Sender<String>,
+    /// The pipe of its standard input.
+    #[cfg(target_os = "linux")]
+    pipe: Option<std::os::fd::OwnedFd>,
     /// It ends with the last process that has the pipe. The thread of the input ends with `input`.
     reader: JoinHandle<()>,
     /// Closing it ends all its processes.
@@ -92,10 +102,13 @@ impl OwnProgram {
         };
         let (from_program, to_lab) = io::pipe()?;
         // Python would hold its output back, because that is no terminal.
-        command
-            .current_dir(folder)
-            .envs([("PYTHONUNBUFFERED", "1"), ("NO_COLOR", "1")])
-            .envs(environment);
+        command.current_dir(folder).envs([("PYTHONUNBUFFERED", "1"), ("NO_COLOR", "1")]);
+        for (name, value) in environment {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
         command.stdin(Stdio::piped()).stdout(to_lab.try_clone()?).stderr(to_lab);
         let reader = thread::Builder::new().name("program output".to_owned());
         let reader = reader.spawn(move || read_output(from_program, &output, &on_change))?;
@@ -104,6 +117,10 @@ impl OwnProgram {
         let program = Self {
             #[cfg(windows)]
             job: crate::child_process::job_of(&child),
+            #[cfg(target_os = "linux")]
+            pipe: stdin
+                .as_ref()
+                .and_then(|stdin| std::os::fd::AsFd::as_fd(stdin).try_clone_to_owned().ok()),
             child,
             input,
             reader,
@@ -120,6 +137,28 @@ impl OwnProgram {
     /// Writes to its standard input. Returns false if it does not read that.
     pub(crate) fn write(&self, line: String) -> bool {
         self.input.try_send(line).is_ok()
+    }
+
+    /// Whether it has left bytes in its standard input. Only Linux says that.
+    pub(crate) fn has_unread_input(&self) -> bool {
+        #[cfg(target_os = "linux")]
+        return self
+            .pipe
+            .as_ref()
+            .is_some_and(|pipe| rustix::io::ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0));
+        #[cfg(not(target_os = "linux"))]
+        false
+    }
+
+    /// A function that says whether one of its processes has a TCP socket with a local port. Only Linux says that.
+    pub(crate) fn socket_finder(&self) -> impl Fn(u16) -> bool + Send + Sync + use<> {
+        #[cfg(target_os = "linux")]
+        {
+            let supervisor = rustix::process::Pid::from_child(&self.child);
+            move |port| super::process_tree::has_socket(supervisor, port)
+        }
+        #[cfg(not(target_os = "linux"))]
+        |_| false
     }
 
     /// How it has ended; none while it runs.
@@ -197,6 +236,7 @@ fn read_output(mut pipe: PipeReader, output: &Output, on_change: &dyn Fn()) {
     let mut buffer = vec![0; READ_BYTES];
     while let Ok(count @ 1..) = pipe.read(&mut buffer) {
         output.push(&buffer[..count]);
+        output.0.lock().has_printed = true;
         on_change();
         thread::sleep(READ_INTERVAL);
     }

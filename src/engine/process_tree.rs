@@ -11,6 +11,7 @@ use std::ffi::OsString;
 use std::io;
 use std::path::Path;
 use std::process::{Child, Command};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -22,6 +23,8 @@ use super::die_with_parent;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// After the program has ended, its children have this time to end properly.
 const CHILDREN_TIME: Duration = Duration::from_secs(1);
+/// The same during a stop, in which the lab has signalled them already, and kills them before this time is over.
+const STOP_TIME: Duration = Duration::from_secs(3);
 /// Shells report the end by a signal as this exit status plus the number of the signal.
 const SIGNALLED: i32 = 128;
 
@@ -33,10 +36,16 @@ pub(super) fn command(own_executable: &Path, words: &[String]) -> Command {
 }
 
 /// Runs a program until it ends or the process `lab` does, and then ends all that it has started. Returns its exit status.
+/// `is_stopping` becomes true when this process gets a stop signal.
 ///
 /// # Errors
 /// If the program cannot be started.
-pub(crate) fn supervise(lab: i32, program: &OsString, arguments: &[OsString]) -> io::Result<i32> {
+pub(crate) fn supervise(
+    lab: i32,
+    program: &OsString,
+    arguments: &[OsString],
+    is_stopping: &AtomicBool,
+) -> io::Result<i32> {
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(getpid()))?;
     let child =
@@ -60,8 +69,13 @@ pub(crate) fn supervise(lab: i32, program: &OsString, arguments: &[OsString]) ->
         if getppid() != Pid::from_raw(lab) || deadline.is_some_and(|at| Instant::now() > at) {
             send(getpid(), Signal::KILL);
         } else if status.is_some() && deadline.is_none() {
-            send(getpid(), Signal::TERM);
-            deadline = Some(Instant::now() + CHILDREN_TIME);
+            // The stop signal may still be on its way to the flag. Many programs take a second one as "end at once".
+            sleep(POLL_INTERVAL);
+            let is_stopping = is_stopping.load(Ordering::Relaxed);
+            if !is_stopping {
+                send(getpid(), Signal::TERM);
+            }
+            deadline = Some(Instant::now() + if is_stopping { STOP_TIME } else { CHILDREN_TIME });
         }
         sleep(POLL_INTERVAL);
     }
@@ -69,7 +83,34 @@ pub(crate) fn supervise(lab: i32, program: &OsString, arguments: &[OsString]) ->
 
 /// Sends a signal to all processes under a supervisor.
 pub(super) fn signal(supervisor: &Child, signal: Signal) {
-    send(Pid::from_child(supervisor), signal);
+    let supervisor = Pid::from_child(supervisor);
+    // Elsewhere, the supervisor is part of the process group that gets the signal.
+    if cfg!(target_os = "linux")
+        && signal == Signal::TERM
+        && let Err(error) = rustix::process::kill_process(supervisor, signal)
+    {
+        tracing::debug!(%error, "the supervisor has ended already");
+    }
+    send(supervisor, signal);
+}
+
+/// Whether a process under a supervisor has a TCP socket with this local port. [proc_pid_net(5), proc_pid_fd(5)]
+#[cfg(target_os = "linux")]
+pub(super) fn has_socket(supervisor: Pid, port: u16) -> bool {
+    let tables = ["tcp", "tcp6"]
+        .map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
+    let suffix = format!(":{port:04X}");
+    let sockets = tables.iter().flat_map(|table| table.lines()).filter_map(|line| {
+        let mut columns = line.split_whitespace();
+        columns.nth(1).filter(|local| local.ends_with(&suffix))?;
+        Some(std::path::PathBuf::from(format!("socket:[{}]", columns.nth(7)?)))
+    });
+    let sockets: Vec<_> = sockets.collect();
+    let folders =
+        descendants(supervisor).into_iter().map(|pid| format!("/proc/{}/fd", pid.as_raw_nonzero()));
+    let mut files =
+        folders.flat_map(|folder| std::fs::read_dir(folder).into_iter().flatten().flatten());
+    files.any(|file| file.path().read_link().is_ok_and(|target| sockets.contains(&target)))
 }
 
 #[cfg(target_os = "linux")]

@@ -22,6 +22,8 @@ pub(crate) mod ports;
 #[cfg(feature = "live")]
 pub mod recorder;
 pub mod routes;
+#[cfg(feature = "live")]
+pub(crate) mod trials;
 pub mod verdict;
 
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! What can be done with a system: play its script, test brokers with the same trials, explore
+//! What can be done with a system: play its script, test brokers and clients with trials, explore
 //! random schedules, go back in simulated time, see what a changed bridge would lose, play lessons, and
 //! compare two runs.
 
@@ -18,5 +18,6 @@ pub(crate) mod take_away;
 #[cfg(test)]
 mod tests;
 pub mod timeline;
+pub(crate) mod trials;
 
 pub use crate::compat::preview;

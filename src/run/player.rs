@@ -259,7 +259,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         self.target.send(command)
     }
 
-    fn wait_until(
+    /// Waits until a snapshot meets a condition, at most until the time `until`.
+    pub(crate) fn wait_until(
         &mut self,
         until: Duration,
         is_met: impl Fn(&Snapshot) -> bool,

@@ -17,16 +17,31 @@ const MIN_TAKEOVERS: u64 = 3;
 pub(crate) enum Cause {
     Refused,
     SameId,
+    /// A client has connected again without closing its last connection.
+    LeftOpen,
+    KeepAlive,
+    /// A broker has ended a connection for another reason.
+    Disconnected,
+    Unacknowledged,
+    StaleWill,
+    AbandonedSession,
     NoExpiry,
     NoSubscribe,
     /// A client was offline, and its own subscription has QoS 0.
     Qos0Subscription,
     /// A subscriber was offline, and this client has published with QoS 0.
     Qos0Message,
+    /// A client was offline, and had no session in which messages are queued.
+    CleanSession,
     NoPubrel,
     Overlap,
     RetainedCommand,
+    /// Some retained messages have not come, as when a queue is full.
     RetainedMissing,
+    /// The broker does not seem to have them any more.
+    RetainedGone,
+    /// The same after a restart of a broker without persistence.
+    NoPersistence,
     TooLarge,
     Ignored,
     Defaults,
@@ -144,7 +159,7 @@ impl Causes {
         let all = self.0.into_iter().filter_map(
             |((cause, session), Found { count, what, is_outdated })| {
                 let what = match (cause, count) {
-                    (Cause::SameId, ..MIN_TAKEOVERS) => return None,
+                    (Cause::SameId | Cause::LeftOpen, ..MIN_TAKEOVERS) => return None,
                     (_, 1) => what,
                     _ => format!("{count} times: {what}"),
                 };
@@ -158,18 +173,42 @@ impl Causes {
 impl Cause {
     /// Whether the fix is in a client, and not in a config file.
     pub(crate) fn is_client_mistake(self) -> bool {
-        !matches!(self, Self::Refused | Self::Dropped(_) | Self::Echo | Self::OldName)
+        !matches!(
+            self,
+            Self::Refused | Self::LeftOpen | Self::Dropped(_) | Self::Echo | Self::OldName
+        )
     }
 
-    fn fix(self) -> Option<&'static str> {
+    pub(crate) fn fix(self) -> Option<&'static str> {
         Some(match self {
             Self::SameId => "give each client an id of its own",
+            Self::KeepAlive => {
+                "keep the library's network loop running, and do slow work outside of its callbacks; send DISCONNECT before a sleep"
+            }
+            Self::Unacknowledged => {
+                "keep the library's network loop running, and do slow work outside of its callbacks"
+            }
+            Self::StaleWill => {
+                "after each connection, publish the status on the topic of the will, with the retain flag"
+            }
+            Self::AbandonedSession => "use the same client id at each start, or a clean session",
+            Self::CleanSession => {
+                "if it needs them, give it a fixed client id and a persistent session, and use QoS 1"
+            }
+            Self::RetainedGone => {
+                "if the broker has restarted since they were published, it needs `persistence true`; otherwise, check its ACL"
+            }
+            Self::NoPersistence => {
+                "write `persistence true` in the broker's config file, or publish the state again after each connection"
+            }
             Self::NoExpiry => "set a Session Expiry Interval in its CONNECT",
             Self::NoSubscribe => {
-                "subscribe after each connection, in the library's connect callback (in paho: `on_connect`)"
+                "subscribe after each connection: in the library's connect callback (in paho: `on_connect`), or after each call of `connect`"
             }
             Self::Qos0Subscription => "subscribe with QoS 1, because a broker does not queue QoS 0",
-            Self::Qos0Message => "publish with QoS 1, because a broker does not queue QoS 0",
+            Self::Qos0Message => {
+                "publish with QoS 1, because a broker does not queue QoS 0; if the library cannot, as PubSubClient, retain the message"
+            }
             Self::NoPubrel => {
                 "keep the library's network loop running until each message is complete (in paho: `wait_for_publish`)"
             }
@@ -178,7 +217,7 @@ impl Cause {
                 "publish commands without the retain flag, and delete this one with an empty retained message"
             }
             Self::RetainedMissing => {
-                "raise the broker's `max_queued_messages`, or subscribe with QoS 0; also check its ACL and its `persistence`"
+                "raise the broker's `max_queued_messages`, or subscribe with QoS 0; also check its ACL"
             }
             Self::TooLarge => "send smaller messages, or raise the limit",
             Self::Ignored => "publish the topic and the payload that the board's sensors expect",
@@ -188,7 +227,11 @@ impl Cause {
             Self::Echo => {
                 "write `try_private true`, or use rules that do not match the same topics in both directions"
             }
-            Self::Refused | Self::Dropped(_) | Self::OldName => return None,
+            Self::Refused
+            | Self::LeftOpen
+            | Self::Disconnected
+            | Self::Dropped(_)
+            | Self::OldName => return None,
         })
     }
 }

@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 
 pub use breach::Breach;
 pub(crate) use causes::{Cause, Diagnosis};
-pub(crate) use clients::Client;
+pub(crate) use clients::{Client, Published};
 pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 
@@ -166,13 +166,14 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
             }
         }
     }
-    verdict.notes.extend(ledger.diagnoses().iter().map(cause_note));
+    let diagnoses = ledger.diagnoses();
+    verdict.notes.extend(diagnoses.iter().map(cause_note));
     verdict.add_anomalies(ledger);
     verdict.add_protocol_violations(ledger, settled.then(|| ledger.now()));
     for (reason, count) in dropped {
         verdict.notes.push(format!("{} dropped: {reason}", count_with_verb(count, "delivery")));
     }
-    verdict.add_notes();
+    verdict.add_notes(diagnoses.iter().any(|own| own.cause == Cause::RetainedCommand));
     verdict.breaches.sort_by_key(|breach| breach.kind);
     verdict
 }
@@ -242,7 +243,8 @@ impl Verdict {
     }
 
     /// Explains numbers that may look like a breach.
-    fn add_notes(&mut self) {
+    /// `has_retained_command` says that a retained message has done harm, so that no note may call it harmless.
+    fn add_notes(&mut self, has_retained_command: bool) {
         let Counts {
             waiting,
             stalled,
@@ -258,7 +260,7 @@ impl Verdict {
             (
                 waiting,
                 "delivery",
-                "still queued for an offline client at the end; that does not count as a loss",
+                "still queued at the end, for a client that is offline or does not acknowledge; that does not count as a loss",
             ),
             (
                 stalled,
@@ -267,7 +269,7 @@ impl Verdict {
             ),
             (repeats, "QoS 1 message", "delivered more than once, which QoS 1 allows"),
             (
-                sent_as_retained,
+                if has_retained_command { 0 } else { sent_as_retained },
                 "retained message",
                 "sent again for a new subscription or connection; MQTT requires that, so it does not count as a duplicate",
             ),

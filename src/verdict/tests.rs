@@ -134,7 +134,7 @@ impl TestTrace {
         connection
     }
 
-    fn connect_packet(&self, client_id: &str, clean_start: bool) -> Connect {
+    pub(super) fn connect_packet(&self, client_id: &str, clean_start: bool) -> Connect {
         Connect {
             client_id: ClientId::new(client_id),
             clean_start,
@@ -143,7 +143,7 @@ impl TestTrace {
         }
     }
 
-    fn accept(&mut self, connection: ConnectionNumber, present: bool) {
+    pub(super) fn accept(&mut self, connection: ConnectionNumber, present: bool) {
         let answer = ConnAck { session_present: present, ..ConnAck::default() };
         self.broker_sends(connection, &Packet::ConnAck(answer));
     }
@@ -216,7 +216,11 @@ impl TestTrace {
     }
 
     pub(super) fn disconnect(&mut self, connection: ConnectionNumber) {
-        if let Some(event) = self.builder.connection_closed(connection.0, "cut".to_owned()) {
+        self.end(connection, "cut");
+    }
+
+    pub(super) fn end(&mut self, connection: ConnectionNumber, reason: &str) {
+        if let Some(event) = self.builder.connection_closed(connection.0, reason.to_owned()) {
             self.add_event(event);
         }
     }

@@ -65,6 +65,12 @@ pub(super) trait WorldBackend {
     /// The state of a cable, if there is one of that name.
     fn cable_state(&self, name: &CableName) -> Option<CableState>;
     fn apply(&mut self, name: &CableName, command: CableCommand);
+    /// Fails if a fault of this cable would not reach its owner.
+    fn check_fault(&mut self, _name: &CableName) -> Result<(), String> {
+        Ok(())
+    }
+    /// Gives a host an empty disk. Its broker must not run.
+    fn erase_disk(&mut self, host: usize) -> Result<(), String>;
     /// Removes all faults from the cables of a host's nodes.
     fn mend_cables(&mut self, host: usize);
     /// Makes a host's disk full or slow, or ends that.

@@ -4,10 +4,13 @@ use crate::net::{CableEvent, CableEventKind};
 use crate::trace::{CableEnds, Event, ObservedPacket, TraceBuilder};
 use crate::verdict::ledger::Ledger;
 
-/// Tells the ledger where a connection comes from, because the trace does not.
-pub(crate) fn note_address(event: &CableEvent, ledger: &mut Ledger) {
-    match event.kind {
-        CableEventKind::Opened { peer } => ledger.clients.set_address(event.connection, peer),
+/// Tells the ledger what the trace does not say: where a connection comes from, and who closes it first.
+pub(crate) fn note_connection(event: &CableEvent, ledger: &mut Ledger) {
+    match &event.kind {
+        CableEventKind::Opened { peer } => ledger.clients.set_address(event.connection, *peer),
+        CableEventKind::Forwarded { bytes, .. } if bytes.is_empty() => {
+            ledger.clients.note_close(event.connection);
+        }
         CableEventKind::Closed { .. } => ledger.clients.set_address(event.connection, None),
         _ => {}
     }

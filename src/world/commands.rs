@@ -24,6 +24,7 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
     let result = match request {
         Request::Command(command) => carry_out(world, command).await,
         Request::Step(PrivateStep::Console(line)) => console::run(world, &line).await,
+        Request::Step(PrivateStep::EraseDisk(board)) => erase_disk(world, &HostName::new(&board)),
         Request::Live(request) => world.handle_live(request).await,
     };
     let error = result.err();
@@ -393,6 +394,17 @@ fn act_on_disk<W: WorldBackend>(
     Ok(())
 }
 
+fn erase_disk<W: WorldBackend>(world: &mut W, name: &HostName) -> Result<(), String> {
+    let host = world.system().host_index(name)?;
+    let broker = world.system().node_index(&NodeName::new(name.as_str()));
+    if broker.is_ok_and(|broker| world.run_state(broker).is_alive()) {
+        return Err(format!("the broker of {name} uses its disk: stop it first"));
+    }
+    world.erase_disk(host)?;
+    world.record(Event::Note(format!("the disk of {name} is erased")));
+    Ok(())
+}
+
 fn act_on_cable<W: WorldBackend>(
     world: &mut W,
     name: &CableName,
@@ -400,6 +412,9 @@ fn act_on_cable<W: WorldBackend>(
 ) -> Result<(), String> {
     if world.cable_state(name).is_none() {
         return Err(format!("there is no cable {name}"));
+    }
+    if matches!(command, CableCommand::Set(_) | CableCommand::Reset) {
+        world.check_fault(name)?;
     }
     // The trace needs the cause before its effects.
     world.record(Event::Cable { cable: name.clone(), command: command.clone() });

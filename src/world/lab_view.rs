@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use super::conduct::{Attempts, Conduct};
 use super::console::Run;
 use super::history::History;
 use super::request::Launch;
@@ -35,6 +36,9 @@ pub struct LabView {
     pub(crate) clients: Vec<Client>,
     /// The usual mistakes that these clients have made; for a program, since its last start.
     pub(crate) mistakes: Arc<[Diagnosis]>,
+    /// All causes, also those in config files and those of earlier processes.
+    #[cfg(feature = "live")]
+    pub(crate) causes: Arc<[Diagnosis]>,
     /// The last lines of the console, oldest first.
     pub(crate) console: Vec<Arc<Run>>,
     /// None in simulated time.
@@ -48,6 +52,8 @@ pub(crate) struct LiveView {
     #[cfg(not(target_arch = "wasm32"))]
     pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
+    /// Of the cables through which somebody has tried to connect while they were cut or silent.
+    pub attempts: BTreeMap<CableName, Attempts>,
     /// The nodes that start when the user allows what they execute.
     pub awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The clients from outside that are cut off, each with the cable at whose ports it connects.
@@ -60,8 +66,9 @@ pub(crate) struct LiveView {
 pub(crate) struct CommandView {
     /// The end of what it has printed.
     pub output: Arc<str>,
-    /// Whether it has run, but has never sent a packet.
-    pub is_unheard: bool,
+    /// False while the output has only lines of the lab, such as `[stopped]`.
+    pub has_printed: bool,
+    pub conduct: Conduct,
 }
 
 /// Whether devices on the network can connect to a board.
@@ -76,10 +83,6 @@ pub(crate) struct NetworkView {
 }
 
 impl CommandView {
-    /// Why a program may not reach the lab, after its name.
-    pub(crate) const UNHEARD: &str = "has not connected. It must use the environment variables MQTT_HOST and MQTT_PORT, or \
-        its board's port with the client id in `client_id`";
-
     /// The last lines of the output that are not empty, as they can be shown.
     pub(crate) fn last_lines(&self, count: usize) -> Vec<String> {
         /// The most characters of a line.
@@ -96,6 +99,11 @@ impl CommandView {
 impl LabView {
     pub(crate) fn command(&self, program: &NodeName) -> Option<&CommandView> {
         self.live.as_ref()?.programs.get(program)
+    }
+
+    pub(crate) fn attempts(&self, cable: &str) -> Attempts {
+        let live = self.live.as_ref();
+        live.and_then(|live| live.attempts.get(&CableName::new(cable)).copied()).unwrap_or_default()
     }
 
     /// The client of one of the user's programs: a connected one, or else its last one.

@@ -8,6 +8,7 @@ mod backend;
 mod cable_events;
 mod commands;
 pub mod condition;
+pub(crate) mod conduct;
 mod consistency;
 pub(crate) mod console;
 pub(crate) mod crossing;

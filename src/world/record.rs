@@ -8,7 +8,6 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 use super::console::Transcript;
-use super::lab_view::CommandView;
 use super::snapshot::{LabView, Snapshot};
 use super::view::{self, HostInfo};
 use crate::cable::CableCommand;
@@ -38,6 +37,7 @@ pub(super) struct WorldRecord {
     history: History,
     pub(super) console: Transcript,
     mistakes: Arc<[Diagnosis]>,
+    causes: Arc<[Diagnosis]>,
     verdict: Arc<Verdict>,
     /// The number of the newest entry that the verdict covers.
     judged: u64,
@@ -110,11 +110,8 @@ impl WorldRecord {
         let (breaches, notes) = self.compare(inspection, snapshot);
         verdict.add(breaches);
         verdict.notes.extend(notes);
-        let commands = snapshot.lab.live.iter().flat_map(|live| &live.programs);
-        let unheard = commands.filter(|(_, own)| own.is_unheard);
-        verdict.notes.extend(
-            unheard.map(|(name, _)| cause_note(format!("`{name}` {}", CommandView::UNHEARD))),
-        );
+        let remarks = snapshot.programs().flat_map(|(_, program)| snapshot.remarks_on(program));
+        verdict.notes.extend(remarks.map(cause_note));
         self.set_verdict(verdict);
         self.is_final = true;
     }
@@ -196,6 +193,8 @@ impl WorldRecord {
                 breaches: Vec::new(),
                 clients: self.ledger.clients.iter().cloned().collect(),
                 mistakes: Arc::clone(&self.mistakes),
+                #[cfg(feature = "live")]
+                causes: Arc::clone(&self.causes),
                 console: self.console.runs(),
                 live: None,
             },
@@ -203,7 +202,8 @@ impl WorldRecord {
     }
 
     fn set_verdict(&mut self, verdict: Verdict) {
-        let diagnoses = self.ledger.diagnoses().into_iter();
+        self.causes = self.ledger.diagnoses().into();
+        let diagnoses = self.causes.iter().cloned();
         // A built-in program also ignores its own old message, after the user has changed its sensors.
         let is_users = |own: &Diagnosis| {
             own.cause != Cause::Ignored

@@ -137,7 +137,7 @@ impl WatchedBrokers {
         event: IndexedCableEvent,
         ledger: &mut Ledger,
     ) -> Vec<Arc<Entry>> {
-        cable_events::note_address(&event.1, ledger);
+        cable_events::note_connection(&event.1, ledger);
         let entries = self.entries(event);
         for entry in &entries {
             ledger.record(entry);

@@ -54,6 +54,7 @@ mod standby;
 mod store_trouble;
 mod text_protocol;
 mod tidy;
+mod trials;
 mod users_text;
 mod values;
 mod watch;

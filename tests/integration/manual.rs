@@ -42,7 +42,11 @@ fn execute(command: &str, folder: &Path) -> String {
         }
         ["twinboard", ref arguments @ ..] => {
             let mut process = Command::new(env!("CARGO_BIN_EXE_twinboard"));
-            process.args(arguments).current_dir(folder);
+            process.arg(arguments[0]).current_dir(folder);
+            if arguments[0] == "test" {
+                process.args(["--port", &crate::common::process::free_port().to_string()]);
+            }
+            process.args(&arguments[1..]);
             if arguments[0] == "run" {
                 process.args(["--ports", "auto", "--data", "data"]);
             }

@@ -1,4 +1,4 @@
-//! Programs of the kind `command` under `twinboard run`: consent, and their processes.
+//! Programs of the kind `command` under `twinboard run`: consent, their processes, and how they are judged.
 #![cfg(target_os = "linux")]
 
 use std::io::{BufRead, BufReader, Write};
@@ -78,10 +78,15 @@ impl Lab {
         lab
     }
 
-    fn step(&mut self, step: &str) {
+    fn answer(&mut self, step: &str) -> String {
         writeln!(self.child.stdin.as_mut().expect("a pipe"), "{step}").expect("twinboard reads");
         let mut answer = String::new();
         self.answers.read_line(&mut answer).expect("text");
+        answer
+    }
+
+    fn step(&mut self, step: &str) {
+        let answer = self.answer(step);
         assert!(answer.starts_with("done: "), "{step}: {answer}");
     }
 
@@ -234,4 +239,94 @@ fn a_program_is_on_its_cable_at_its_own_port_and_at_the_port_of_its_board() {
         stranger.subscribe("a", QoS::AtLeastOnce).expect("its connection is not cut");
         lab.step("mend = 'own'");
     }
+}
+
+/// Connects to this port with a keep-alive of one second and without an id, as the file descriptor 3.
+fn connecting(port: &str) -> String {
+    format!(
+        r#"exec bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}; printf "\x10\x0c\0\4MQTT\4\2\0\1\0\0" >&3; exec sleep 600'"#
+    )
+}
+
+#[test]
+fn a_crash_fails_the_run_even_if_a_step_starts_the_program_again() {
+    let mut lab = Lab::start(
+        "[ -e second ] && exec sleep 600; touch second; echo $$ > new; mv new pids; exit 4",
+    );
+    lab.processes().wait_until(None);
+    lab.step("wait = 1");
+    lab.step("start = { program = 'own' }");
+    let (status, report) = lab.finish();
+    assert!(status == Some(1) && report.contains("exit status 4"), "{report}");
+}
+
+#[test]
+fn a_program_that_stays_away_fails_the_run_unless_its_cable_is_cut() {
+    for is_cut in [false, true] {
+        let mut lab = Lab::start(&connecting("$MQTT_PORT"));
+        lab.step("wait_until = { online = 'own' }");
+        // The broker drops it for its silence. The program does not notice that, and keeps its socket open.
+        lab.step("wait_until = { offline = 'own' }");
+        lab.step(if is_cut { "cut = 'own'" } else { "wait = 2.5" });
+        let (status, report) = lab.finish();
+        assert_eq!(status, Some((!is_cut).into()), "{report}");
+        assert_eq!(report.contains("twice its keep-alive"), !is_cut, "{report}");
+    }
+}
+
+#[test]
+fn a_program_is_recognized_by_its_process() {
+    let mut lab = Lab::start(&connecting("$(cut -d\\  -f2 one.conf | head -n 1)"));
+    lab.step("wait_until = { online = 'own' }");
+}
+
+#[test]
+fn a_client_of_no_known_program_leaves_the_question_open_and_fails_a_cut() {
+    for cuts in [false, true] {
+        let mut lab = Lab::start("exec sleep 600");
+        let mut stranger = Client::new("stranger", true);
+        stranger.connect(([127, 0, 0, 1], lab.port).into()).expect("a connection");
+        lab.step("wait = 0.5");
+        if cuts {
+            assert!(!lab.answer("cut = 'own'").starts_with("done: "));
+        }
+        let (status, report) = lab.finish();
+        assert_eq!(status, Some(cuts.into()), "{report}");
+        assert!(
+            report.contains("no known program") && !report.contains("has not connected"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn the_port_of_a_program_refuses_connections_while_its_broker_is_down() {
+    let mut lab = Lab::start("echo $MQTT_HOST:$MQTT_PORT > new; mv new address; exec sleep 600");
+    let own: std::net::SocketAddr = lab.take("address").trim().parse().expect("an address");
+    lab.step("stop = { broker = 'one' }");
+    let refused = std::net::TcpStream::connect(own).map(drop).map_err(|error| error.kind());
+    assert_eq!(refused, Err(std::io::ErrorKind::ConnectionRefused));
+    lab.step("start = { broker = 'one' }");
+    Client::new("any", true).connect(own).expect("a connection");
+}
+
+#[test]
+fn a_program_that_never_connects_fails_the_run_and_an_unread_click_is_named() {
+    let mut lab = Lab::start("exec sleep 600");
+    lab.step("toggle = { program = 'own', sensor = 'door' }");
+    let (status, report) = lab.finish();
+    assert_eq!(status, Some(1), "{report}");
+    assert!(
+        report.contains("has never connected") && report.contains("standard input"),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_child_gets_one_stop_signal_and_time_to_save() {
+    let child = r"trap 'echo >> signals' TERM; touch ready; until [ -e signals ]; do sleep 0.05; done; sleep 0.5; mv signals saved";
+    let mut lab = Lab::start(&format!("sh -c \"{child}\"; echo ended"));
+    lab.take("ready");
+    lab.step("stop = { program = 'own' }");
+    assert_eq!(lab.take("saved"), "\n");
 }

@@ -60,3 +60,29 @@ step = [
     let path = folder.path().to_str().expect("text");
     twinboard(&["run", path, "--ports", "auto", "--data", &format!("{path}/data")]);
 }
+
+#[test]
+fn an_erased_disk_has_no_retained_messages_in_both_worlds() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let scenario = "title = 'T'
+        step = [
+            { console = 'mosquitto_pub -h one -t a -m 1 -q 1 -r' },
+            { wait_until = { received = { program = 'early', topic = 'a' } } },
+            { stop = { broker = 'one' } },
+            { erase_disk = 'one' },
+            { start = { broker = 'one' } },
+            { restart = { program = 'early' } },
+            { wait_until = { online = 'early' } },
+            { wait = 0.5 },
+        ]
+        expect = [{ not_received = { program = 'early', topic = 'a' } }, { breach = 'forgot' }]
+        [[board]]
+        name = 'one'
+        conf = 'one.conf'
+        program = [{ name = 'early', kind = 'client', topics = ['a'] }]";
+    let conf = "listener 1883 127.0.0.1\nallow_anonymous true\npersistence true\n";
+    for (name, text) in [("scenario.toml", scenario), ("one.conf", conf)] {
+        std::fs::write(folder.path().join(name), text).expect("a file");
+    }
+    passes_in_both_worlds(folder.path().to_str().expect("text"));
+}

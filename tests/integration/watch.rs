@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::client::Client;
 use crate::common::process::{Process, free_port};
+use twinboard::mqtt::packet::ProtocolLevel;
 
 /// A subscriber that is connected for so long after the acknowledgement must have the message.
 const DELIVERY_TIME: Duration = Duration::from_secs(2);
@@ -175,6 +176,12 @@ fn watch_reports_lost_messages_after_the_subscriber_has_disconnected() {
     assert!(output.contains("broken  10 lost: 10 published"), "{output}");
 }
 
+/// Clients with one id, which take turns in their version of MQTT. So they cannot be one device that resets.
+fn twins(id: &str, count: usize) -> Vec<Client> {
+    let levels = [ProtocolLevel::V311, ProtocolLevel::V5].into_iter().cycle().take(count);
+    levels.map(|level| Client::new(id, true).with_version(level)).collect()
+}
+
 #[test]
 fn watch_names_causes_and_shows_control_characters() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -186,7 +193,7 @@ fn watch_names_causes_and_shows_control_characters() {
     assert!(output.contains("cause   no broker answers at 127.0.0.1:"), "{output}");
     broker.start();
     let watch = Watch::start(folder.path(), broker.address());
-    let mut clients = [(); 8].map(|()| Client::new("a\u{1b}\nb", true));
+    let mut clients = twins("a\u{1b}\nb", 8);
     for (at, client) in clients.iter_mut().enumerate() {
         client.connect(watch.address).expect("a connection");
         watch.wait_until("CONNACK", at + 1);
@@ -209,7 +216,7 @@ fn watch_listens_at_an_address_and_names_a_mistake_with_its_fix() {
     let flags = ["--listen", &address.to_string()];
     let watch = Watch::with_flags(folder.path(), broker.address(), &flags);
     assert_eq!(watch.address, address);
-    let mut twins = [(); 4].map(|()| Client::new("twin", true));
+    let mut twins = twins("twin", 4);
     for twin in &mut twins {
         twin.connect(address).expect("a connection");
     }

@@ -5,6 +5,7 @@ use crate::broker::Broker;
 use crate::broker::event::Event;
 use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::io::Output;
+use crate::broker::reasons::Ending;
 use crate::broker::settings::differences::Difference;
 use crate::broker::shrink::Shrink;
 use crate::broker::storage::durable::Expiry;
@@ -136,7 +137,7 @@ impl Broker {
         let mut all: Vec<_> = self.connections.keys().copied().collect();
         all.sort_unstable();
         for conn in all {
-            self.close_with_reason(conn, Reason::ServerShuttingDown, "the broker stops");
+            self.close_with_reason(conn, Reason::ServerShuttingDown, Ending::Shutdown.text());
         }
         self.journal.save();
     }

@@ -12,7 +12,7 @@ use crate::mqtt::{ClientId, Message, QoS, Topic};
 /// A table with so many topics takes no new ones.
 pub(crate) const MAX_TOPICS: usize = 20_000;
 /// How many bytes of a payload are kept.
-const MAX_PAYLOAD: usize = 512;
+pub(crate) const MAX_PAYLOAD: usize = 512;
 /// How many payloads of a topic are kept for a chart, and how long each may be.
 const HISTORY: (usize, usize) = (24, 80);
 

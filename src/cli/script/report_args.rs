@@ -53,6 +53,11 @@ impl ReportArgs {
         self.report == Format::Text
     }
 
+    /// Whether the report is text on standard output, with nothing before it.
+    pub(in crate::cli) fn is_text_for_terminal(&self) -> bool {
+        self.is_text() && self.output.is_none() && !self.paths
+    }
+
     /// Creates the trace files of a run; `offset` is that of local time. A run in simulated time
     /// has none: its files have UTC times, so that they are the same on every machine.
     pub(in crate::cli) fn trace_sink(
@@ -71,7 +76,19 @@ impl ReportArgs {
     /// packets are missing in the trace.
     pub(in crate::cli) fn show(
         &self,
+        report: Report,
+        systems: (&System, &RealSystem),
+        history: Option<RunHistory>,
+        offset: UtcOffset,
+    ) -> anyhow::Result<ExitCode> {
+        self.show_with_text(report, None, systems, history, offset)
+    }
+
+    /// The same for a command that has its own `text` in place of the usual table.
+    pub(in crate::cli) fn show_with_text(
+        &self,
         mut report: Report,
+        text: Option<String>,
         (system, real): (&System, &RealSystem),
         history: Option<RunHistory>,
         offset: UtcOffset,
@@ -84,7 +101,9 @@ impl ReportArgs {
         }
         let width = if self.output.is_none() { terminal::width() } else { None };
         let mut text = match self.report {
-            Format::Text => format!("{}{}\n", report.text_within(width).trim_end(), real.caveat()),
+            Format::Text => text.unwrap_or_else(|| {
+                format!("{}{}\n", report.text_within(width).trim_end(), real.caveat())
+            }),
             Format::Json => report::json(&report),
             Format::Junit => junit::xml(&report),
             Format::Html => html::page(&report, offset),

@@ -6,16 +6,22 @@ use indicatif::ProgressBar;
 
 use super::console_output::ConsoleOutput;
 use crate::cli::process::output::errln;
-use crate::conf::scenario::{BreachKind, Expectation, Step};
+use crate::conf::scenario::{BreachKind, Condition, Expectation, Step};
 use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
 use crate::run::explore::Attempt;
 use crate::run::player::{ScriptPlayer, ScriptTarget};
 use crate::system::System;
 use crate::text::brief;
-use crate::world::snapshot::{RunState, Snapshot};
+use crate::world::conduct::Standing;
+use crate::world::snapshot::Snapshot;
 
 /// How long after the script the expectations may still be met.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
+
+/// How long a program of the user may take from its start to its first connection.
+const START_TIME: Duration = Duration::from_secs(15);
+/// The time for its first packets after that.
+const FIRST_PACKETS: Duration = Duration::from_secs(1);
 
 /// A script that is played, and the steps so far.
 pub(in crate::cli) struct ScriptRun<'a, T: ScriptTarget> {
@@ -94,9 +100,37 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     }
 
     /// Makes the report on a run of this system, with its expectations.
-    pub(in crate::cli) fn report_on(self, system: &System) -> Result<Report, T::Error> {
+    pub(in crate::cli) fn report_on(mut self, system: &System) -> Result<Report, T::Error> {
+        self.wait_for_programs()?;
         let expected = (&system.expectations[..], &system.breaches[..]);
         self.report(system.name.clone(), expected, SETTLE_TIME)
+    }
+
+    /// Gives the user's programs time to start, and to send their first packets.
+    fn wait_for_programs(&mut self) -> Result<(), T::Error> {
+        let is_starting = |snapshot: &Snapshot| {
+            snapshot
+                .programs()
+                .any(|(_, own)| snapshot.standing(own) == Some(Standing::NeverConnected))
+        };
+        let snapshot = &self.player.snapshot;
+        let starts = snapshot
+            .lab
+            .live
+            .iter()
+            .flat_map(|live| live.programs.values())
+            .filter_map(|own| own.conduct.started);
+        let Some(last_start) = starts.max() else { return Ok(()) };
+        if !is_starting(snapshot) {
+            return Ok(());
+        }
+        if let Some(spinner) = &self.spinner {
+            spinner.set_prefix("wait until the programs have connected");
+        }
+        let left = (last_start + START_TIME).saturating_sub(snapshot.now);
+        self.player
+            .wait_until(self.player.target.now() + left, |snapshot| !is_starting(snapshot))?;
+        self.player.wait_until(self.player.target.now() + FIRST_PACKETS, |_| false)
     }
 
     /// Makes the report. Before that, messages have the time `settle` to arrive.
@@ -124,8 +158,8 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             ExpectationReport { what: expectation.condition.to_string(), kept: why.is_none(), why }
         });
         let breaches = breaches.iter().filter_map(|kind| verdict.expectation(*kind));
-        let crashes = crashes(&outcome.snapshot);
-        let expectations: Vec<_> = crashes.chain(conditions).chain(breaches).collect();
+        let programs = programs(&outcome.snapshot, expectations);
+        let expectations: Vec<_> = conditions.chain(breaches).chain(programs).collect();
         let passed = self.steps.iter().all(|step| step.failed.is_none())
             && expectations.iter().all(|expectation| expectation.kept)
             && verdict.as_expected
@@ -159,25 +193,34 @@ fn print_console(
     }
 }
 
-/// A run fails if a program of the user has ended with an error, and was not started again.
-fn crashes(snapshot: &Snapshot) -> impl Iterator<Item = ExpectationReport> {
-    let commands = snapshot.programs().filter(|(_, own)| snapshot.lab.command(&own.name).is_some());
-    commands.filter_map(|(_, program)| {
-        let RunState::Failed(why) = &program.run else { return None };
-        Some(ExpectationReport {
-            what: format!("{} runs", program.name),
-            kept: false,
-            why: Some(why.clone()),
+/// A line for each program of the user. One that the scenario expects to be offline need not connect.
+fn programs(
+    snapshot: &Snapshot,
+    expectations: &[Expectation],
+) -> impl Iterator<Item = ExpectationReport> {
+    snapshot.programs().filter_map(|(_, program)| {
+        let (name, standing) = (&program.name, snapshot.standing(program)?);
+        let offline = Condition::Offline(name.to_string());
+        let is_expected = matches!(standing, Standing::NeverConnected | Standing::Away { .. })
+            && expectations.iter().any(|own| own.condition == offline);
+        Some(if standing.is_fault() && !is_expected {
+            ExpectationReport {
+                what: format!("{name} runs"),
+                kept: false,
+                why: Some(format!("it {standing}")),
+            }
+        } else {
+            ExpectationReport { what: format!("{name} {standing}"), kept: true, why: None }
         })
     })
 }
 
 /// Prints the end of what the user's programs have printed.
-fn print_output(snapshot: &Snapshot) {
+pub(in crate::cli) fn print_output(snapshot: &Snapshot) {
     const LINES: usize = 10;
     for (name, program) in snapshot.lab.live.iter().flat_map(|live| &live.programs) {
         let lines = program.last_lines(LINES);
-        if !lines.is_empty() {
+        if program.has_printed {
             errln!();
             errln!("  The last output of {name}:");
             for line in &lines {

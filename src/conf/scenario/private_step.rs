@@ -14,16 +14,19 @@ use crate::program::console::{self, Line};
 pub(crate) enum PrivateStep {
     /// Run a line of the console.
     Console(String),
+    /// Give a board an empty disk. Its broker must not run.
+    EraseDisk(String),
 }
 
 impl PrivateStep {
-    pub(super) const KEYS: &[&str] = &["console"];
+    pub(super) const KEYS: &[&str] = &["console", "erase_disk"];
 }
 
 impl fmt::Display for PrivateStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Console(line) => write!(f, "run {}", console::without_passwords(line)),
+            Self::EraseDisk(board) => write!(f, "erase the disk of {board}"),
         }
     }
 }
@@ -36,6 +39,7 @@ impl ScenarioReader<'_> {
                     self.add_mistake(at, why, None);
                 }
             }
+            PrivateStep::EraseDisk(board) => self.check_board(at, board),
         }
     }
 }

@@ -56,6 +56,8 @@ actions! {
         "delays each write to the disk of a board"
     "disk_ok" = r#""board1""#
         "ends `disk_full` and `disk_slow`"
+    "erase_disk" = r#""board1""#
+        "gives a board an empty disk while its broker is stopped; the data folder keeps the last erased state in `erased`"
     "end_session" = r#"{ board = "board1", client = "phone" }"#
         "deletes the session of an offline client, with its queued messages"
     "cut" = r#""bridge_to_broker1""#
@@ -148,7 +150,8 @@ pub enum StepAction {
 impl StepAction {
     /// The line of the console that it runs.
     pub(crate) fn console_line(&self) -> Option<String> {
-        self.private_step().map(|PrivateStep::Console(line)| line)
+        let PrivateStep::Console(line) = self.private_step()? else { return None };
+        Some(line)
     }
 
     /// The name of the part or the board on which it acts.

@@ -17,6 +17,7 @@ mod regions;
 mod reset;
 mod tabs;
 mod teaching;
+mod testing;
 mod time_bar;
 mod verdict;
 
@@ -33,6 +34,7 @@ use self::notice_line::Line;
 use self::regions::Split;
 use self::reset::BeforeReset;
 use self::tabs::Tab;
+use self::testing::Testing;
 use self::verdict::Verdict;
 use super::build::Source;
 use super::dialogs::chooser::{Choice, Chooser, Scenarios};
@@ -72,6 +74,7 @@ pub(crate) struct Lab {
     line: Line,
     pub hints: Hints,
     demos: Demos,
+    testing: Testing,
     before_reset: Option<BeforeReset>,
     lesson: Option<LessonPage>,
     /// Whether a part of the map was clicked in the last frame.
@@ -189,6 +192,7 @@ impl Lab {
         theme::adapt_to_screen(ui);
         let Now { cx, outbox, .. } = now;
         self.demos.advance(ui, now);
+        self.testing.advance(ui, now);
         let wrong = truth::wrong_tiles(ui, cx);
         self.judge(ui, cx, &wrong);
         if !self.is_teaching() {

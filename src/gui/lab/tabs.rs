@@ -116,11 +116,15 @@ impl Lab {
     }
 
     /// The state and the buttons of the selected part, with its settings.
-    fn details(&mut self, ui: &mut Ui, Now { cx, outbox, .. }: Now<'_>) {
+    fn details(&mut self, ui: &mut Ui, now: Now<'_>) {
+        let Now { cx, outbox, .. } = now;
         let selected = self.map.selected.clone().filter(|part| inspector::exists(cx, part));
-        let next = &mut self.map.selected;
+        let (next, testing) = (&mut self.map.selected, &mut self.testing);
         let state = |ui: &mut Ui, section| match &selected {
             Some(part) => {
+                if section == Section::More {
+                    testing.show(ui, part, now);
+                }
                 *next = inspector::show(ui, cx, (part, section), outbox).or(next.take());
             }
             None if section == Section::Main => {

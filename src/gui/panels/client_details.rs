@@ -8,6 +8,7 @@ use crate::gui::widgets::clients::{self, OutsideClient};
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::findings::show_mistake;
+use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::part_text::queued_text;
 use crate::gui::widgets::{controls, theme};
@@ -16,6 +17,7 @@ use crate::text::{capitalized, counted, visible};
 use crate::trace::payload_preview;
 use crate::verdict::Client;
 use crate::world::Snapshot;
+use crate::world::conduct::Standing;
 use crate::world::lab_view::CommandView;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
@@ -80,7 +82,6 @@ pub(super) fn show_program(
     host: &HostView,
     program: &ProgramView,
 ) {
-    let view = snapshot.lab.command(&program.name);
     match (host.power && program.run == RunState::Running, program.is_online()) {
         (true, true) => drop(controls::status(ui, Level::Good, "Connected")),
         (true, false) => drop(controls::status(ui, Level::Warn, "Not connected")),
@@ -91,8 +92,11 @@ pub(super) fn show_program(
         .or(program.setup.line().map(|line| visible(console::without_passwords(&line.text))))
         .unwrap_or_default();
     ui.add(Label::new(RichText::new(text).monospace()).wrap());
-    if view.is_some_and(|view| view.is_unheard) {
-        controls::remark(ui, format!("This program {}.", CommandView::UNHEARD));
+    if let Some(standing @ Standing::Away { is_overdue: true, .. }) = snapshot.standing(program) {
+        controls::status(ui, Level::Bad, &visible(format!("This program {standing}.")));
+    }
+    for remark in snapshot.remarks_on(program) {
+        controls::remark(ui, visible(names::unquoted(&snapshot.system, &remark)) + ".");
     }
     let is_own = |client: &Client| client.belongs_to(&program.name);
     clients::mistakes(snapshot, is_own).for_each(|own| show_mistake(ui, snapshot, own));

@@ -8,6 +8,7 @@ use std::time::Instant;
 use tempfile::TempDir;
 
 use super::*;
+use crate::cable::CableState;
 use crate::system::System;
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
@@ -60,9 +61,14 @@ impl LiveLab {
             for request in self.app.requests.try_iter() {
                 self.world().requests.send(request).expect("it runs");
             }
-            let next = self.world().snapshots.recv_deadline(until);
-            self.snapshot = next.unwrap_or_else(|_| panic!("{:?}", self.app.names()));
-            self.app.update(&self.snapshot);
+            assert!(Instant::now() < until, "{:?}", self.app.names());
+            // A test in the Lab goes on without new snapshots.
+            if let Ok(next) = self.world().snapshots.recv_timeout(Duration::from_millis(100)) {
+                self.snapshot = next;
+                self.app.update(&self.snapshot);
+            } else {
+                self.app.frames(1);
+            }
         }
     }
 
@@ -191,4 +197,23 @@ fn devices_on_the_network_connect_only_while_the_switch_is_on() {
     lab.app.click(SWITCH);
     lab.wait_until(|lab| !lab.app.shows(&shown));
     assert!(!answers_ping(&device) && connect(address, *b"esp").is_none());
+}
+
+#[test]
+fn the_button_test_cuts_a_client_off_and_stopping_it_mends_the_cable() {
+    let mut lab = LiveLab::start(&dual_board());
+    let ann = connect(lab.address([127, 0, 0, 1]), *b"ann").expect("a connection");
+    lab.wait_until(|lab| lab.app.shows("Select ann: Connected"));
+    lab.app.select("ann");
+    lab.app.click("Test the client ann");
+    let is_cut = |lab: &LiveLab| {
+        lab.snapshot
+            .cables
+            .iter()
+            .any(|cable| cable.name.as_str() == "board1" && cable.state == CableState::Cut)
+    };
+    lab.wait_until(is_cut);
+    assert!(!answers_ping(&ann) && lab.app.shows_part("It connects as `ann`"));
+    lab.app.click("Stop the test");
+    lab.wait_until(|lab| !is_cut(lab) && lab.app.shows("Test the client ann"));
 }

@@ -61,8 +61,12 @@ pub(crate) fn show_with_fix(ui: &mut Ui, finding: &Finding) -> bool {
 pub(crate) fn show_mistake(ui: &mut Ui, snapshot: &Snapshot, mistake: &Diagnosis) {
     controls::status(ui, Level::Warn, &mistake_text(snapshot, mistake));
     if let Some(fix) = mistake.fix {
-        ui.add(Label::new(with_code(ui, &format!("Fix: {fix}."), theme::palette(ui).text)).wrap());
+        show_fix(ui, fix);
     }
+}
+
+pub(crate) fn show_fix(ui: &mut Ui, fix: &str) {
+    ui.add(Label::new(with_code(ui, &format!("Fix: {fix}."), theme::palette(ui).text)).wrap());
 }
 
 /// What has happened, as a sentence.

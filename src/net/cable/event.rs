@@ -26,7 +26,8 @@ pub struct CableEvent {
 pub enum CableEventKind {
     /// The cable's listener accepted the connection.
     Opened { peer: Option<SocketAddr> },
-    /// One or more whole packets are forwarded without a change or delay.
+    /// One or more whole packets are forwarded without a change or delay. No bytes mean that the dialer is the first to
+    /// close the connection.
     Forwarded { direction: Direction, bytes: Bytes },
     /// The cable decided on a packet that a fault affected or that waited.
     Affected {

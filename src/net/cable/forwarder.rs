@@ -17,7 +17,9 @@ use super::event::{CableEventKind, Observer};
 use super::proxied_connection::ProxiedConnection;
 use super::shared_cable::{CableStatus, SharedCable};
 use crate::cable::state::{Decision, PacketOutcome};
-use crate::cable::{ConnectionTracker, Direction, PacketQueue, QueueOutput, frame};
+use crate::cable::{
+    CLOSED_BY_TARGET, ConnectionTracker, Direction, PacketQueue, QueueOutput, frame,
+};
 use crate::mqtt::PacketKind;
 use crate::net::transport::stream::Stream;
 
@@ -38,6 +40,9 @@ pub(super) enum ConnectionError {
     /// A fault cut the connection after a packet in this direction.
     #[error("cut")]
     CutAfter(Direction),
+    /// The target has closed the connection, and the dialer has left it open.
+    #[error("{CLOSED_BY_TARGET}")]
+    ClosedByTarget,
     /// The target could not be dialled, for this reason.
     #[error("{0}")]
     Unreachable(String),

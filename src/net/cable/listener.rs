@@ -56,6 +56,7 @@ impl CableConnector {
 
     /// A connection that was accepted now; none while the cable is cut.
     fn new_connection(&self, switchboard: Option<Switchboard>) -> Option<ProxiedConnection> {
+        self.cable.count_attempt();
         let status = self.cable.watch();
         let current = *status.borrow();
         (current.state != CableState::Cut).then(|| ProxiedConnection {

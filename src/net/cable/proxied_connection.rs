@@ -7,11 +7,12 @@
 //! ```
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -30,6 +31,8 @@ use crate::net::transport::stream::{ResettableStream, Stream};
 
 /// How long the receiver of the last packet before a cut has to read it.
 const LINGER_LIMIT: Duration = Duration::from_secs(10);
+/// After the target has closed a connection, the dialer has this time to do the same. Then the connection has ended anyway.
+const CLOSING_TIME: Duration = Duration::from_millis(250);
 
 pub(in crate::net) struct ProxiedConnection {
     /// See [`CableEvent::connection`](crate::net::CableEvent::connection).
@@ -83,7 +86,9 @@ impl ProxiedConnection {
         observer.report(number, CableEventKind::Closed { reason });
         // The receiver of the last packet gets no reset: that could destroy the packet.
         match (result, far) {
-            (Ok(()), Some(far)) => far.reset.store(false, Ordering::Release),
+            (Ok(()) | Err(ConnectionError::ClosedByTarget), Some(far)) => {
+                far.reset.store(false, Ordering::Release);
+            }
             (Err(ConnectionError::CutAfter(Direction::In)), far) => {
                 drop(far);
                 near.linger(LINGER_LIMIT).await;
@@ -106,6 +111,7 @@ impl ProxiedConnection {
             Way::Program(cable, observer) => {
                 (self.status, self.switchboard) = (cable.watch(), None);
                 (self.connector.cable, self.connector.observer) = (cable, observer);
+                self.connector.cable.count_attempt();
                 let status = *self.status.borrow();
                 self.cuts_at_accept = status.cuts;
                 status.state != CableState::Cut
@@ -141,11 +147,38 @@ impl ProxiedConnection {
         let out = Forwarder::new((near, &far.stream), Direction::Out, early, &tracker, self);
         let back =
             Forwarder::new((&far.stream, near), Direction::In, BytesMut::new(), &tracker, self);
-        let forwarded = async { tokio::try_join!(out.run(), back.run()).map(drop) };
+        let forwarded = self.forward(out, back);
         let Some(switchboard) = &self.switchboard else { return forwarded.await };
         tokio::select! {
             result = forwarded => result,
             () = switchboard.until_cut(self.number, || tracker.lock().client().cloned()) => Err(ConnectionError::Cut),
+        }
+    }
+
+    /// Forwards both directions until they have ended.
+    async fn forward(
+        &self,
+        out: Forwarder<'_>,
+        back: Forwarder<'_>,
+    ) -> Result<(), ConnectionError> {
+        let (mut out, mut back) = (pin!(out.run()), pin!(back.run()));
+        tokio::select! {
+            biased;
+            result = &mut out => {
+                result?;
+                let end = CableEventKind::Forwarded { direction: Direction::Out, bytes: Bytes::new() };
+                self.connector.observer.report(self.number, end);
+                return back.await;
+            }
+            result = &mut back => result?,
+        }
+        loop {
+            match timeout(CLOSING_TIME, &mut out).await {
+                Ok(result) => return result,
+                // A fault may hold packets of the dialer back, or its end of the connection.
+                Err(_) if !self.status.borrow().clear => {}
+                Err(_) => return Err(ConnectionError::ClosedByTarget),
+            }
         }
     }
 

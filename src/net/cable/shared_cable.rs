@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -20,6 +21,16 @@ struct Inner {
     /// A copy of the values that change rarely, so that readers do not lock the cable.
     status: watch::Sender<CableStatus>,
     held: Mutex<BTreeMap<(u64, Direction), Vec<Bytes>>>,
+    attempts: Mutex<AttemptCounter>,
+}
+
+/// Counts the attempts to connect while the cable is cut or silent.
+#[derive(Debug, Default)]
+struct AttemptCounter {
+    count: u64,
+    /// When the present second began, and its attempts.
+    second: Option<(Instant, u32)>,
+    most_per_second: u32,
 }
 
 /// The values of a cable that its connections read often.
@@ -53,7 +64,8 @@ impl Default for SharedCable {
     fn default() -> Self {
         let cable = Cable::default();
         let status = watch::Sender::new(CableStatus::new(&cable, 0));
-        Self(Arc::new(Inner { cable: Mutex::new(cable), status, held: Mutex::default() }))
+        let (held, attempts) = Default::default();
+        Self(Arc::new(Inner { cable: Mutex::new(cable), status, held, attempts }))
     }
 }
 
@@ -75,6 +87,28 @@ impl SharedCable {
 
     pub fn watch(&self) -> watch::Receiver<CableStatus> {
         self.0.status.subscribe()
+    }
+
+    /// How often somebody has tried to connect while the cable was cut or silent: in all, and at most in one second.
+    pub(crate) fn attempts(&self) -> (u64, u32) {
+        let attempts = self.0.attempts.lock();
+        (attempts.count, attempts.most_per_second)
+    }
+
+    /// Notes that somebody tries to connect.
+    pub(super) fn count_attempt(&self) {
+        if !matches!(self.0.status.borrow().state, CableState::Cut | CableState::Silent) {
+            return;
+        }
+        let mut attempts = self.0.attempts.lock();
+        let second = attempts.second.filter(|(start, _)| start.elapsed() < Duration::from_secs(1));
+        let (start, count) =
+            second.map_or_else(|| (Instant::now(), 1), |(start, count)| (start, count + 1));
+        attempts.count += 1;
+        attempts.second = Some((start, count));
+        attempts.most_per_second = attempts.most_per_second.max(count);
+        drop(attempts);
+        self.0.status.send_modify(|status| status.changes += 1);
     }
 
     /// Calls `work` with the locked cable. Updates the status if that ended a fault.

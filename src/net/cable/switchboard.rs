@@ -1,7 +1,8 @@
-//! Tells the clients at public ports apart by their client ids. A client can be cut off by itself, and a program that
-//! dials the public port is moved to its own cable.
+//! Tells the clients at public ports apart. A client can be cut off by itself, and a program that dials the public port is
+//! moved to its own cable.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,8 +25,19 @@ const CONNECT_TIME: Duration = Duration::from_secs(2);
 /// Clones are the same switchboard.
 #[derive(Clone, Default)]
 pub(crate) struct Switchboard {
-    programs: Arc<Mutex<BTreeMap<ClientId, (SharedCable, Observer)>>>,
+    programs: Arc<Mutex<BTreeMap<ClientId, ProgramRoute>>>,
     cuts: watch::Sender<Cuts>,
+}
+
+/// Says whether the connection from an address of this machine belongs to a program. It may block.
+pub(crate) type Ownership = Arc<dyn Fn(SocketAddr) -> bool + Send + Sync>;
+
+/// Where the connections of a program go.
+#[derive(Clone)]
+pub(crate) struct ProgramRoute {
+    pub cable: SharedCable,
+    pub observer: Observer,
+    pub owns: Ownership,
 }
 
 #[derive(Debug, Default)]
@@ -43,10 +55,11 @@ pub(super) enum Way {
 }
 
 impl Switchboard {
-    /// Moves the new connections with this client id from this machine to a cable, or ends that.
-    pub(crate) fn set_program(&self, client: &ClientId, cable: Option<(SharedCable, Observer)>) {
-        match cable {
-            Some(cable) => self.programs.lock().insert(client.clone(), cable),
+    /// Moves the new connections from this machine that have this client id, or that the program owns, to a cable. `None`
+    /// ends that.
+    pub(crate) fn set_program(&self, client: &ClientId, route: Option<ProgramRoute>) {
+        match route {
+            Some(route) => self.programs.lock().insert(client.clone(), route),
             None => self.programs.lock().remove(client),
         };
     }
@@ -79,15 +92,25 @@ impl Switchboard {
         if self.programs.lock().is_empty() && self.cuts.borrow().clients.is_empty() {
             return Way::Public;
         }
+        if let Some(route) = self.owner(near.client().address).await {
+            return Way::Program(route.cable, route.observer);
+        }
         let Ok(Some(client)) = timeout(CONNECT_TIME, client_id(near, early)).await else {
             return Way::Public;
         };
         let is_local = near.client().address.is_none_or(|address| address.ip().is_loopback());
         match self.programs.lock().get(&client).filter(|_| is_local) {
-            Some((cable, observer)) => Way::Program(cable.clone(), observer.clone()),
+            Some(route) => Way::Program(route.cable.clone(), route.observer.clone()),
             None if self.cuts.borrow().clients.contains(&client) => Way::Cut,
             None => Way::Public,
         }
+    }
+
+    async fn owner(&self, address: Option<SocketAddr>) -> Option<ProgramRoute> {
+        let address = address.filter(|address| address.ip().is_loopback())?;
+        let routes: Vec<_> = self.programs.lock().values().cloned().collect();
+        let find = move || routes.into_iter().find(|route| (route.owns)(address));
+        tokio::task::spawn_blocking(find).await.ok()?
     }
 
     /// Returns when this connection is to be cut. `client` gives its client id, once that is known.

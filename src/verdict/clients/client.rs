@@ -6,14 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cable::Direction;
-use crate::mqtt::packet::{Connect, ProtocolLevel, SubscribeOptions};
+use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, SubscribeOptions};
 use crate::mqtt::{Filter, Packet, PacketId, QoS, Topic};
-use crate::system::{CableName, NodeName};
+use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{Connection, Endpoint, PacketEvent, payload_preview};
+use crate::verdict::LOST_AFTER;
 use crate::verdict::tracker::SessionKey;
 
 /// So many of its last messages are kept.
 const MAX_MESSAGES: usize = 10;
+/// So many of its topics are followed.
+const MAX_TOPICS: usize = 100;
 /// So many of its subscriptions are followed.
 const MAX_SUBSCRIPTIONS: usize = 100;
 
@@ -37,11 +40,30 @@ pub(crate) struct Client {
     /// Its last messages, newest first.
     pub messages: Arc<VecDeque<Seen>>,
     /// Whether it has sent DISCONNECT on its last connection.
-    pub(super) has_left: bool,
+    pub has_left: bool,
+    /// When its last connection began.
+    pub connected_at: Duration,
+    /// The first topics on which it has published.
+    pub topics: Arc<BTreeMap<Topic, Published>>,
+    /// When it last sent a packet.
+    pub(super) last_sent: Duration,
+    /// The messages of this connection that it has not acknowledged, and when they came.
+    unacknowledged: Arc<BTreeMap<PacketId, Duration>>,
     /// Whether it has asked for a clean session on one of its connections.
     pub(super) has_started_clean: bool,
     /// The filters of each SUBSCRIBE that has no answer yet.
     requests: BTreeMap<PacketId, Vec<(Filter, SubscribeOptions)>>,
+}
+
+/// What a client has published on a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Published {
+    /// The number of messages on the last connection that had any, and the times of the first and the last one.
+    pub count: u32,
+    pub first: Duration,
+    pub last: Duration,
+    /// Whether the last one is to be retained.
+    pub is_retained: bool,
 }
 
 /// A message of a client.
@@ -80,12 +102,38 @@ impl Client {
             received: 0,
             messages: Arc::default(),
             has_left: false,
+            connected_at: at,
+            topics: Arc::default(),
+            last_sent: at,
+            unacknowledged: Arc::default(),
             requests: BTreeMap::new(),
         }
     }
 
     pub(crate) fn belongs_to(&self, program: &NodeName) -> bool {
         self.program.as_ref() == Some(program)
+    }
+
+    /// Whether it is a client from this machine that belongs to no program, at this broker if one is given.
+    pub(crate) fn is_stranger_at(&self, board: Option<&HostName>) -> bool {
+        self.program.is_none()
+            && self.address.is_none_or(|address| address.ip().is_loopback())
+            && board.is_none_or(|board| self.session.broker.as_board() == Some(board))
+    }
+
+    pub(crate) fn keep_alive(&self) -> Duration {
+        Duration::from_secs(self.connect.keep_alive_s.into())
+    }
+
+    /// How many messages of its present connection it has not acknowledged.
+    pub(crate) fn unacknowledged(&self) -> usize {
+        self.connection.map_or(0, |_| self.unacknowledged.len())
+    }
+
+    /// Whether it has owed an acknowledgement for some time, and has sent nothing in that time.
+    pub(super) fn is_stuck(&self, now: Duration) -> bool {
+        let oldest = self.unacknowledged.values().min().filter(|_| self.connection.is_some());
+        oldest.is_some_and(|oldest| now >= self.last_sent.max(*oldest) + LOST_AFTER)
     }
 
     /// Whether it has left the choice of its id to the broker.
@@ -134,17 +182,28 @@ impl Client {
     /// Goes on with the connection of `new`.
     pub(super) fn reconnect(&mut self, new: Self, is_resumed: bool) {
         let Self { published, received, .. } = *self;
-        let messages = Arc::clone(&self.messages);
+        let (messages, topics) = (Arc::clone(&self.messages), Arc::clone(&self.topics));
         let subscriptions =
             if is_resumed { Arc::clone(&self.subscriptions) } else { Arc::default() };
         let has_started_clean = self.has_started_clean || new.has_started_clean;
-        *self = Self { subscriptions, published, received, messages, has_started_clean, ..new };
+        *self =
+            Self { subscriptions, published, received, messages, topics, has_started_clean, ..new };
     }
 
     /// Its subscriptions that match a topic.
     pub(super) fn matching(&self, topic: &Topic) -> impl Iterator<Item = (&Filter, QoS)> {
         let all = self.subscriptions.iter().map(|(filter, qos)| (filter, *qos));
         all.filter(|(filter, _)| filter.group().is_none() && filter.matches(topic))
+    }
+
+    fn note_topic(&mut self, at: Duration, topic: &Topic, is_retained: bool) {
+        if self.topics.len() < MAX_TOPICS || self.topics.contains_key(topic) {
+            let earlier = self.topics.get(topic).filter(|own| own.last >= self.since);
+            let (count, first) =
+                earlier.map_or((1, at), |own| (own.count.saturating_add(1), own.first));
+            Arc::make_mut(&mut self.topics)
+                .insert(topic.clone(), Published { count, first, last: at, is_retained });
+        }
     }
 
     /// Follows a packet. For SUBACK, this returns the subscriptions that were granted.
@@ -155,7 +214,18 @@ impl Client {
         packet: &Packet,
     ) -> Vec<(Filter, SubscribeOptions)> {
         let is_sent = event.direction == Direction::Out;
+        if is_sent {
+            self.last_sent = at;
+        }
+        if let Packet::Publish(Publish { packet_id: Some(id), .. }) = packet
+            && !is_sent
+        {
+            Arc::make_mut(&mut self.unacknowledged).insert(*id, at);
+        }
         match packet {
+            Packet::PubAck(ack) | Packet::PubRec(ack) if is_sent => {
+                Arc::make_mut(&mut self.unacknowledged).remove(&ack.id);
+            }
             Packet::Subscribe(request) if self.requests.len() < MAX_SUBSCRIPTIONS => {
                 self.requests.insert(request.id, request.filters.clone());
             }
@@ -180,6 +250,9 @@ impl Client {
             Packet::Publish(publish) if !publish.dup => {
                 *if is_sent { &mut self.published } else { &mut self.received } += 1;
                 let topic = event.topic().unwrap_or(&publish.topic).clone();
+                if is_sent {
+                    self.note_topic(at, &topic, publish.retain && !publish.payload.is_empty());
+                }
                 let payload = payload_preview(&publish.payload);
                 let messages = Arc::make_mut(&mut self.messages);
                 messages.push_front(Seen { at, is_published: is_sent, topic, payload });

@@ -9,6 +9,9 @@
 //! can still send it, and [`Clients::add_open`] adds them to a report.
 
 mod client;
+mod presence;
+#[cfg(test)]
+mod presence_tests;
 mod publishing;
 mod restoring;
 mod retaining;
@@ -22,18 +25,20 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use self::client::Client;
+pub(crate) use self::client::{Client, Published};
 
+use self::presence::RetainedWills;
 use self::publishing::Publishing;
 use self::restoring::Restoring;
 use self::retaining::{RetainedTable, Retaining};
 use self::subscribing::Subscribing;
-use self::takeovers::Takeovers;
+use self::takeovers::{Takeover, Takeovers};
 use super::LOST_AFTER;
 use super::causes::{Cause, Causes};
 use super::tracker::{SameBrokers, SessionKey};
+use crate::broker::reasons::Ending;
 use crate::broker::{self, http};
-use crate::cable::{CableCommand, Direction};
+use crate::cable::{self, CableCommand, Direction};
 use crate::mqtt::packet::{ConnAck, Connect, Publish};
 use crate::mqtt::{Packet, Topic};
 use crate::system::{Action, NodeName, System};
@@ -50,6 +55,7 @@ struct Lab {
     own_programs: BTreeSet<NodeName>,
     /// The `max_packet_size` of each broker.
     packet_limits: BTreeMap<Endpoint, usize>,
+    without_persistence: BTreeSet<Endpoint>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -63,7 +69,10 @@ pub(crate) struct Clients {
     connecting: BTreeMap<u64, Connecting>,
     addresses: BTreeMap<u64, SocketAddr>,
     retained: RetainedTable,
+    wills: RetainedWills,
     takeovers: Takeovers,
+    /// When each broker was last stopped or started.
+    restarts: BTreeMap<Endpoint, Duration>,
     /// The names of the cables with a fault, and of the nodes that are frozen.
     disturbed: BTreeSet<String>,
     last_command: Option<Duration>,
@@ -86,6 +95,8 @@ struct Followed {
     publishing: Publishing,
     retaining: Retaining,
     restoring: Restoring,
+    /// Why its broker has ended its connection, if it has said that.
+    dismissal: Option<String>,
 }
 
 /// A message that a broker has accepted.
@@ -103,7 +114,14 @@ impl Clients {
             (Endpoint::Board(host.name.clone()), broker.settings.limits.max_packet_size)
         });
         let own_programs = own.map(|(_, name, _)| name.clone()).collect();
-        self.lab = Arc::new(Lab { own_programs, packet_limits: limits.collect() });
+        // A broker with a standby may get its state back from it.
+        let forgets = system.brokers().filter(|(.., broker)| {
+            !broker.settings.persistence && broker.settings.standby.is_none()
+        });
+        let without_persistence =
+            forgets.map(|(_, host, _)| Endpoint::Board(host.name.clone())).collect();
+        self.lab =
+            Arc::new(Lab { own_programs, packet_limits: limits.collect(), without_persistence });
     }
 
     /// Notes where a connection comes from, or forgets it. A trace has no addresses.
@@ -115,6 +133,19 @@ impl Clients {
         };
     }
 
+    /// Notes that a client closes its connection before its broker does. A trace does not say that.
+    #[cfg(any(feature = "live", test))]
+    pub(crate) fn note_close(&mut self, connection: u64) {
+        if self.accepted.contains_key(&connection) || self.takeovers.is_replaced(connection) {
+            self.takeovers.note_end(connection);
+        }
+    }
+
+    /// Whether the client of a session owes acknowledgements and does nothing, so that its broker must wait.
+    pub(super) fn is_stuck(&self, session: &SessionKey, now: Duration) -> bool {
+        self.iter().any(|client| client.session == *session && client.is_stuck(now))
+    }
+
     /// Notes that the user has changed a sensor of a program, so its next message is no default.
     #[cfg(any(feature = "live", test))]
     pub(crate) fn note_click(&mut self, program: &NodeName) {
@@ -123,7 +154,7 @@ impl Clients {
     }
 
     /// The clients in the order of their first connections.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Client> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Client> + Clone {
         self.all.values().map(|own| &own.client)
     }
 
@@ -147,6 +178,7 @@ impl Clients {
         &mut self,
         session: &SessionKey,
         (old, new): (&Connection, &Connection),
+        is_same_connect: bool,
         causes: &mut Causes,
     ) {
         let [first, second] = [old, new].map(|own| self.origin(own));
@@ -155,10 +187,16 @@ impl Clients {
         } else {
             format!("{first} and {second}")
         };
+        let machine = |own: &Connection| self.addresses.get(&own.number).map(SocketAddr::ip);
+        let may_be_one = is_same_connect
+            && self.follows(old)
+            && old.cable == new.cable
+            && machine(old) == machine(new);
+        let takeover = Takeover { session: session.clone(), clients: both, may_be_one };
         if !self.follows(old) {
-            takeovers::report(session, &both, causes);
+            takeover.report(true, causes);
         } else if !self.disturbed.contains(old.cable.as_str()) {
-            self.takeovers.begin(old.number, session.clone(), both);
+            self.takeovers.begin(old.number, takeover);
         }
     }
 
@@ -184,19 +222,36 @@ impl Clients {
             self.last_command = Some(entry.at);
         }
         match &entry.event {
-            Event::Packet(event) if self.follows(&event.connection) => {
+            // A client of the console may leave the system before its last packets are reported.
+            Event::Packet(event)
+                if self.follows(&event.connection)
+                    || self.accepted.contains_key(&event.connection.number) =>
+            {
                 self.packet(entry.at, event, same, causes);
             }
-            Event::ConnectionEnded { connection, .. } => self.end(entry.at, connection, causes),
+            Event::ConnectionEnded { connection, reason } => {
+                self.end(entry.at, connection, reason, causes);
+            }
+            Event::Broker { board, event: broker::Event::Disconnected { client, reason } }
+                if !matches!(Ending::parse(reason), Some(Ending::TakenOver | Ending::Shutdown)) =>
+            {
+                let session = SessionKey {
+                    broker: same.broker(&Endpoint::Board(board.clone())),
+                    client: client.clone(),
+                };
+                for own in self.all.values_mut().filter(|own| own.client.session == session) {
+                    own.dismissal = Some(reason.clone());
+                }
+            }
             Event::Cable { cable, command: CableCommand::Set(_) } => {
                 self.disturbed.insert(cable.to_string());
             }
             Event::Cable { cable, command: CableCommand::Mend | CableCommand::Clear(_) } => {
                 self.disturbed.remove(cable.as_str());
             }
-            Event::Node { node, action } => self.act(node, *action),
+            Event::Node { node, action } => self.act(entry.at, node, *action),
             Event::Power { board, on: false } => {
-                self.retained.restart(&Endpoint::Board(board.clone()));
+                self.restart(entry.at, Endpoint::Board(board.clone()));
             }
             Event::Broker { board, event: broker::Event::Dropped { message: None, topic, .. } } => {
                 self.retained.remove(&same.broker(&Endpoint::Board(board.clone())), topic);
@@ -217,14 +272,24 @@ impl Clients {
         }
     }
 
-    fn act(&mut self, node: &NodeName, action: Action) {
+    fn act(&mut self, at: Duration, node: &NodeName, action: Action) {
         if action == Action::Freeze {
             self.disturbed.insert(node.to_string());
             return;
         }
         self.disturbed.remove(node.as_str());
-        if action != Action::Thaw {
-            self.retained.restart(&Endpoint::Board(crate::system::HostName::new(node.as_str())));
+        let broker = Endpoint::Board(crate::system::HostName::new(node.as_str()));
+        match action {
+            Action::Stop | Action::Kill | Action::Restart => self.restart(at, broker),
+            Action::Start | Action::Freeze | Action::Thaw => {}
+        }
+    }
+
+    fn restart(&mut self, at: Duration, broker: Endpoint) {
+        self.retained.restart(&broker, !self.lab.without_persistence.contains(&broker));
+        self.wills.restart(&broker);
+        if self.iter().any(|client| client.session.broker == broker) {
+            self.restarts.insert(broker, at);
         }
     }
 
@@ -249,6 +314,7 @@ impl Clients {
             own.subscribing.message(&own.client, at, message);
             own.retaining.message(message);
         }
+        self.wills.message(message);
         if message.publish.retain {
             self.retained.insert(at, message);
         }
@@ -321,13 +387,17 @@ impl Clients {
             }
         }
         let own = self.all.entry(key).or_insert_with(|| Followed::new(new.clone()));
-        if let Some(old) = own.client.connection {
+        if let Some(old) = own.client.connection.filter(|old| *old != connection.number) {
             self.accepted.remove(&old);
+            if !answer.session_present && !own.client.has_left {
+                self.wills.publish(&own.client);
+            }
         }
+        own.dismissal = None;
         self.accepted.insert(connection.number, key);
         // MQTT 3.1 has no session present flag.
         let is_resumed = answer.session_present || new.is_always_resumed();
-        own.subscribing.connect(&own.client, is_resumed);
+        own.subscribing.connect(&own.client, &new, is_resumed);
         own.publishing.connect(&own.client, answer, is_resumed, causes);
         own.retaining.connect(&own.client);
         own.restoring.connect(at);
@@ -335,9 +405,12 @@ impl Clients {
         own.client.reconnect(new, is_resumed);
     }
 
-    fn end(&mut self, at: Duration, connection: &Connection, causes: &mut Causes) {
+    fn end(&mut self, at: Duration, connection: &Connection, reason: &str, causes: &mut Causes) {
         self.connecting.remove(&connection.number);
-        self.takeovers.end(connection.number, causes);
+        let is_own_end =
+            self.takeovers.end(connection.number, reason != cable::CLOSED_BY_TARGET, causes);
+        let is_by_broker =
+            !is_own_end && [cable::CLOSED_BY_BOTH, cable::CLOSED_BY_TARGET].contains(&reason);
         let Some(key) = self.accepted.remove(&connection.number) else { return };
         let is_by_lab = self.last_command.is_some_and(|command| at < command + COMMAND_EFFECT);
         let Some(is_disturbed) = self.all.get(&key).map(|own| self.is_disturbed(&own.client))
@@ -348,7 +421,20 @@ impl Clients {
         // The time since a command is no proof that the client has omitted something.
         let until = if is_by_lab { self.last_command.unwrap_or(at) } else { at };
         if !is_disturbed {
-            own.add_absences(until, causes);
+            own.add_absences(until, &self.wills, causes);
+        }
+        // After a fault, its last packets may not have arrived.
+        if is_by_broker
+            && !is_disturbed
+            && !is_by_lab
+            && self.last_command <= Some(own.client.last_sent)
+        {
+            presence::report_drop(&own.client, at, own.dismissal.as_deref(), causes);
+        }
+        if !own.client.has_left
+            && self.restarts.get(&own.client.session.broker) < Some(&own.client.since)
+        {
+            self.wills.publish(&own.client);
         }
         let limit = self.lab.packet_limits.get(&own.client.session.broker).copied();
         own.publishing.end(&own.client, at, (is_by_lab || is_disturbed, limit), causes);
@@ -367,10 +453,11 @@ impl Clients {
     /// Adds the mistakes that a later packet may still take back.
     pub(super) fn add_open(&self, now: Duration, causes: &mut Causes) {
         self.takeovers.add_open(causes);
+        presence::add_abandoned(&self.iter(), causes);
         for own in self.all.values().filter(|own| !self.is_disturbed(&own.client)) {
             own.publishing.add_open(&own.client, now, causes);
             if own.client.connection.is_some() {
-                own.add_absences(now, causes);
+                own.add_absences(now, &self.wills, causes);
             }
         }
     }
@@ -384,11 +471,14 @@ impl Followed {
             publishing: Publishing::default(),
             retaining: Retaining::default(),
             restoring: Restoring::default(),
+            dismissal: None,
         }
     }
 
     /// Adds what has not happened on the present connection, although there was time for it.
-    fn add_absences(&self, now: Duration, causes: &mut Causes) {
+    fn add_absences(&self, now: Duration, wills: &RetainedWills, causes: &mut Causes) {
+        wills.add_stale(&self.client, now, causes);
+        presence::add_unacknowledged(&self.client, now, causes);
         self.subscribing.add_absences(&self.client, now, causes);
         self.retaining.add_absences(&self.client, now, causes);
     }
@@ -401,7 +491,7 @@ impl Followed {
         retained: &mut RetainedTable,
         causes: &mut Causes,
     ) {
-        let Self { client, subscribing, publishing, retaining, restoring } = self;
+        let Self { client, subscribing, publishing, retaining, restoring, .. } = self;
         let is_sent = event.direction == Direction::Out;
         // What a fault has taken from the client is not its mistake.
         if !is_sent && !event.outcome.arrived() {

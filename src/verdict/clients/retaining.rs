@@ -8,8 +8,9 @@ use serde_json::Value;
 
 use super::{Accepted, Client};
 use crate::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
-use crate::mqtt::{Filter, Topic};
+use crate::mqtt::{Filter, QoS, Topic};
 use crate::program::state::group_digits;
+use crate::text::counted;
 use crate::trace::{Endpoint, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};
@@ -36,6 +37,8 @@ pub(super) type Retained = BTreeMap<Topic, RetainedMessage>;
 pub(super) struct RetainedMessage {
     pub payload: Bytes,
     pub since: Duration,
+    /// Whether the broker has restarted without persistence since then, so that it has lost the message.
+    is_lost: bool,
 }
 
 /// What each broker is known to retain.
@@ -48,7 +51,7 @@ impl RetainedTable {
     }
 
     pub(super) fn get(&self, broker: &Endpoint, topic: &Topic) -> Option<&RetainedMessage> {
-        self.of(broker)?.get(topic)
+        self.of(broker)?.get(topic).filter(|message| !message.is_lost)
     }
 
     pub(super) fn insert(&mut self, since: Duration, message: &Accepted<'_>) {
@@ -59,7 +62,7 @@ impl RetainedTable {
         } else if all.len() < MAX_RETAINED || all.contains_key(topic) {
             // The payload is a part of a larger buffer, which must not stay in memory.
             let payload = Bytes::copy_from_slice(&payload[..payload.len().min(MAX_PAYLOAD)]);
-            all.insert(topic.clone(), RetainedMessage { payload, since });
+            all.insert(topic.clone(), RetainedMessage { payload, since, is_lost: false });
         }
     }
 
@@ -67,9 +70,14 @@ impl RetainedTable {
         self.0.get_mut(broker).and_then(|all| all.remove(topic));
     }
 
-    /// What a broker keeps over a restart depends on its config file, and is no mistake of a client.
-    pub(super) fn restart(&mut self, broker: &Endpoint) {
-        self.0.remove(broker);
+    /// What a broker with persistence keeps over a restart depends on when it has saved, and is not known.
+    pub(super) fn restart(&mut self, broker: &Endpoint, has_persistence: bool) {
+        if has_persistence {
+            self.0.remove(broker);
+        }
+        for message in self.0.get_mut(broker).into_iter().flat_map(BTreeMap::values_mut) {
+            message.is_lost = true;
+        }
     }
 }
 
@@ -78,6 +86,8 @@ pub(super) struct Retaining {
     /// The retained messages that its subscriptions on this connection ask for, and that have not come.
     awaited: BTreeSet<Topic>,
     expected: usize,
+    /// Further ones that it asks for, which the broker has lost in a restart.
+    lost: BTreeSet<Topic>,
     /// When it subscribed, or got the last of them.
     last_progress: Duration,
     /// The commands that it has received, each with the number of its connection.
@@ -97,12 +107,13 @@ impl Retaining {
 
     /// Nothing is expected any more.
     pub(super) fn end(&mut self) {
-        (self.awaited, self.early, self.expected) = Default::default();
+        (self.awaited, self.lost, self.early, self.expected) = Default::default();
     }
 
     /// The message on this topic need not come.
     pub(super) fn excuse(&mut self, topic: &Topic) {
         self.awaited.remove(topic);
+        self.lost.remove(topic);
     }
 
     pub(super) fn subscribed(
@@ -115,10 +126,16 @@ impl Retaining {
             filter.group().is_none() && options.retain_handling == RetainHandling::Send
         };
         let filters: Vec<_> = granted.iter().filter(asks).map(|(filter, _)| filter).collect();
-        let topics = retained.into_iter().flat_map(Retained::keys);
-        for topic in topics.filter(|topic| filters.iter().any(|filter| filter.matches(topic))) {
-            self.expected +=
-                usize::from(self.early.contains(topic) || self.awaited.insert(topic.clone()));
+        let all = retained.into_iter().flatten();
+        for (topic, message) in
+            all.filter(|(topic, _)| filters.iter().any(|filter| filter.matches(topic)))
+        {
+            let has_come = self.early.contains(topic);
+            if !message.is_lost {
+                self.expected += usize::from(has_come || self.awaited.insert(topic.clone()));
+            } else if !has_come {
+                self.lost.insert(topic.clone());
+            }
         }
         self.last_progress = at;
     }
@@ -138,13 +155,16 @@ impl Retaining {
         (topic, publish): (&Topic, &Publish),
         causes: &mut Causes,
     ) {
+        self.lost.remove(topic);
         if self.awaited.remove(topic) {
             self.last_progress = at;
         } else if self.early.len() < MAX_RETAINED {
             self.early.insert(topic.clone());
         }
         let has_room = self.commands.len() < MAX_COMMANDS || self.commands.contains_key(topic);
-        if publish.dup || !has_room || !is_command(client, topic, &publish.payload) {
+        // A later message that is not retained leaves the retained command as it is.
+        let is_passing = !publish.retain && self.commands.contains_key(topic);
+        if publish.dup || is_passing || !has_room || !is_command(client, topic, &publish.payload) {
             return;
         }
         let new = (Bytes::copy_from_slice(&publish.payload), client.connection);
@@ -160,11 +180,20 @@ impl Retaining {
     }
 
     pub(super) fn add_absences(&self, client: &Client, now: Duration, causes: &mut Causes) {
-        let Some(first) = self.awaited.first().filter(|_| now >= self.last_progress + LOST_AFTER)
-        else {
+        if now < self.last_progress + LOST_AFTER {
             return;
-        };
-        client.report(causes, Cause::RetainedMissing, || {
+        }
+        if let Some(first) = self.lost.first() {
+            client.report(causes, Cause::NoPersistence, || {
+                let (count, broker) = (counted(self.lost.len(), "retained message"), &client.session.broker);
+                format!("did not get {count}, such as {first}, because `{broker}` has restarted without persistence")
+            });
+        }
+        let Some(first) = self.awaited.first() else { return };
+        // A full queue lets the first messages pass, and has no effect on QoS 0.
+        let may_be_queue = self.awaited.len() < self.expected
+            && client.matching(first).any(|(_, qos)| qos > QoS::AtMostOnce);
+        client.report(causes, if may_be_queue { Cause::RetainedMissing } else { Cause::RetainedGone }, || {
             let [missing, all] = [self.awaited.len(), self.expected].map(|count| group_digits(count as u64));
             format!("did not get {missing} of the {all} retained messages that it subscribed to, such as {first}")
         });

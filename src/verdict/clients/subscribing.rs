@@ -1,4 +1,4 @@
-//! The mistakes of a subscriber: it does not subscribe again, it sleeps with QoS 0, or its filters overlap.
+//! The mistakes of a subscriber: it does not subscribe again, it misses messages while it is offline, or its filters overlap.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -52,13 +52,17 @@ struct Missed {
     last_payload: Bytes,
     /// The publisher, if the subscription has a higher QoS than the message.
     publisher: Option<SessionKey>,
+    /// Whether the client had a session. Without one, the QoS does not matter.
+    had_session: bool,
 }
 
 impl Subscribing {
-    /// A new connection. `old` is the client as it was before.
-    pub(super) fn connect(&mut self, old: &Client, is_resumed: bool) {
+    /// A new connection. `old` is the client as it was before, and `new` as it is now.
+    pub(super) fn connect(&mut self, old: &Client, new: &Client, is_resumed: bool) {
+        // A program has used one client to read something, and goes on with another one.
+        let is_other = old.has_left && (old.is_anonymous() || old.session != new.session);
         let has_published = std::mem::take(&mut self.has_published);
-        if is_resumed || old.is_gone_for_good() {
+        if is_resumed || is_other {
             self.forgotten = None;
         } else if !old.subscriptions.is_empty() {
             let filters = old.subscriptions.keys().cloned().collect();
@@ -71,7 +75,7 @@ impl Subscribing {
             });
         }
         if !is_resumed {
-            self.missed.clear();
+            self.missed.retain(|_, missed| !missed.had_session);
             self.owed.clear();
         }
         self.last = None;
@@ -111,14 +115,17 @@ impl Subscribing {
         if client.matching(topic).count() > 1 && self.owed.len() < MAX_TOPICS {
             *self.owed.entry(topic.clone()).or_default() += 1;
         }
-        let sleeps = client.connection.is_none() && client.connect.keeps_session();
+        let had_session = client.connect.keeps_session();
+        // A client with a clean session that says DISCONNECT wants no more messages.
+        let sleeps = client.connection.is_none() && (had_session || !client.has_left);
         let has_room = self.missed.len() < MAX_TOPICS || self.missed.contains_key(topic);
-        let is_unqueued = qos.min(publish.qos) == QoS::AtMostOnce;
+        let is_unqueued = !had_session || qos.min(publish.qos) == QoS::AtMostOnce;
         if sleeps && is_unqueued && has_room {
             let count = self.missed.get(topic).map_or(0, |missed| missed.count) + 1;
-            let publisher = (qos > QoS::AtMostOnce).then(|| publisher.clone());
+            let publisher = (had_session && qos > QoS::AtMostOnce).then(|| publisher.clone());
             let last_payload = publish.payload.clone();
-            self.missed.insert(topic.clone(), Missed { count, last_payload, publisher });
+            self.missed
+                .insert(topic.clone(), Missed { count, last_payload, publisher, had_session });
         }
     }
 
@@ -180,13 +187,20 @@ impl Subscribing {
             return;
         }
         let mut by_publisher = BTreeMap::new();
-        for (topic, missed) in &self.missed {
-            by_publisher.entry(&missed.publisher).or_insert((topic, 0)).1 += missed.count;
+        // What it misses for lack of a subscription is reported above.
+        for (topic, missed) in
+            self.missed.iter().filter(|(topic, _)| client.matching(topic).next().is_some())
+        {
+            by_publisher.entry((&missed.publisher, missed.had_session)).or_insert((topic, 0)).1 +=
+                missed.count;
         }
-        for (publisher, (topic, count)) in by_publisher {
+        for ((publisher, had_session), (topic, count)) in by_publisher {
             let missed =
                 format!("missed {} on {topic} while it was offline", counted(count, "message"));
             match publisher {
+                None if !had_session => client.report(causes, Cause::CleanSession, || {
+                    format!("{missed}: it has a clean session")
+                }),
                 None => client.report(causes, Cause::Qos0Subscription, || {
                     format!("{missed}: it has a persistent session, but subscribes with QoS 0")
                 }),

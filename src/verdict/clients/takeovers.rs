@@ -1,5 +1,8 @@
 //! Finds two clients with one client id. A connection that its own client has ended is not taken over, even if the next
 //! CONNECT of that client reaches the broker first. So a takeover stays open until the older connection has ended.
+//!
+//! A second client notices that its connection was ended, and closes it. A device that has slept or was reset does not:
+//! it has forgotten the older connection.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,44 +11,68 @@ use crate::verdict::tracker::SessionKey;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Takeovers {
-    /// The open connections whose client id a newer one has, each with the names of both clients.
-    replaced: BTreeMap<u64, (SessionKey, String)>,
-    /// The open connections whose clients have sent DISCONNECT, or have ended.
+    /// The open connections whose client id a newer one has.
+    replaced: BTreeMap<u64, Takeover>,
+    /// The open connections whose clients have sent DISCONNECT, have closed them, or have ended.
     ending: BTreeSet<u64>,
 }
 
+#[derive(Debug, Clone)]
+pub(super) struct Takeover {
+    pub session: SessionKey,
+    /// The names of the older and the newer client.
+    pub clients: String,
+    /// Whether both connections have the same CONNECT, and come from the same program or machine.
+    pub may_be_one: bool,
+}
+
 impl Takeovers {
-    pub(super) fn begin(&mut self, connection: u64, session: SessionKey, clients: String) {
-        self.replaced.insert(connection, (session, clients));
+    pub(super) fn begin(&mut self, connection: u64, takeover: Takeover) {
+        self.replaced.insert(connection, takeover);
     }
 
     pub(super) fn note_end(&mut self, connection: u64) {
         self.ending.insert(connection);
     }
 
+    #[cfg(any(feature = "live", test))]
+    pub(super) fn is_replaced(&self, connection: u64) -> bool {
+        self.replaced.contains_key(&connection)
+    }
+
     /// A client that has lost its connection may leave its socket open.
     pub(super) fn add_open(&self, causes: &mut Causes) {
-        for (_, (session, clients)) in
-            self.replaced.iter().filter(|(own, _)| !self.ending.contains(own))
-        {
-            report(session, clients, causes);
+        for (_, takeover) in self.replaced.iter().filter(|(own, _)| !self.ending.contains(own)) {
+            takeover.report(false, causes);
         }
     }
 
-    pub(super) fn end(&mut self, connection: u64, causes: &mut Causes) {
+    /// `is_noticed` says that the client has closed the connection, too. Returns whether it has done that first.
+    pub(super) fn end(&mut self, connection: u64, is_noticed: bool, causes: &mut Causes) -> bool {
         let is_own_end = self.ending.remove(&connection);
-        if let Some((session, clients)) = self.replaced.remove(&connection).filter(|_| !is_own_end)
-        {
-            report(&session, &clients, causes);
+        if let Some(takeover) = self.replaced.remove(&connection).filter(|_| !is_own_end) {
+            takeover.report(is_noticed, causes);
         }
+        is_own_end
     }
 }
 
-pub(super) fn report(session: &SessionKey, clients: &str, causes: &mut Causes) {
-    let SessionKey { broker, client } = session;
-    causes.add(Cause::SameId, session, || {
-        format!(
-            "two clients have the same id `{client}` at `{broker}`, and each ends the connection of the other: {clients}"
-        )
-    });
+impl Takeover {
+    pub(super) fn report(&self, is_noticed: bool, causes: &mut Causes) {
+        let Self { session: session @ SessionKey { broker, client }, clients, may_be_one } = self;
+        if *may_be_one && !is_noticed {
+            causes.add(Cause::LeftOpen, session, || {
+                format!(
+                    "`{client}` connected to `{broker}` while its last connection was still open. A device does that when it \
+                     sleeps or resets, and so does a second client with the same id"
+                )
+            });
+        } else {
+            causes.add(Cause::SameId, session, || {
+                format!(
+                    "two clients have the same id `{client}` at `{broker}`, and each ends the connection of the other: {clients}"
+                )
+            });
+        }
+    }
 }

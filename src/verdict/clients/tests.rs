@@ -12,31 +12,37 @@ use crate::verdict::causes::Cause;
 use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id, publish};
 
 impl TestTrace {
-    fn wait(&mut self, seconds: u64) {
+    pub(super) fn wait(&mut self, seconds: u64) {
         self.now += Duration::from_secs(seconds);
         self.ledger.advance_time(self.ledger.now() + Duration::from_secs(seconds));
     }
 
     /// Publishes with QoS 1.
-    fn send(&mut self, from: ConnectionNumber, topic: &str, payload: &str, retain: bool) {
+    pub(super) fn send(
+        &mut self,
+        from: ConnectionNumber,
+        topic: &str,
+        payload: &str,
+        retain: bool,
+    ) {
         self.client_sends(from, &qos1(topic, payload, retain));
         self.broker_sends(from, &Packet::PubAck(id(1).into()));
     }
 
     /// Delivers with QoS 1.
-    fn pass(&mut self, to: ConnectionNumber, topic: &str, payload: &str, retain: bool) {
+    pub(super) fn pass(&mut self, to: ConnectionNumber, topic: &str, payload: &str, retain: bool) {
         self.broker_sends(to, &qos1(topic, payload, retain));
         self.client_sends(to, &Packet::PubAck(id(1).into()));
     }
 
-    fn leave(&mut self, connection: ConnectionNumber) {
+    pub(super) fn leave(&mut self, connection: ConnectionNumber) {
         self.client_sends(connection, &Packet::Disconnect(Notice::default()));
         self.disconnect(connection);
     }
 
     /// Expects this mistake and no other, when the clients have had time for all that they still may do.
     #[track_caller]
-    fn expect(&mut self, mistake: Option<(Cause, &str)>) {
+    pub(super) fn expect(&mut self, mistake: Option<(Cause, &str)>) {
         self.wait(10);
         let found = self.ledger.diagnoses();
         let causes: Vec<_> = found.iter().map(|own| own.cause).collect();
@@ -213,15 +219,20 @@ fn a_retained_command_comes_again_but_a_retained_state_should() {
 
 #[test]
 fn retained_messages_that_never_come_are_counted() {
-    for delivered in [2, 5] {
+    for (delivered, cause) in
+        [(0, Some(Cause::RetainedGone)), (2, Some(Cause::RetainedMissing)), (5, None)]
+    {
         let mut trace = TestTrace::outside();
         let publisher = trace.client("pub", false);
         (0..6).for_each(|number| trace.send(publisher, &format!("s/{number}"), "1", true));
         trace.send(publisher, "s/5", "", true);
         let subscriber = trace.subscriber("sub", "s/+");
         (0..delivered).for_each(|number| trace.pass(subscriber, &format!("s/{number}"), "1", true));
-        let words = "did not get 3 of the 5 retained messages that it subscribed to, such as s/2";
-        trace.expect((delivered < 5).then_some((Cause::RetainedMissing, words)));
+        let words = format!(
+            "{} of the 5 retained messages that it subscribed to, such as s/{delivered}",
+            5 - delivered
+        );
+        trace.expect(cause.map(|cause| (cause, &*words)));
     }
 }
 

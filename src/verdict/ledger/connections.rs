@@ -155,12 +155,13 @@ impl Ledger {
         let old = self
             .find_session(key)
             .and_then(|session| self.tracker().connection(session.connection?));
-        // A program or a bridge of the system may replace its own connection.
         let SessionKey { broker, client } = key;
+        let is_same_connect = old.is_some_and(|old| *old.connect == *connect);
+        // A program or a bridge of the system may replace its own connection.
         if let Some(old) = old.map(|old| Arc::clone(&old.ends))
             && (old.cable != connection.cable || self.clients.follows(connection))
         {
-            self.clients.take_over(key, (&old, connection), &mut self.causes);
+            self.clients.take_over(key, (&old, connection), is_same_connect, &mut self.causes);
         }
         if !connect.clean_start && !connect.keeps_session() && !self.clients.has_started_clean(key)
         {

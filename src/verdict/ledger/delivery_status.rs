@@ -40,6 +40,9 @@ impl Ledger {
         if status != DeliveryStatus::UnderWay || delivery.to.broker.as_board().is_none() {
             return status;
         }
+        if self.clients.is_stuck(&delivery.to, self.now) {
+            return DeliveryStatus::Waiting;
+        }
         self.find_session(&delivery.to).map_or(status, |session| missing(session, delivery))
     }
 }

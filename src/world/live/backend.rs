@@ -90,11 +90,21 @@ impl WorldBackend for World {
         if !self.has_consent(index) {
             return;
         }
+        self.follow_brokers().await;
+        let board_port = self.targets_of(index).first().and_then(|own| self.public_port(*own));
         let Self { system, data, clock, report_sender, program_path, nats_nodes, hosts, .. } = self;
         let (clock, reports) = (*clock, &*report_sender);
-        let folder = &self.folder;
-        let context =
-            WorldContext { system, data, clock, reports, program_path, nats_nodes, folder };
+        let (folder, has_one_client) = (&self.folder, self.has_one_client);
+        let context = WorldContext {
+            system,
+            data,
+            clock,
+            reports,
+            program_path,
+            nats_nodes,
+            folder,
+            has_one_client,
+        };
         let Host { disk, nodes, .. } = &mut hosts[index.host];
         let node = system.node(index);
         match (&mut nodes[index.node], &node.role) {
@@ -106,7 +116,7 @@ impl WorldBackend for World {
                 program.start(&node.name, settings, &context);
             }
             (Node::Command(command), system::Role::Program(settings)) => {
-                if command.start(settings, &context) {
+                if command.start(settings, &context, board_port) {
                     self.record.ledger.note_start(&node.name);
                 }
             }
@@ -126,6 +136,7 @@ impl WorldBackend for World {
         if let Some(target) = self.node(index).target() {
             self.set_target(index, &target);
             self.retry_programs(index);
+            self.follow_brokers().await;
         }
     }
 
@@ -138,6 +149,7 @@ impl WorldBackend for World {
             Node::Command(command) => command.end(cleanly).await,
             Node::Balancer(balancer) => balancer.end(cleanly).await,
         }
+        self.follow_brokers().await;
     }
 
     async fn freeze(&mut self, index: NodeIndex, frozen: bool) -> Result<(), String> {
@@ -197,6 +209,20 @@ impl WorldBackend for World {
         }
     }
 
+    fn check_fault(&mut self, name: &CableName) -> Result<(), String> {
+        self.check_program_is_on(name)
+    }
+
+    fn erase_disk(&mut self, host: usize) -> Result<(), String> {
+        self.data.erase_state(&self.system.hosts[host].name).map_err(|error| error.to_string())?;
+        for node in &mut self.hosts[host].nodes {
+            if let Node::Broker(broker) = node {
+                broker.counts = BrokerCounts::default();
+            }
+        }
+        Ok(())
+    }
+
     fn mend_cables(&mut self, host: usize) {
         for named in self.hosts[host].cables() {
             named.cable.apply(CableCommand::Mend);
@@ -218,6 +244,7 @@ impl WorldBackend for World {
         let deadline = Instant::now() + LOST_AFTER;
         loop {
             let inspection = self.read_retained().await;
+            self.check_programs().await;
             let snapshot = self.snapshot().await;
             // A program may have counted packets that its cable has not reported yet.
             tokio::time::sleep(CABLE_REPORT_TIME).await;

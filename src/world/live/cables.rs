@@ -1,18 +1,21 @@
 //! The cables of the live world: one for each program and each bridge, and one at the public ports
 //! of each broker and balancer. They stay when a node ends: a fault lasts until it is repaired.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 
 use crate::broker::Transport;
 use crate::broker::transport::{BridgeTls, Protocol};
+use crate::engine::free_ports;
 use crate::mqtt::ClientId;
 use crate::net::{
-    self, CableListener, Clock, ConnectionCounter, Observer, SharedCable, Switchboard, Translator,
+    self, CableListener, Clock, ConnectionCounter, Observer, Ownership, ProgramRoute, SharedCable,
+    Switchboard, Translator,
 };
 use crate::system::{CableName, Node, NodeName, System, Target};
 use crate::trace::{CableEnds, Endpoint};
@@ -30,6 +33,11 @@ pub(crate) struct DialledCable {
     listeners: Vec<(Target, CableListener)>,
     /// The same targets in the trace.
     ends: Vec<Endpoint>,
+    /// The indexes of the listeners that [`Self::set_open`] has closed.
+    closed: BTreeSet<usize>,
+    /// Listeners that were replaced. Their connections may not have ended yet.
+    retired: Vec<CableListener>,
+    runtime: Handle,
 }
 
 /// The cable at the public ports of a broker or balancer.
@@ -142,7 +150,14 @@ impl DialledCable {
             Ok((target, named.listen(end, address, observers)?))
         });
         let listeners = listeners.collect::<io::Result<_>>()?;
-        Ok(Self { named, listeners, ends })
+        Ok(Self {
+            named,
+            listeners,
+            ends,
+            closed: BTreeSet::new(),
+            retired: Vec::new(),
+            runtime: Handle::current(),
+        })
     }
 
     /// Lets the dialer send HTTP requests. They become MQTT on the cable.
@@ -170,21 +185,91 @@ impl DialledCable {
         Ok(())
     }
 
-    /// Lets the connections with this client id at the public ports of its targets go through this cable, or ends that.
+    /// Gives the listeners ports that no other program gets by chance while [`Self::set_open`] has closed them.
+    ///
+    /// # Errors
+    /// If there is no free port on loopback.
+    pub(crate) fn use_lasting_ports(&mut self, observers: &ObserverFactory) -> io::Result<()> {
+        for index in 0..self.listeners.len() {
+            if matches!(self.listeners[index].0, Target::Node(_)) {
+                let port = free_ports(1).map_or(0, |ports| ports[0]);
+                self.listeners[index].1 = self
+                    .listen_at(index, port, observers)
+                    .or_else(|_| self.listen_at(index, 0, observers))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn listen_at(
+        &self,
+        index: usize,
+        port: u16,
+        observers: &ObserverFactory,
+    ) -> io::Result<CableListener> {
+        let socket = net::bind((Ipv4Addr::LOCALHOST, port).into()).map_err(io::Error::other)?;
+        let (_within, observer) = (self.runtime.enter(), self.observer(index, observers));
+        CableListener::listen(
+            socket,
+            None,
+            self.named.cable.clone(),
+            net::Target::Nowhere,
+            observer,
+        )
+    }
+
+    fn observer(&self, index: usize, observers: &ObserverFactory) -> Observer {
+        let target = self.ends[index].clone();
+        observers
+            .observer(&Arc::new(CableEnds { target, ..CableEnds::clone(&self.named.cable_ends) }))
+    }
+
+    /// Closes the port that leads to a node, so that it refuses connections as that of a stopped broker does. With a
+    /// `target`, it opens the port again.
+    ///
+    /// # Errors
+    /// If another program has taken the port meanwhile.
+    pub(crate) async fn set_open(
+        &mut self,
+        node: &NodeName,
+        target: Option<&net::Target>,
+        observers: &ObserverFactory,
+    ) -> io::Result<()> {
+        for index in 0..self.listeners.len() {
+            let (Target::Node(name), listener) = &self.listeners[index] else { continue };
+            match target {
+                None if name == node && self.closed.insert(index) => {
+                    listener.stop_listening().await;
+                }
+                Some(target) if name == node && self.closed.contains(&index) => {
+                    let new = self.listen_at(index, listener.address().port(), observers)?;
+                    new.set_target(target.clone());
+                    self.closed.remove(&index);
+                    self.retired.retain(CableListener::is_running);
+                    self.retired.push(std::mem::replace(&mut self.listeners[index].1, new));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the connections at the public ports of its targets go through this cable, if they have this client id or
+    /// `owns` says so. `None` ends that.
     pub(crate) fn route_client(
         &self,
         client: &ClientId,
-        is_routed: bool,
+        owns: Option<&Ownership>,
         observers: &ObserverFactory,
     ) {
-        for (target, end) in self.listeners.iter().map(|(target, _)| target).zip(&self.ends) {
+        for (index, (target, _)) in self.listeners.iter().enumerate() {
             let Target::Node(node) = target else { continue };
-            let ends = Arc::new(CableEnds {
-                target: end.clone(),
-                ..CableEnds::clone(&self.named.cable_ends)
+            let route = owns.cloned().map(|owns| ProgramRoute {
+                cable: self.named.cable.clone(),
+                observer: self.observer(index, observers),
+                owns,
             });
-            let cable = is_routed.then(|| (self.named.cable.clone(), observers.observer(&ends)));
-            observers.switchboard(node.as_str()).set_program(client, cable);
+            observers.switchboard(node.as_str()).set_program(client, route);
         }
     }
 
@@ -204,7 +289,7 @@ impl DialledCable {
 
     /// Ends all connections and frees all ports.
     pub(crate) async fn stop(self) {
-        for (_, listener) in self.listeners {
+        for listener in self.listeners.into_iter().map(|(_, own)| own).chain(self.retired) {
             listener.stop().await;
         }
     }

@@ -2,21 +2,29 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
+use super::environment;
 use crate::cable::Direction;
 use crate::engine::own_program::{Output, OwnProgram, OwnProgramOptions};
 use crate::mqtt::{ClientId, Packet};
+use crate::net::{Ownership, Target};
 use crate::program::command::{Mirror, Settings};
 use crate::program::{self, ConnectionState, Input, Program as _, ProgramState};
 use crate::system::{NodeName, Program, System};
 use crate::trace::{Endpoint, Event};
+use crate::world::conduct::{Conduct, Exit};
 use crate::world::lab_view::CommandView;
 use crate::world::snapshot::RunState;
+
+/// So many ends of a program are remembered.
+const MAX_EXITS: usize = 100;
+/// The first bytes of a TLS handshake. [RFC 8446, section 5.1]
+const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 
 pub(crate) struct CommandNode {
     settings: Arc<Settings>,
@@ -27,8 +35,7 @@ pub(crate) struct CommandNode {
     mirror: Mirror,
     /// The accepted connections of the present process.
     connections: BTreeSet<u64>,
-    /// Whether it has run, but none of its processes has connected.
-    is_unheard: Option<bool>,
+    pub conduct: Conduct,
     output: Output,
     pub cable: DialledCable,
     observers: ObserverFactory,
@@ -47,6 +54,9 @@ impl CommandNode {
     ) -> io::Result<Self> {
         let (dialer, targets) =
             (Endpoint::Program(name.clone()), program.targets().cloned().collect());
+        let mut cable =
+            DialledCable::new(system, name.as_str(), dialer, targets, None, &observers)?;
+        cable.use_lasting_ports(&observers)?;
         Ok(Self {
             mirror: Mirror::new(Arc::clone(&settings), seed()),
             settings,
@@ -54,9 +64,9 @@ impl CommandNode {
             process: None,
             run: RunState::Stopped,
             connections: BTreeSet::new(),
-            is_unheard: None,
+            conduct: Conduct::default(),
             output: Output::default(),
-            cable: DialledCable::new(system, name.as_str(), dialer, targets, None, &observers)?,
+            cable,
             observers,
         })
     }
@@ -72,43 +82,70 @@ impl CommandNode {
     }
 
     pub(crate) fn view(&self) -> CommandView {
-        CommandView { output: self.output.text(), is_unheard: self.is_unheard == Some(true) }
+        let has_unread_click = self.run == RunState::Running
+            && self.process.as_ref().is_some_and(OwnProgram::has_unread_input);
+        CommandView {
+            output: self.output.text(),
+            has_printed: self.output.has_printed(),
+            conduct: Conduct { has_unread_click, ..self.conduct.clone() },
+        }
+    }
+
+    /// See [`DialledCable::set_open`].
+    pub(crate) async fn set_open(
+        &mut self,
+        node: &NodeName,
+        target: Option<&Target>,
+    ) -> io::Result<()> {
+        self.cable.set_open(node, target, &self.observers).await
+    }
+
+    /// Notes whether it is without a connection although one of its brokers runs.
+    pub(crate) fn note_absence(&mut self, now: Duration, has_broker: bool) {
+        let is_reachable = has_broker && self.cable.named.cable.watch().borrow().clear;
+        let is_absent =
+            is_reachable && self.run == RunState::Running && self.connections.is_empty();
+        self.conduct.absent_since = self.conduct.absent_since.or(Some(now)).filter(|_| is_absent);
     }
 
     /// Starts the process, which the user has allowed. Returns whether there is a new process.
-    pub(crate) fn start(&mut self, program: &Program, context: &WorldContext<'_>) -> bool {
+    pub(crate) fn start(
+        &mut self,
+        program: &Program,
+        context: &WorldContext<'_>,
+        board_port: Option<u16>,
+    ) -> bool {
         if self.process.is_some() {
             return false;
         }
-        let mut ports = self.cable.addresses().map(|address| address.port().to_string());
-        let environment = [
-            ("MQTT_HOST", Some("127.0.0.1".to_owned())),
-            ("MQTT_PORT", ports.next()),
-            ("MQTT_SECOND_PORT", ports.next()),
-            ("MQTT_CLIENT_ID", Some(self.client_id.to_string())),
-            ("MQTT_USERNAME", program.link.username.clone()),
-            ("MQTT_PASSWORD", program.link.password.clone()),
-        ];
-        drop(ports);
+        let ports: Vec<_> = self.cable.addresses().map(|address| address.port()).collect();
+        let mut environment = environment::of_lab(&ports, &self.client_id, &program.link);
+        environment.extend(environment::contradicting(std::env::vars_os(), board_port));
         // Before the process, which may dial at once.
-        self.cable.route_client(&self.client_id, true, &self.observers);
+        let (finder, owns_all) = (
+            Arc::new(OnceLock::<Box<dyn Fn(u16) -> bool + Send + Sync>>::new()),
+            context.has_one_client,
+        );
+        let slot = Arc::clone(&finder);
+        let owns: Ownership = Arc::new(move |address| owns_all || finder.wait()(address.port()));
+        self.cable.route_client(&self.client_id, Some(&owns), &self.observers);
         let reports = context.reports.clone();
         let started = OwnProgram::start(OwnProgramOptions {
             words: &self.settings.words,
             folder: context.folder,
-            environment: environment
-                .into_iter()
-                .filter_map(|(name, value)| Some((name, value?)))
-                .collect(),
+            environment,
             own_executable: context.program_path,
             output: self.output.clone(),
             on_change: Box::new(move || reports.touch()),
         });
+        let finder = started.as_ref().ok().map(OwnProgram::socket_finder);
+        slot.get_or_init(|| Box::new(move |port| finder.as_ref().is_some_and(|find| find(port))));
         self.mirror = Mirror::new(Arc::clone(&self.settings), seed());
         match started {
             Ok(process) => {
                 (self.process, self.run) = (Some(process), RunState::Running);
-                self.is_unheard.get_or_insert(true);
+                (self.conduct.started, self.conduct.absent_since) =
+                    (Some(context.clock.now()), None);
             }
             Err(error) => {
                 let (command, folder) =
@@ -133,7 +170,7 @@ impl CommandNode {
     }
 
     /// Notices that the program has ended by itself. Returns how: "ended with exit status 1".
-    pub(crate) async fn check_exit(&mut self) -> Option<String> {
+    pub(crate) async fn check_exit(&mut self, now: Duration) -> Option<String> {
         let status = self.process.as_mut()?.exit_status().await?;
         let how = status.code().map_or_else(
             || format!("ended ({status})"),
@@ -144,9 +181,18 @@ impl CommandNode {
         let command = program::command::shown(&self.settings.words);
         self.process = None;
         self.say(&how);
-        // Its error says more than that it has not connected.
-        self.is_unheard.take_if(|is_unheard| *is_unheard && !status.success());
-        self.ended(if status.success() {
+        let is_success = status.success();
+        let exit = Exit {
+            at: now,
+            is_success,
+            how: if is_success { how.clone() } else { format!("{how}{last}") },
+        };
+        if !is_success {
+            self.conduct.crash.get_or_insert_with(|| exit.how.clone());
+        }
+        self.conduct.exits.drain(..self.conduct.exits.len().saturating_sub(MAX_EXITS));
+        self.conduct.exits.push(exit);
+        self.ended(if is_success {
             RunState::Stopped
         } else {
             RunState::Failed(format!("`{command}` {how}{last}"))
@@ -157,7 +203,7 @@ impl CommandNode {
     fn ended(&mut self, run: RunState) {
         self.run = run;
         self.connections.clear();
-        self.cable.route_client(&self.client_id, false, &self.observers);
+        self.cable.route_client(&self.client_id, None, &self.observers);
     }
 
     /// Adds a line of the lab to the output.
@@ -213,7 +259,8 @@ impl CommandNode {
             }
             Event::Packet(event) => {
                 let number = event.connection.number;
-                self.is_unheard = Some(false);
+                self.conduct.speaks_tls |= event.bytes.starts_with(&TLS_HANDSHAKE);
+                self.conduct.has_connected |= matches!(event.packet(), Some(Packet::ConnAck(answer)) if !answer.reason.is_error());
                 match (event.packet(), event.topic().cloned()) {
                     _ if self.process.is_none() => None,
                     (Some(Packet::ConnAck(answer)), _) if answer.reason.is_error() => {
@@ -223,6 +270,7 @@ impl CommandNode {
                     }
                     (Some(Packet::ConnAck(answer)), _) if event.outcome.arrived() => {
                         self.connections.insert(number);
+                        self.conduct.absent_since = None;
                         (self.connections.len() == 1)
                             .then_some(Input::Connected { session_present: answer.session_present })
                     }

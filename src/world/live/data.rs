@@ -109,6 +109,23 @@ impl Data {
         self.state().join(folder_name(board.as_str())).join(engine)
     }
 
+    /// Gives a board an empty state. The old one stays in the folder `erased`, until that of this board is erased again.
+    ///
+    /// # Errors
+    /// If it cannot be moved there.
+    pub(crate) fn erase_state(&self, board: &HostName) -> std::io::Result<()> {
+        let (name, erased) = (folder_name(board.as_str()), self.folder.join("erased"));
+        let (from, to) = (self.state().join(&name), erased.join(&name));
+        if !from.exists() {
+            return Ok(());
+        }
+        if to.exists() {
+            std::fs::remove_dir_all(&to)?;
+        }
+        std::fs::create_dir_all(erased)?;
+        std::fs::rename(from, to)
+    }
+
     /// Gives the states of boards their new names, once for each pair of an old and a new name. Boards may swap names.
     pub(crate) fn rename_boards(&self, names: &[(&str, &str)]) -> Result<(), DataError> {
         let (list, state) = (self.folder.join("renamed"), self.state());

@@ -16,8 +16,10 @@ mod broker;
 mod cables;
 mod command;
 pub mod data;
+mod environment;
 mod host;
 mod host_thread;
+mod own_programs;
 mod ports;
 mod probe;
 mod program;
@@ -98,6 +100,8 @@ pub(crate) struct LabOptions {
     pub folder: Option<PathBuf>,
     /// Whether the user has allowed the commands and plugins that the system has now.
     pub allows_commands: bool,
+    /// Whether each connection from this machine belongs to the system's only command.
+    pub has_one_client: bool,
     /// This machine's addresses in its networks.
     pub network: fn() -> Vec<IpAddr>,
 }
@@ -108,6 +112,7 @@ impl Default for LabOptions {
             ports: PortChoice::Conf,
             folder: None,
             allows_commands: false,
+            has_one_client: false,
             network: requests::network_addresses,
         }
     }
@@ -203,6 +208,7 @@ struct WorldContext<'a> {
     program_path: &'a Path,
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
+    has_one_client: bool,
 }
 
 struct World {
@@ -221,6 +227,7 @@ struct World {
     /// The user's own programs, where they run, and what the user has allowed them to execute.
     commands: BTreeMap<NodeName, NodeIndex>,
     folder: PathBuf,
+    has_one_client: bool,
     allowed: BTreeSet<Launch>,
     awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The boards that the user has opened to the network.
@@ -273,6 +280,7 @@ impl World {
             ports: if auto_ports { PortChoice::Free } else { lab.ports },
             commands: BTreeMap::new(),
             folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
+            has_one_client: lab.has_one_client,
             allowed: BTreeSet::new(),
             awaiting_consent: BTreeMap::new(),
             open_boards: BTreeSet::new(),

@@ -13,14 +13,15 @@ use crate::mqtt::ClientId;
 use crate::net::{CableEvent, CableEventKind, DiskState, Target};
 use crate::system::DiskFault;
 use crate::system::{NodeIndex, Role};
-use crate::trace::{CableEnds, Endpoint, Entry, Event};
+use crate::trace::{CableEnds, Event};
 use crate::world::backend::WorldBackend;
 use crate::world::commands::watch_fuse;
+use crate::world::conduct::Attempts;
 use crate::world::lab_view::{LiveView, NetworkView};
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::Snapshot;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
-use crate::world::{cable_events, console, observed};
+use crate::world::{cable_events, observed};
 
 /// The time between two preliminary verdicts.
 const JUDGE_EVERY: Duration = Duration::from_millis(250);
@@ -49,7 +50,7 @@ impl World {
 
     fn record_cable_event(&mut self, ends: &CableEnds, event: CableEvent) {
         let at = event.at;
-        cable_events::note_address(&event, &mut self.record.ledger);
+        cable_events::note_connection(&event, &mut self.record.ledger);
         if let CableEventKind::Forwarded { bytes, .. } = &event.kind {
             self.report_sender.release(bytes);
         }
@@ -83,33 +84,6 @@ impl World {
         self.observe(&entry);
     }
 
-    /// Lets a program of the user follow its own connections.
-    fn observe(&mut self, entry: &Entry) {
-        let connection = match &entry.event {
-            Event::Packet(packet) => &packet.connection,
-            Event::ConnectionEnded { connection, .. } => connection,
-            _ => return,
-        };
-        let Endpoint::Program(program) = &connection.dialer else { return };
-        let Some(index) = self.commands.get(program).copied() else { return };
-        let Node::Command(command) = self.node_mut(index) else { return };
-        for event in command.observe(entry.at, &entry.event) {
-            self.add(entry.at, Event::Program { program: program.clone(), event });
-        }
-    }
-
-    /// Notices the programs that have ended by themselves, or have done their work.
-    pub(super) async fn check_programs(&mut self) {
-        for (name, index) in self.commands.clone() {
-            if let Node::Command(command) = self.node_mut(index)
-                && let Some(how) = command.check_exit().await
-            {
-                self.record_now(Event::Note(format!("{name} {how}")));
-            }
-        }
-        console::end_finished(self).await;
-    }
-
     fn live_view(&self) -> LiveView {
         let programs = self.commands.iter().filter_map(|(name, index)| {
             let Node::Command(command) = self.node(*index) else { return None };
@@ -140,7 +114,13 @@ impl World {
             };
             Some((host.name.clone(), view))
         });
+        let attempts = self.hosts.iter().flat_map(Host::cables).filter_map(|named| {
+            let (count, most_per_second) = named.cable.attempts();
+            (count > 0)
+                .then(|| (named.cable_ends.cable.clone(), Attempts { count, most_per_second }))
+        });
         LiveView {
+            attempts: attempts.collect(),
             requests: self.requests.clone(),
             programs: programs.collect(),
             awaiting_consent: self.awaiting_consent.clone(),

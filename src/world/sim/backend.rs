@@ -175,6 +175,16 @@ impl WorldBackend for World {
         }
     }
 
+    fn erase_disk(&mut self, host: usize) -> Result<(), String> {
+        for node in &mut self.hosts[host].nodes {
+            if let NodeKind::Broker { number, counts } = &mut node.kind {
+                self.sim.empty_disk(*number);
+                *counts = BrokerCounts::default();
+            }
+        }
+        Ok(())
+    }
+
     async fn judge(&mut self) {
         let mut inspection = RetainedTopics::new();
         for (index, host, _) in self.system.brokers() {

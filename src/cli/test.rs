@@ -1,0 +1,260 @@
+//! `twinboard test`: plays the trials of `run/trials` with one program or device, and a broker that exists only for that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, bail};
+use clap::builder::PossibleValue;
+use clap::{ArgGroup, Args, ValueEnum};
+use crossbeam_channel::bounded;
+use indicatif::ProgressBar;
+use time::UtcOffset;
+
+use super::open;
+use super::process::output::{errln, outln};
+use super::process::{signals, terminal};
+use super::script::live_target::LiveTarget;
+use super::script::real_system::RealSystem;
+use super::script::report_args::ReportArgs;
+use super::script::script_run::{ScriptRun, print_output};
+use crate::conf::scenario::{SCENARIO_FILE, StepAction};
+use crate::folder::Folder;
+use crate::net::{self, BindError};
+use crate::report::trials;
+use crate::report::{Report, StepReport};
+use crate::run::player::{ScriptTarget, WaitFor};
+use crate::run::trials::{Next, Subject, Tester, Trial, Who};
+use crate::system::command::to_command;
+use crate::system::{HostName, NodeName};
+use crate::world::live::data::Data;
+use crate::world::live::{self, LabOptions, Options};
+
+const BOARD: &str = "broker";
+const PROGRAM: &str = "program";
+/// The longest time between two looks at the tester.
+const TICK: Duration = Duration::from_millis(100);
+
+/// Test whether your program survives restarts and network failures.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("client").required(true).args(["command", "listen"])), after_help = AFTER_HELP)]
+#[command(
+    override_usage = "twinboard test [OPTIONS] -- <COMMAND>...\n       twinboard test [OPTIONS] --listen <HOST:PORT>"
+)]
+pub(crate) struct Test {
+    /// The program and its arguments, after `--`
+    #[arg(last = true)]
+    command: Vec<String>,
+    /// The port of the broker on this machine
+    #[arg(long, default_value_t = 1883, conflicts_with = "listen", value_parser = clap::value_parser!(u16).range(1..))]
+    port: u16,
+    /// Start the program again when it ends, as systemd or Docker would
+    #[arg(long, conflicts_with = "listen")]
+    restart: bool,
+    /// Test the device that connects to this address of this machine, instead of a program. It gets bad payloads only if
+    /// `--only` names that trial
+    #[arg(long, value_name = "HOST:PORT", value_parser = open::socket_address)]
+    listen: Option<SocketAddr>,
+    /// Play only these trials
+    #[arg(long, value_name = "TRIAL", value_delimiter = ',')]
+    only: Vec<Trial>,
+    /// Leave these trials out
+    #[arg(long, value_name = "TRIAL", value_delimiter = ',', hide_possible_values = true)]
+    skip: Vec<Trial>,
+    #[command(flatten)]
+    report_args: ReportArgs,
+}
+
+const AFTER_HELP: &str = "\
+Twinboard starts a broker and your program, learns what the program does, and then plays a fixed set of
+trials. The program finds the broker by the environment variables MQTT_HOST and MQTT_PORT, or at
+localhost:1883. Any login is accepted. The exit status is 1 if a trial has failed.
+
+Examples:
+  twinboard test -- python3 lamp.py
+  twinboard test --restart --skip silence -- node index.js
+  twinboard test --listen 0.0.0.0:1883";
+
+impl ValueEnum for Trial {
+    fn value_variants<'a>() -> &'a [Self] {
+        &Self::ALL
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        let name = match self {
+            Self::LateBroker => "late-broker",
+            Self::Reset => "reset",
+            Self::Restart => "restart",
+            Self::EmptyDisk => "empty-disk",
+            Self::Silence => "silence",
+            Self::Payloads => "payloads",
+            Self::Kill => "kill",
+            Self::Stop => "stop",
+        };
+        Some(PossibleValue::new(name).help(self.to_string()))
+    }
+}
+
+/// The exit status is 0 if no trial has failed, 1 if one has, and 3 if packets are missing in the trace.
+pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    let mut tester = test.tester()?;
+    let system = open::system(&test.folder(&test.addresses()?), &[], &open::host_name())?;
+    let folder = tempfile::tempdir().context("the broker needs a temporary folder")?;
+    let data = Data::new(Some(folder.path()), &system.name).map_err(|error| anyhow!(error))?;
+    let trace_sink = test.report_args.trace_sink(&system, Some(offset))?;
+    let (changed, entries, program_path) =
+        (Box::new(|| {}), trace_sink.listener(), open::program_path()?);
+    let options = Options { data, auto_ports: false, offset, program_path, changed, entries };
+    let (stop, stopped) = bounded(1);
+    signals::on_stop(move || drop(stop))?;
+    let lab = LabOptions { allows_commands: true, has_one_client: true, ..LabOptions::default() };
+    let live =
+        live::start_with(lab, system.clone(), options).context("the broker cannot be started")?;
+    if let Some(address) = test.listen {
+        errln!("Connect your device to {address}. Any login is accepted.");
+    }
+    let mut target = LiveTarget { live: &live, stopped, started: Instant::now() };
+    let played = play(&mut target, &mut tester, test.report_args.is_text_for_terminal());
+    // Before the end of the world, so that the shutdown is not part of the trace.
+    let history = trace_sink.finish();
+    live.end();
+    let (report, rest) = played?;
+    test.report_args.show_with_text(
+        report,
+        Some(rest),
+        (&system, &RealSystem::default()),
+        history,
+        offset,
+    )
+}
+
+/// Plays the trials, and prints each outcome when it is known. Returns the report, and the text of it that is still to be
+/// written. With `is_live`, the lines so far have gone to standard output, so that text has only the rest.
+fn play(
+    target: &mut LiveTarget<'_>,
+    tester: &mut Tester,
+    is_live: bool,
+) -> anyhow::Result<(Report, String)> {
+    let spinner = terminal::spinner();
+    let mut run = ScriptRun::begin(target, None)?;
+    if let Some(why) = run.player.start_error() {
+        bail!(why);
+    }
+    let (mut received, mut printed) = (Instant::now(), 0);
+    while run.player.target.end_reason().is_none() {
+        let now = run.player.snapshot.now + received.elapsed();
+        let next = tester.next(&run.player.snapshot, now);
+        let lines = trials::lines(tester);
+        print(&spinner, &lines[printed..], is_live);
+        printed = lines.len();
+        spinner.set_prefix(tester.progress(now));
+        match next {
+            Next::Send(step) => send(&mut run, &step)?,
+            Next::Wait => {
+                if let Some(snapshot) = run.player.target.next_snapshot(TICK, WaitFor::Change)? {
+                    (run.player.snapshot, received) = (snapshot, Instant::now());
+                }
+            }
+            Next::Done => break,
+        }
+    }
+    spinner.finish_and_clear();
+    let snapshot = std::sync::Arc::clone(&run.player.snapshot);
+    let report = trials::report(
+        run.report("test".to_owned(), (&[], &[]), Duration::ZERO)?,
+        tester,
+        &snapshot,
+    );
+    if !report.passed {
+        print_output(&snapshot);
+    }
+    let lines = trials::lines(tester).into_iter().skip(if is_live { printed } else { 0 });
+    let text = lines.chain(trials::last_lines(&report, tester)).map(|line| line + "\n").collect();
+    Ok((report, text))
+}
+
+fn send(run: &mut ScriptRun<'_, LiveTarget<'_>>, step: &StepAction) -> anyhow::Result<()> {
+    let (number, what, at_seconds) = (run.steps.len() + 1, step.to_string(), run.seconds());
+    run.steps.push(StepReport { number, what, at_seconds, failed: None });
+    run.player.commands_sent += 1;
+    run.player.target.send(to_command(step))
+}
+
+fn print(spinner: &ProgressBar, lines: &[String], is_live: bool) {
+    for line in lines {
+        spinner.suspend(|| if is_live { outln!("{line}") } else { errln!("{line}") });
+    }
+}
+
+impl Test {
+    fn tester(&self) -> anyhow::Result<Tester> {
+        let is_wanted = |trial: &Trial| {
+            let is_default = self.listen.is_none() || *trial != Trial::Payloads;
+            let is_possible = self.listen.is_none() || !trial.needs_program();
+            is_possible
+                && !self.skip.contains(trial)
+                && if self.only.is_empty() { is_default } else { self.only.contains(trial) }
+        };
+        let trials: Vec<_> = Trial::ALL.into_iter().filter(is_wanted).collect();
+        if trials.is_empty() {
+            bail!(
+                "no trial is left; a device cannot be started or stopped, so it has no `late-broker`, `kill` and `stop`"
+            );
+        }
+        let who = if self.listen.is_some() {
+            Who::Outside(None)
+        } else {
+            Who::Program(NodeName::new(PROGRAM))
+        };
+        Ok(Tester::new(Subject { board: HostName::new(BOARD), who }, trials, self.restart))
+    }
+
+    /// Where the broker listens. For some programs, `localhost` is `::1`.
+    fn addresses(&self) -> anyhow::Result<BTreeSet<SocketAddr>> {
+        let local =
+            [(Ipv4Addr::LOCALHOST, self.port).into(), (Ipv6Addr::LOCALHOST, self.port).into()];
+        let mut usable = BTreeSet::new();
+        for address in self.listen.map_or(local.to_vec(), |address| vec![address]) {
+            match net::bind(address) {
+                Ok(_) => drop(usable.insert(address)),
+                Err(error) if self.listen.is_some() => bail!(error),
+                Err(BindError::Taken { owner, .. }) => {
+                    let owner = owner
+                        .map_or_else(|| "another program".to_owned(), |owner| owner.to_string());
+                    bail!(
+                        "{owner} has port {}, so your program might reach a real broker. Stop that broker, or choose another \
+                         port with `--port` and let your program use it",
+                        self.port
+                    );
+                }
+                Err(error) if address.is_ipv4() => bail!(error),
+                // This machine has no IPv6.
+                Err(_) => {}
+            }
+        }
+        Ok(usable)
+    }
+
+    /// The scenario of the test: one board, with the program if there is one.
+    fn folder(&self, addresses: &BTreeSet<SocketAddr>) -> Folder {
+        let listeners =
+            addresses.iter().map(|own| format!("listener {} {}\n", own.port(), own.ip()));
+        let conf =
+            listeners.chain(["allow_anonymous true\npersistence true\n".to_owned()]).collect();
+        let command = toml::Value::from(self.command.clone());
+        let program = format!(
+            "[[board.program]]\nname = '{PROGRAM}'\nkind = 'command'\ncommand = {command}\n"
+        );
+        let program = if self.command.is_empty() { "" } else { &program };
+        let scenario =
+            format!("title = 'Test'\n[[board]]\nname = '{BOARD}'\nconf = 'broker.conf'\n{program}");
+        Folder::of(
+            "test",
+            BTreeMap::from([
+                (SCENARIO_FILE.to_owned(), scenario),
+                ("broker.conf".to_owned(), conf),
+            ]),
+        )
+    }
+}

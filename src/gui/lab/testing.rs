@@ -1,0 +1,121 @@
+//! The button *Test* of a program or of a client from outside, and the results of its trials.
+
+use std::time::Duration;
+
+use egui::Ui;
+use lucide_icons::Icon;
+
+use super::Now;
+use crate::gui::map::Selection;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::clients::OutsideClient;
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::{controls, findings};
+use crate::run::trials::{Grade, Next, Subject, Tester, Trial, Who};
+use crate::system::command::to_command;
+use crate::text::{capitalized, visible};
+
+/// The longest time between two looks at the tester.
+const TICK: Duration = Duration::from_millis(100);
+
+/// The last test. Only one is played at a time.
+#[derive(Debug, Default)]
+pub(super) struct Testing(Option<Tester>);
+
+impl Testing {
+    fn is_playing(&self) -> bool {
+        self.0.as_ref().is_some_and(|tester| !tester.is_done())
+    }
+
+    /// Lets the test go on.
+    pub(super) fn advance(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>) {
+        let Some(tester) = self.0.as_mut().filter(|tester| !tester.is_done()) else { return };
+        match tester.next(cx, cx.clock.now()) {
+            Next::Send(step) => outbox.send(to_command(&step)),
+            Next::Wait => {}
+            Next::Done => repair(tester, outbox),
+        }
+        ui.ctx().request_repaint_after(TICK);
+    }
+
+    /// Shows the button and the results for a part, if it can be tested.
+    pub(super) fn show(&mut self, ui: &mut Ui, part: &Selection, Now { cx, outbox, .. }: Now<'_>) {
+        let Some(subject) = subject(cx, part) else { return };
+        let is_playing = self.is_playing();
+        let is_own = self.0.as_ref().is_some_and(|tester| tester.subject == subject);
+        if is_playing && is_own {
+            if Button::new("Stop the test").icon(Icon::Square).clicked(ui) && let Some(tester) = self.0.take() {
+                repair(&tester, outbox);
+            }
+        } else if Button::new("Test")
+            .icon(Icon::FlaskConical)
+            .of(&format!("the client {}", part.name()))
+            .hint("Cut its cable, restart its broker, and see whether it recovers. That takes a few minutes.")
+            .enabled(!is_playing)
+            .clicked(ui)
+        {
+            // The board keeps its data, and a real device gets no bad payloads.
+            let is_harmless = |trial: &Trial| *trial != Trial::EmptyDisk && (*trial != Trial::Payloads || subject.program().is_some());
+            let trials: Vec<_> = Trial::ALL.into_iter().filter(is_harmless).collect();
+            self.0 = Some(Tester::new(subject, trials, false));
+        }
+        if let Some(tester) = self.0.as_ref().filter(|_| is_own) {
+            show_results(ui, tester, cx.clock.now());
+        }
+        ui.separator();
+    }
+}
+
+/// The client that a part is, if that connects to a broker which the lab can restart.
+fn subject(cx: &ViewContext, part: &Selection) -> Option<Subject> {
+    cx.lab.live.as_ref()?;
+    let (board, who) = match part {
+        Selection::Node(name) => {
+            cx.lab.command(name)?;
+            (cx.broker_of(cx.program(name)?.1)?, Who::Program(name.clone()))
+        }
+        Selection::Client(session) => {
+            let id = OutsideClient::find(cx, session)?.seen?.connect.client_id.clone();
+            (session.broker.as_board()?, Who::Outside(Some(id)))
+        }
+        Selection::Host(_) | Selection::Cable(_) => return None,
+    };
+    let is_native = cx.brokers().any(|(host, broker)| host.name == *board && broker.reports_status);
+    is_native.then(|| Subject { board: board.clone(), who })
+}
+
+fn repair(tester: &Tester, outbox: &Outbox) {
+    // Without a trial, nothing was changed.
+    if tester.failure.is_none() {
+        tester.repairs().for_each(|step| outbox.send(to_command(&step)));
+    }
+}
+
+fn show_results(ui: &mut Ui, tester: &Tester, now: Duration) {
+    if let Some(text) = tester.introduction() {
+        controls::remark(ui, visible(text));
+    }
+    for outcome in &tester.outcomes {
+        let level = match outcome.grade {
+            Grade::Ok => Level::Good,
+            Grade::Skipped => Level::Normal,
+            Grade::Warning | Grade::Undecided => Level::Warn,
+            Grade::Failed => Level::Bad,
+        };
+        let trial = capitalized(&outcome.trial.to_string());
+        controls::status(ui, level, &visible(format!("{trial}: {}.", outcome.text)));
+        for fix in &outcome.fixes {
+            findings::show_fix(ui, fix);
+        }
+    }
+    match &tester.failure {
+        Some(why) => controls::status(ui, Level::Bad, &visible(format!("{why}."))),
+        None if tester.is_done() => {
+            let result = if tester.count(Grade::Failed) > 0 { "Failed" } else { "Passed" };
+            controls::remark(ui, format!("{result}: {}.", tester.summary()))
+        }
+        None => controls::remark(ui, format!("{}…", capitalized(&tester.progress(now)))),
+    };
+}

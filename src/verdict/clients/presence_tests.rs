@@ -1,0 +1,239 @@
+//! What happens between the connections of a client, and the correct clients that look most like each mistake.
+
+use std::sync::Arc;
+
+use crate::broker;
+use crate::cable::{CLOSED_BY_BOTH, CLOSED_BY_TARGET};
+use crate::mqtt::packet::{Connect, Notice, Will};
+use crate::mqtt::{ClientId, Message, Packet, QoS, Topic};
+use crate::system::{Action, HostName, NodeName};
+use crate::trace::{Endpoint, Event};
+use crate::verdict::causes::Cause;
+use crate::verdict::judge;
+use crate::verdict::tests::{ConnectionNumber, TestTrace, board, publish};
+
+impl TestTrace {
+    /// A client with a clean session, whose CONNECT is changed first.
+    fn client_with(&mut self, id: &str, change: impl FnOnce(&mut Connect)) -> ConnectionNumber {
+        let mut connect = self.connect_packet(id, true);
+        change(&mut connect);
+        let connection = self.open("front", None, board("one"), connect);
+        self.accept(connection, false);
+        connection
+    }
+
+    fn causes(&mut self) -> Vec<Cause> {
+        self.wait(10);
+        self.ledger.diagnoses().iter().map(|own| own.cause).collect()
+    }
+}
+
+#[test]
+fn a_broker_drops_a_silent_client() {
+    for (silence, closes_first, expected) in
+        [(8, false, &[Cause::KeepAlive][..]), (2, false, &[]), (8, true, &[])]
+    {
+        let mut trace = TestTrace::new();
+        let client = trace.client_with("slow", |connect| connect.keep_alive_s = 5);
+        trace.wait(silence);
+        if closes_first {
+            trace.ledger.clients.note_close(1);
+        }
+        trace.end(client, CLOSED_BY_TARGET);
+        assert_eq!(trace.causes(), expected, "{silence} s");
+    }
+}
+
+#[test]
+fn the_reason_of_a_broker_is_reported_unless_the_client_has_left() {
+    for leaves in [false, true] {
+        let mut trace = TestTrace::new();
+        let client = trace.clean_client("odd");
+        if leaves {
+            trace.client_sends(client, &Packet::Disconnect(Notice::default()));
+        }
+        let event = broker::Event::Disconnected {
+            client: ClientId::new("odd"),
+            reason: "a second CONNECT".to_owned(),
+        };
+        trace.add_event(Event::Broker { board: HostName::new("one"), event });
+        trace.end(client, CLOSED_BY_BOTH);
+        assert_eq!(trace.causes(), Vec::from_iter((!leaves).then_some(Cause::Disconnected)));
+    }
+}
+
+#[test]
+fn only_a_retained_status_replaces_a_will() {
+    let offline = Message::new(
+        Topic::parse("pump/status").expect("a topic"),
+        "offline",
+        QoS::AtLeastOnce,
+        true,
+    );
+    let will = |connect: &mut Connect| {
+        connect.will = Some(Will { message: offline.clone(), delay_s: 0, expiry_s: None });
+    };
+    for (second_id, is_retained, leaves, is_stale) in [
+        ("pump", false, false, true),
+        ("pump-2", false, false, true),
+        ("pump", true, false, false),
+        ("pump", false, true, false),
+    ] {
+        let mut trace = TestTrace::new();
+        let first = trace.client_with("pump", will);
+        if leaves {
+            trace.leave(first);
+        } else {
+            trace.disconnect(first);
+        }
+        let second = trace.client_with(second_id, will);
+        trace.send(second, "pump/status", "online", is_retained);
+        let words = if second_id == "pump" {
+            "without the retain flag"
+        } else {
+            "`pump-2`, but the will `offline` of the id `pump`"
+        };
+        trace.expect(is_stale.then_some((Cause::StaleWill, words)));
+    }
+}
+
+#[test]
+fn a_clean_session_misses_what_is_not_retained() {
+    for (is_retained, leaves, is_missed) in
+        [(false, false, true), (true, false, false), (false, true, false)]
+    {
+        let mut trace = TestTrace::outside();
+        let (logger, publisher) =
+            (trace.clean_subscriber("logger", "t"), trace.client("pub", false));
+        if leaves {
+            trace.leave(logger);
+        } else {
+            trace.disconnect(logger);
+        }
+        (0..3).for_each(|_| trace.send(publisher, "t", "21", is_retained));
+        let logger = trace.clean_subscriber("logger", "t");
+        if is_retained {
+            trace.pass(logger, "t", "21", true);
+        }
+        trace.expect(is_missed.then_some((Cause::CleanSession, "missed 3 messages on t")));
+    }
+}
+
+#[test]
+fn messages_behind_a_stuck_subscriber_are_not_lost() {
+    let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
+    for number in 1..=30 {
+        trace.publish(publisher, number, &number.to_string());
+    }
+    (1..=20)
+        .for_each(|number| trace.broker_sends(subscriber, &publish(number, &number.to_string())));
+    assert_eq!(trace.causes(), [Cause::Unacknowledged]);
+    let counts = judge(&trace.ledger, true).counts;
+    assert_eq!((counts.lost, counts.waiting), (0, 10));
+}
+
+#[test]
+fn a_device_that_forgets_its_connection_or_closes_it_first_is_not_two_clients() {
+    for (closes_first, reason, expected) in [
+        (false, CLOSED_BY_BOTH, &[Cause::SameId][..]),
+        (false, CLOSED_BY_TARGET, &[Cause::LeftOpen]),
+        (true, CLOSED_BY_BOTH, &[]),
+    ] {
+        let mut trace = TestTrace::outside();
+        let mut old = trace.clean_client("esp32");
+        for number in 1..5 {
+            let new = trace.clean_client("esp32");
+            if closes_first {
+                trace.ledger.clients.note_close(number);
+            }
+            trace.end(std::mem::replace(&mut old, new), reason);
+        }
+        assert_eq!(trace.causes(), expected);
+    }
+}
+
+/// A trace with the program `door`, and a function that connects it with an id.
+fn with_program() -> (TestTrace, impl Fn(&mut TestTrace, &str, bool) -> ConnectionNumber) {
+    let (mut trace, program) = (TestTrace::new(), NodeName::new("door"));
+    Arc::make_mut(&mut trace.ledger.clients.lab).own_programs.insert(program.clone());
+    (trace, move |trace: &mut TestTrace, id: &str, is_clean| {
+        let connect = trace.connect_packet(id, is_clean);
+        let connection =
+            trace.open("door", Some(Endpoint::Program(program.clone())), board("one"), connect);
+        trace.accept(connection, false);
+        connection
+    })
+}
+
+#[test]
+fn a_program_may_read_with_one_client_and_go_on_with_another() {
+    for (ids, leaves, is_mistake) in
+        [(["", ""], true, false), (["a", "b"], true, false), (["a", "b"], false, true)]
+    {
+        let (mut trace, connect) = with_program();
+        let reader = connect(&mut trace, ids[0], true);
+        trace.subscribe(reader, "state");
+        if leaves {
+            trace.leave(reader);
+        } else {
+            trace.disconnect(reader);
+        }
+        connect(&mut trace, ids[1], true);
+        assert_eq!(
+            trace.causes(),
+            Vec::from_iter(is_mistake.then_some(Cause::NoSubscribe)),
+            "{ids:?}"
+        );
+    }
+}
+
+#[test]
+fn a_new_id_abandons_a_persistent_session() {
+    for is_clean in [false, true] {
+        let (mut trace, connect) = with_program();
+        let first = connect(&mut trace, "door-17", is_clean);
+        trace.subscribe(first, "t");
+        trace.disconnect(first);
+        let second = connect(&mut trace, "door-42", is_clean);
+        trace.subscribe(second, "t");
+        trace.expect(
+            (!is_clean).then_some((Cause::AbandonedSession, "persistent session `door-17`")),
+        );
+    }
+}
+
+#[test]
+fn a_restart_without_persistence_explains_a_missing_retained_message() {
+    for (has_persistence, is_published_again, is_named) in
+        [(false, false, true), (false, true, false), (true, false, false)]
+    {
+        let mut trace = TestTrace::new();
+        Arc::make_mut(&mut trace.ledger.clients.lab)
+            .without_persistence
+            .extend((!has_persistence).then(|| board("one")));
+        let boiler = trace.clean_client("boiler");
+        trace.send(boiler, "status", "online", true);
+        trace.add_event(Event::Node { node: NodeName::new("one"), action: Action::Restart });
+        trace.disconnect(boiler);
+        let panel = trace.clean_subscriber("panel", "#");
+        if is_published_again {
+            trace.pass(panel, "status", "online", true);
+        }
+        assert_eq!(trace.causes(), Vec::from_iter(is_named.then_some(Cause::NoPersistence)));
+    }
+}
+
+#[test]
+fn a_message_that_is_not_retained_does_not_hide_a_retained_command() {
+    let mut trace = TestTrace::outside();
+    let (plug, hub) = (trace.clean_subscriber("plug", "cmnd/#"), trace.client("hub", false));
+    for (payload, retain) in [("OFF", true), ("", false)] {
+        trace.send(hub, "cmnd/power", payload, retain);
+        trace.pass(plug, "cmnd/power", payload, false);
+    }
+    trace.disconnect(plug);
+    let plug = trace.clean_subscriber("plug", "cmnd/#");
+    trace.pass(plug, "cmnd/power", "OFF", true);
+    assert_eq!(trace.causes(), [Cause::RetainedCommand]);
+    assert_eq!(judge(&trace.ledger, true).notes.len(), 1, "no note calls that message harmless");
+}

@@ -1,0 +1,100 @@
+//! What the live world does for the user's own programs: it follows their processes and their connections, and lets their
+//! ports behave as those of their brokers.
+
+use super::World;
+use super::host::Node;
+use crate::system::{CableName, HostName, NodeIndex, NodeName, Role, Target};
+use crate::trace::{Endpoint, Entry, Event};
+use crate::world::console;
+use crate::world::snapshot::RunState;
+
+impl World {
+    /// Lets a program of the user follow its own connections.
+    pub(super) fn observe(&mut self, entry: &Entry) {
+        let connection = match &entry.event {
+            Event::Packet(packet) => &packet.connection,
+            Event::ConnectionEnded { connection, .. } => connection,
+            _ => return,
+        };
+        let Endpoint::Program(program) = &connection.dialer else { return };
+        let Some(index) = self.commands.get(program).copied() else { return };
+        let Node::Command(command) = self.node_mut(index) else { return };
+        for event in command.observe(entry.at, &entry.event) {
+            self.add(entry.at, Event::Program { program: program.clone(), event });
+        }
+    }
+
+    /// Notices the programs that have ended by themselves, or have done their work.
+    pub(super) async fn check_programs(&mut self) {
+        for (name, index) in self.commands.clone() {
+            let now = self.clock.now();
+            if let Node::Command(command) = self.node_mut(index)
+                && let Some(how) = command.check_exit(now).await
+            {
+                self.record_now(Event::Note(format!("{name} {how}")));
+            }
+        }
+        self.follow_brokers().await;
+        console::end_finished(self).await;
+    }
+
+    /// The brokers and balancers of the system that a program connects to.
+    pub(super) fn targets_of(&self, program: NodeIndex) -> Vec<NodeIndex> {
+        let Role::Program(settings) = &self.system.node(program).role else { return Vec::new() };
+        let nodes = settings.targets().filter_map(|target| match target {
+            Target::Node(name) => self.system.node_index(name).ok(),
+            Target::Outside(_) => None,
+        });
+        nodes.collect()
+    }
+
+    /// Closes the ports of programs while their brokers are down, and notes which programs could be connected.
+    pub(super) async fn follow_brokers(&mut self) {
+        for (name, index) in self.commands.clone() {
+            let targets = self.targets_of(index);
+            let has_broker = targets.is_empty()
+                || targets.iter().any(|target| *self.node(*target).run() == RunState::Running);
+            for target in targets {
+                let (node, broker) = (self.node(target), self.system.node(target).name.clone());
+                let address = node.target().filter(|_| node.run().is_alive());
+                if let Node::Command(command) = self.node_mut(index)
+                    && let Err(error) = command.set_open(&broker, address.as_ref()).await
+                {
+                    self.record.last_error =
+                        Some(format!("the port of {name} cannot be opened again: {error}"));
+                }
+            }
+            let now = self.clock.now();
+            if let Node::Command(command) = self.node_mut(index) {
+                command.note_absence(now, has_broker);
+            }
+        }
+    }
+
+    /// Fails if this is the cable of a program that runs, and may be connected without it.
+    pub(super) fn check_program_is_on(&mut self, cable: &CableName) -> Result<(), String> {
+        let Some(&index) = self.commands.get(&NodeName::new(cable.as_str())) else { return Ok(()) };
+        let boards = self
+            .targets_of(index)
+            .into_iter()
+            .map(|own| HostName::new(self.system.node(own).name.as_str()));
+        let boards: Vec<_> = boards.collect();
+        let mut connected =
+            self.record.ledger.clients.iter().filter(|client| client.connection.is_some());
+        let has_stranger =
+            connected.any(|client| boards.iter().any(|board| client.is_stranger_at(Some(board))));
+        drop(connected);
+        match self.node_mut(index) {
+            Node::Command(command)
+                if has_stranger && command.run.is_alive() && !command.conduct.has_connected =>
+            {
+                command.conduct.is_fault_missed = true;
+                Err(format!(
+                    "{cable} has not used its cable, and may be one of the clients that belong to no known program: let it \
+                     use MQTT_PORT, or write its client id in `client_id`"
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+}

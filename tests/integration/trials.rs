@@ -1,0 +1,125 @@
+//! `twinboard test`: each usual mistake of a program fails its trial, and a correct program fails none.
+#![cfg(target_os = "linux")]
+
+use std::net::TcpListener;
+use std::process::{Child, Command, Stdio};
+
+use crate::common::process::free_port;
+
+const LAMP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/lamp.py");
+
+fn start(flags: &str, command: &[&str]) -> Child {
+    let mut process = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+    process.arg("test").args(flags.split_whitespace());
+    if !command.is_empty() {
+        process.args(["--port", &free_port().to_string(), "--"]).args(command);
+    }
+    process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("twinboard starts")
+}
+
+/// The exit status, the grade of each trial, and all that was printed.
+fn finish(test: Child) -> (Option<i32>, String, String) {
+    let output = test.wait_with_output().expect("it ends");
+    let report = String::from_utf8_lossy(&output.stdout);
+    let rows = report.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let grades: Vec<_> = rows.filter(|grade| !grade.is_empty()).collect();
+    (
+        output.status.code(),
+        grades.join(" "),
+        format!("{report}{}", String::from_utf8_lossy(&output.stderr)),
+    )
+}
+
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn each_mistake_is_named_in_its_trial() {
+    let cases = [
+        ("none", "", "ok ok ok ok ok ok ok ok", "has the will `offline` on lamp/status"),
+        ("needs-broker", "--only late-broker,kill", "warn ok", "connect_async"),
+        ("needs-broker", "--only late-broker --restart", "ok", ""),
+        ("crashes", "--only restart,kill", "FAIL ok", "exit status 1"),
+        ("crashes", "--only restart --restart", "ok", ""),
+        ("subscribes-once", "--only reset,payloads", "FAIL ok", "did not subscribe to lamp/set"),
+        ("online-once", "--only reset", "FAIL", "lamp/status says `offline` while it is connected"),
+        (
+            "state-once",
+            "--only restart,empty-disk",
+            "ok warn",
+            "lamp/state was not published again",
+        ),
+        ("stops-publishing", "--only reset", "FAIL", "no longer publishes on lamp/temperature"),
+        ("no-pause", "--only reset", "FAIL", "tried to connect"),
+        ("no-keep-alive", "--only silence", "warn", "keep-alive of 0"),
+        ("trusts-payloads", "--only payloads,stop", "FAIL ok", "check each payload"),
+        ("will-not-retained", "--only kill,stop", "FAIL ok", "the will is not retained"),
+        ("leaves-silently", "--only kill,stop", "ok FAIL", "no will after DISCONNECT"),
+    ];
+    // They mostly wait, so they run side by side.
+    let tests = cases.map(|(mistake, flags, ..)| start(flags, &["python3", LAMP, mistake]));
+    for ((mistake, _, expected, words), (status, grades, text)) in
+        cases.into_iter().zip(tests.map(finish))
+    {
+        assert_eq!(grades, expected, "{mistake}: {text}");
+        assert_eq!(status, Some(expected.contains("FAIL").into()), "{mistake}: {text}");
+        assert!(text.contains(words), "{mistake}: {text}");
+    }
+}
+
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn a_device_gets_the_trials_that_apply_and_no_bad_payloads() {
+    let port = free_port().to_string();
+    let test = start(
+        &format!("--listen 127.0.0.1:{port} --skip restart,empty-disk,silence --report json"),
+        &[],
+    );
+    let device = Command::new("python3").args([LAMP, "online-once"]).env("MQTT_PORT", port).spawn();
+    let output = test.wait_with_output().expect("it ends");
+    device
+        .and_then(|mut device| device.kill().and_then(|()| device.wait()))
+        .expect("the device ran");
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let trials = report["expectations"].as_array().expect("a list");
+    let trials: Vec<_> =
+        trials.iter().map(|trial| (trial["what"].as_str(), trial["kept"].as_bool())).collect();
+    assert_eq!(trials, [(Some("the connection is reset"), Some(false))]);
+    assert_eq!(output.status.code(), Some(1));
+}
+
+/// It connects, publishes and leaves. `then` is what it does if the broker refuses the connection.
+fn one_message(then: &str) -> String {
+    let packets = r"\x10\x0c\0\4MQTT\4\2\0\0\0\0\x30\3\0\1t";
+    format!(
+        r"{{ printf '{packets}' >&3; head -c 4 <&3; printf '\xe0\0' >&3; }} 3<>/dev/tcp/$MQTT_HOST/$MQTT_PORT || {then}"
+    )
+}
+
+#[test]
+fn a_program_that_runs_once_must_not_report_success_without_a_broker() {
+    let tests = ["exit 1", "exit 0"]
+        .map(|then| start("--only late-broker,reset", &["bash", "-c", &one_message(then)]));
+    let [honest, silent] = tests.map(finish);
+    assert_eq!((honest.0, &*honest.1), (Some(0), "ok skip"), "{}", honest.2);
+    assert_eq!((silent.0, &*silent.1), (Some(1), "FAIL skip"), "{}", silent.2);
+}
+
+#[test]
+fn a_program_that_does_not_connect_fails_with_its_output() {
+    for (command, words) in [
+        (&["sh", "-c", "echo no such module; echo bye"][..], "no such module"),
+        (&["sh my.sh"], "write each word of the command by itself"),
+    ] {
+        let (status, grades, text) = finish(start("", command));
+        assert!(status == Some(1) && !grades.contains("ok") && text.contains(words), "{text}");
+    }
+}
+
+#[test]
+fn nothing_is_started_if_the_port_is_taken() {
+    let (taken, folder) =
+        (TcpListener::bind("127.0.0.1:0").expect("a port"), tempfile::tempdir().expect("a folder"));
+    let (port, file) = (taken.local_addr().expect("an address").port(), folder.path().join("ran"));
+    let (status, _, text) =
+        finish(start(&format!("--port {port} -- touch {}", file.display()), &[]));
+    assert!(status == Some(1) && text.contains("`--port`") && !file.exists(), "{text}");
+}
