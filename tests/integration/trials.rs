@@ -48,6 +48,8 @@ fn each_mistake_is_named_in_its_trial() {
             "lamp/state was not published again",
         ),
         ("stops-publishing", "--only reset", "FAIL", "no longer publishes on lamp/temperature"),
+        ("gives-up", "--only restart", "FAIL", "exit status 0"),
+        ("random-topics", "--only late-broker,empty-disk,payloads,stop", "ok ok ok ok", ""),
         ("no-pause", "--only reset", "FAIL", "tried to connect"),
         ("no-keep-alive", "--only silence", "warn", "keep-alive of 0"),
         ("trusts-payloads", "--only payloads,stop", "FAIL ok", "check each payload"),
@@ -63,6 +65,14 @@ fn each_mistake_is_named_in_its_trial() {
         assert_eq!(status, Some(expected.contains("FAIL").into()), "{mistake}: {text}");
         assert!(text.contains(words), "{mistake}: {text}");
     }
+}
+
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn a_program_that_ends_by_itself_after_a_while_does_not_fail() {
+    let (status, grades, text) =
+        finish(start("--only reset,restart", &["python3", LAMP, "ends-later"]));
+    assert!(status == Some(0) && grades.ends_with("skip"), "{text}");
 }
 
 #[test]

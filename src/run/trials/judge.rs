@@ -47,6 +47,7 @@ impl Judge<'_> {
     /// The payload that says that it is there.
     pub(super) fn online_payload(seen: Seen<'_>, profile: &Profile) -> Option<Vec<u8>> {
         let will = &profile.will()?.message;
+        seen.topics().find(|(topic, own)| **topic == will.topic && own.is_retained)?;
         seen.retained(&will.topic)
             .filter(|retained| !is_same(retained, &will.payload))
             .map(Vec::from)
@@ -57,29 +58,30 @@ impl Judge<'_> {
         Some(self.seen.connected_after(self.round.failed)?.saturating_sub(self.round.repaired))
     }
 
-    /// What a client that is back does not do as before.
+    /// What a client that is back does not do as before. A new topic may stand for an old one, because topics can contain a
+    /// random id.
     pub(super) fn omissions(&self, trial: Option<Trial>) -> Vec<Problem> {
         let Self { seen, profile, round, .. } = self;
         let present = seen.subscriptions();
-        let missing: Vec<_> = profile
-            .subscriptions
-            .keys()
-            .filter(|own| !present.contains_key(own))
-            .cloned()
-            .collect();
+        let missing = profile.subscriptions.keys().filter(|own| !present.contains_key(own));
         let back = seen.connected_after(round.failed).unwrap_or_default();
+        let published = || seen.topics().filter(|(_, own)| own.last >= back);
+        let new = || published().filter(|(topic, _)| !profile.topics.contains(topic));
         let silent = profile.rhythm.as_ref().filter(|rhythm| {
-            !seen.topics().any(|(topic, own)| *topic == rhythm.topic && own.last >= back)
+            published().all(|(topic, _)| *topic != rhythm.topic)
+                && new().all(|(_, own)| own.count < 2)
         });
-        let stale = profile.will().map(|will| &will.message).filter(|will| {
+        let will = profile.will().and(seen.main()).and_then(|client| client.connect.will.as_ref());
+        let stale = will.map(|will| &will.message).filter(|will| {
             seen.retained(&will.topic).is_some_and(|retained| is_same(retained, &will.payload))
         });
-        let lost = profile
-            .retained
-            .iter()
-            .find(|topic| trial == Some(Trial::EmptyDisk) && seen.retained(topic).is_none());
+        let lost: Vec<_> =
+            profile.retained.iter().filter(|topic| seen.retained(topic).is_none()).collect();
+        let is_lost = trial == Some(Trial::EmptyDisk)
+            && lost.len() > new().filter(|(_, own)| own.is_retained).count();
         let all = [
-            (!missing.is_empty()).then_some(Problem::NotSubscribed(missing)),
+            (present.len() < profile.subscriptions.len())
+                .then(|| Problem::NotSubscribed(missing.cloned().collect())),
             silent.map(|own| Problem::StoppedPublishing {
                 topic: own.topic.clone(),
                 is_certain: own.is_certain,
@@ -88,7 +90,7 @@ impl Judge<'_> {
                 topic: will.topic.clone(),
                 payload: payload_preview(&will.payload),
             }),
-            lost.cloned().map(Problem::NotRepublished),
+            is_lost.then(|| Problem::NotRepublished(lost[0].clone())),
         ];
         all.into_iter().flatten().collect()
     }
@@ -177,6 +179,10 @@ impl Judge<'_> {
             (None, None, _) => problems.push(Problem::NotBack(round.waited)),
             (None, Some(_), _) => {
                 problems.extend(self.omissions(Some(trial)));
+                let (open, usual) = (seen.connected().count(), profile.connections);
+                problems.extend((open < usual).then(|| {
+                    Problem::Undecided(format!("it has only {open} of its {usual} connections"))
+                }));
                 problems.extend(self.missed_meanwhile().filter(|_| trial == Trial::Reset));
             }
         }

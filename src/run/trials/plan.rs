@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Trial;
+use super::outcome::Outcome;
 use super::profile::{Profile, Style};
 use super::subject::Subject;
 use crate::cable::CableCommand;
@@ -15,6 +16,8 @@ pub(super) const LEARNING_TIME: Duration = Duration::from_secs(6);
 pub(super) const OUTAGE: Duration = Duration::from_secs(3);
 /// A client has this time beyond what its keep-alive and its back-off explain.
 const PATIENCE: Duration = Duration::from_secs(15);
+/// A client may pause for a minute between its attempts to connect.
+const LONGEST_PAUSE: Duration = Duration::from_mins(1);
 /// No wait for a client is longer.
 const MAX_WAIT: Duration = Duration::from_mins(5);
 /// Bad payloads are sent for so many subscriptions.
@@ -36,6 +39,8 @@ pub(super) enum Phase {
     /// Looks at the effect of the bad payloads.
     Inspect,
     Judge(Trial),
+    /// Looks whether a program that has ended during a trial has also ended without a failure.
+    Compare(Outcome),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,24 +69,24 @@ impl Goal {
         }
     }
 
-    /// `slowest` is the longest time that the client has needed to come back.
+    /// `slowest` is the longest time that the client has needed to come back; none if that is not known yet.
     pub(super) fn limit(
         self,
         subject: &Subject,
         profile: Option<&Profile>,
-        slowest: Duration,
+        slowest: Option<Duration>,
     ) -> Duration {
         let Some(profile) = profile else {
             // Somebody may have to set up the device first.
             return if subject.program().is_some() { 4 * PATIENCE } else { MAX_WAIT };
         };
-        let back_off = PATIENCE + 2 * slowest;
+        let back_off = PATIENCE + slowest.map_or(LONGEST_PAUSE, |time| 2 * time);
         match self {
             // A client that only publishes may learn of the end of its connection with its next ping.
-            Self::Started | Self::Back => {
-                (profile.keep_alive().max(PATIENCE) + back_off + 2 * profile.start_time)
-                    .min(MAX_WAIT)
-            }
+            Self::Started | Self::Back => (back_off
+                .max(profile.keep_alive().max(PATIENCE) + PATIENCE)
+                + 2 * profile.start_time)
+                .min(MAX_WAIT),
             Self::Settled => {
                 LEARNING_TIME
                     + OUTAGE

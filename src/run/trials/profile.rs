@@ -14,11 +14,15 @@ use crate::verdict::Published;
 
 #[derive(Debug, Clone)]
 pub(super) struct Profile {
-    /// Of its connection with a will, or else of one with subscriptions.
+    /// See [`Seen::main`].
     pub connect: Arc<Connect>,
     pub style: Style,
     pub subscriptions: BTreeMap<Filter, QoS>,
-    /// The topics on which it has published a retained message.
+    /// How many connections it keeps open.
+    pub connections: usize,
+    /// The topics on which it has published.
+    pub topics: BTreeSet<Topic>,
+    /// Those of them whose last message is to be retained.
     pub retained: BTreeSet<Topic>,
     pub rhythm: Option<Rhythm>,
     /// The time from the start of its process to its first connection.
@@ -56,13 +60,7 @@ impl Rhythm {
 impl Profile {
     /// None if it has not connected. `is_supervised` says that the program is started again when it ends.
     pub(super) fn learn(seen: Seen<'_>, now: Duration, is_supervised: bool) -> Option<Self> {
-        let main = seen.clients().max_by_key(|client| {
-            (
-                client.connection.is_some(),
-                client.connect.will.is_some(),
-                !client.subscriptions.is_empty(),
-            )
-        })?;
+        let main = seen.main()?;
         let has_finished =
             seen.conduct().and_then(|own| own.exits.last()).is_some_and(|exit| exit.is_success);
         let style = if seen.exit().is_some() && !is_supervised {
@@ -81,6 +79,8 @@ impl Profile {
             connect: Arc::clone(&main.connect),
             style,
             subscriptions: if stays { seen.subscriptions() } else { BTreeMap::new() },
+            connections: if stays { seen.connected().count() } else { 0 },
+            topics: topics().map(|(topic, _)| topic.clone()).collect(),
             retained: topics()
                 .filter(|(_, own)| own.is_retained)
                 .map(|(topic, _)| topic.clone())
@@ -88,6 +88,17 @@ impl Profile {
             rhythm: rhythms.min_by_key(|rhythm| rhythm.period).filter(|_| stays),
             start_time: first_connection.map_or(Duration::ZERO, |at| at.saturating_sub(started)),
         })
+    }
+
+    /// Takes over the present will and subscriptions. Their topics may contain a random id.
+    pub(super) fn refresh(&mut self, seen: Seen<'_>) {
+        if let Some(main) = seen.main() {
+            self.connect = Arc::clone(&main.connect);
+        }
+        let present = seen.subscriptions();
+        if present.len() == self.subscriptions.len() {
+            self.subscriptions = present;
+        }
     }
 
     pub(super) fn keep_alive(&self) -> Duration {

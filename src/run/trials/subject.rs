@@ -63,6 +63,18 @@ impl<'a> Seen<'a> {
         self.clients().filter(|client| client.connection.is_some())
     }
 
+    /// Its connection with a will, or else one with subscriptions.
+    pub(super) fn main(self) -> Option<&'a Client> {
+        self.clients().max_by_key(|client| {
+            (
+                client.connection.is_some(),
+                client.connect.will.is_some(),
+                !client.subscriptions.is_empty(),
+                client.connected_at,
+            )
+        })
+    }
+
     pub(super) fn is_connected(self) -> bool {
         self.connected().next().is_some()
     }
@@ -103,6 +115,13 @@ impl<'a> Seen<'a> {
     /// How its last process has ended by itself; none while it runs, and after a step has ended it.
     pub(super) fn exit(self) -> Option<&'a Exit> {
         self.conduct()?.last_exit()
+    }
+
+    /// How long its last process has run, if that has ended by itself with the exit status 0.
+    pub(super) fn lifetime(self) -> Option<Duration> {
+        Some(
+            self.exit().filter(|exit| exit.is_success)?.at.saturating_sub(self.conduct()?.started?),
+        )
     }
 
     /// The first time after `time` that it ended by itself.

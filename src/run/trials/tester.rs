@@ -17,6 +17,8 @@ use crate::world::Snapshot;
 
 /// A supervisor starts a program again after this time.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// A program that has run for longer is not suspected of ending by itself.
+const MAX_LIFETIME: Duration = Duration::from_mins(2);
 /// A goal must hold for this time: the packets and the state of the broker are reported one after the other.
 const STEADY_TIME: Duration = Duration::from_millis(500);
 
@@ -168,13 +170,23 @@ impl Tester {
                 Phase::Begin(trial) => self.begin(trial, seen, now),
                 Phase::Inspect => self.inspect(seen),
                 Phase::Judge(trial) => self.conclude(trial, seen),
+                Phase::Compare(outcome) => self.compare(outcome, seen),
             }
         }
         Next::Done
     }
 
     fn limit(&self, goal: Goal) -> Duration {
-        goal.limit(&self.subject, self.profile.as_ref(), self.slowest.unwrap_or_default())
+        let slowest = self.slowest.or(self.has_given_up().then_some(Duration::ZERO));
+        goal.limit(&self.subject, self.profile.as_ref(), slowest)
+    }
+
+    /// Whether it has stayed away after it had lost a connection.
+    fn has_given_up(&self) -> bool {
+        let later = self.outcomes.iter().filter(|own| own.trial != Trial::LateBroker);
+        later
+            .flat_map(|own| &own.problems)
+            .any(|own| matches!(own, Problem::NotBack(_) | Problem::Ended(_)))
     }
 
     fn judge<'a>(&'a self, seen: Seen<'a>) -> Option<Judge<'a>> {
@@ -195,6 +207,10 @@ impl Tester {
             // A client that has noticed nothing has no reason to come back.
             Goal::Back => {
                 is_back
+                    && self
+                        .profile
+                        .as_ref()
+                        .is_none_or(|own| seen.connected().count() >= own.connections)
                     || self.round.problems.iter().any(|own| matches!(own, Problem::NotNoticed(_)))
             }
             Goal::Settled => {
@@ -272,6 +288,7 @@ impl Tester {
     }
 
     fn begin(&mut self, trial: Trial, seen: Seen<'_>, now: Duration) {
+        self.profile.iter_mut().for_each(|profile| profile.refresh(seen));
         let Some(profile) = &self.profile else { return };
         if !self.is_ready(trial, seen) {
             let problem =
@@ -291,12 +308,7 @@ impl Tester {
             self.round.problems.push(harm);
         } else if seen.subscriptions().values().any(|qos| *qos == QoS::AtMostOnce) {
             self.round.is_probed = true;
-            let has_given_up = self
-                .outcomes
-                .iter()
-                .flat_map(|own| &own.problems)
-                .any(|own| matches!(own, Problem::NotBack(_) | Problem::Ended(_)));
-            if self.slowest.is_some() || !has_given_up {
+            if self.slowest.is_some() || !self.has_given_up() {
                 let reset = Phase::Do(Steps(&self.subject).cable(CableCommand::Reset));
                 self.insert([
                     Phase::Mark,
@@ -325,6 +337,33 @@ impl Tester {
         let is_return = matches!(trial, Trial::Reset | Trial::Restart | Trial::EmptyDisk);
         self.slowest = self.slowest.max(judge.back_after().filter(|_| is_return));
         self.round.needs_restart = problems.iter().any(Problem::needs_restart);
-        self.outcomes.push(Outcome::new(trial, fact, problems, &self.outcomes));
+        let is_first_end =
+            problems.iter().any(|own| matches!(own, Problem::Ended(_) | Problem::BadPayload(_)))
+                && !self.has_given_up();
+        let outcome = Outcome::new(trial, fact, problems, &self.outcomes);
+        // Some programs send a few messages and end. That may have happened during the trial by chance.
+        match seen
+            .lifetime()
+            .filter(|time| is_first_end && *time <= MAX_LIFETIME)
+            .zip(Steps(&self.subject).program(StepAction::Start))
+        {
+            Some((time, start)) => self.insert([
+                Phase::Do(start),
+                Phase::Pause(time + plan::OUTAGE),
+                Phase::Compare(outcome),
+            ]),
+            None => self.outcomes.push(outcome),
+        }
+    }
+
+    fn compare(&mut self, outcome: Outcome, seen: Seen<'_>) {
+        match self.profile.as_mut().filter(|_| seen.lifetime().is_some()) {
+            Some(profile) => {
+                profile.style = Style::RunsOnce;
+                self.outcomes
+                    .push(Outcome::skipped(outcome.trial, "it also ends if nothing fails"));
+            }
+            None => self.outcomes.push(outcome),
+        }
     }
 }
