@@ -56,8 +56,11 @@ fn each_mistake_is_named_in_its_trial() {
         ("will-not-retained", "--only kill,stop", "FAIL ok", "the will is not retained"),
         ("leaves-silently", "--only kill,stop", "ok FAIL", "no will after DISCONNECT"),
     ];
-    // They mostly wait, so they run side by side.
-    let tests = cases.map(|(mistake, flags, ..)| start(flags, &["python3", LAMP, mistake]));
+    // They mostly wait, so they run side by side. Their starts would overload the machine if they came at once.
+    let tests = cases.map(|(mistake, flags, ..)| {
+        std::thread::sleep(std::time::Duration::from_millis(1_500));
+        start(flags, &["python3", LAMP, mistake])
+    });
     for ((mistake, _, expected, words), (status, grades, text)) in
         cases.into_iter().zip(tests.map(finish))
     {
