@@ -72,6 +72,11 @@ impl LiveLab {
         }
     }
 
+    /// Waits until the trace has the connections of so many clients. Their broker knows of them a moment earlier.
+    fn wait_for_clients(&mut self, count: usize) {
+        self.wait_until(|lab| lab.snapshot.lab.clients.len() == count);
+    }
+
     fn address(&self, ip: [u8; 4]) -> SocketAddr {
         (ip, self.snapshot.hosts[0].broker().expect("a broker").port).into()
     }
@@ -164,7 +169,7 @@ fn each_outside_client_has_its_own_row_and_its_own_cut() {
     let mut lab = LiveLab::start(&dual_board());
     let address = lab.address([127, 0, 0, 1]);
     let [ann, ben] = [*b"ann", *b"ben"].map(|id| connect(address, id).expect("a connection"));
-    lab.wait_until(|lab| lab.app.shows("Select ben: Connected"));
+    lab.wait_for_clients(2);
     lab.app.select("ann");
     let from = format!("Client id \"ann\" from {}", ann.local_addr().expect("an address"));
     lab.app.expect(&[&from, "Will message: gone on w", "Subscribed to nothing"]);
@@ -203,7 +208,7 @@ fn devices_on_the_network_connect_only_while_the_switch_is_on() {
 fn the_button_test_cuts_a_client_off_and_stopping_it_mends_the_cable() {
     let mut lab = LiveLab::start(&dual_board());
     let ann = connect(lab.address([127, 0, 0, 1]), *b"ann").expect("a connection");
-    lab.wait_until(|lab| lab.app.shows("Select ann: Connected"));
+    lab.wait_for_clients(1);
     lab.app.select("ann");
     lab.app.click("Test the client ann");
     let is_cut = |lab: &LiveLab| {
