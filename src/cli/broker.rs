@@ -20,6 +20,7 @@ use crate::broker::{Access, StoredState};
 use crate::conf::environment;
 use crate::conf::mosquitto::log::LogType;
 use crate::conf::mosquitto::{Config, Listener};
+use crate::net::TextHold;
 use crate::net::{self, BrokerHandle, Clock, KnownNodes, Membership, StartOptions, Translator};
 use crate::store::{NewestTime, Store};
 use crate::system::{all_listen_addresses, listen_address};
@@ -79,7 +80,9 @@ pub(crate) fn broker(args: &Broker, offset: UtcOffset) -> anyhow::Result<ExitCod
 async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> {
     // Before it listens: a process that sees the open port may send a signal at once.
     let signals = Requests::take()?;
-    let (listeners, translators): (Vec<_>, Vec<_>) = listeners(args, &conf)?.into_iter().unzip();
+    let text_hold = TextHold::new(&conf.settings).filter(|_| conf.origins.holds_text_clients);
+    let (listeners, translators): (Vec<_>, Vec<_>) =
+        listeners(args, &conf, text_hold.as_ref())?.into_iter().unzip();
     let mut note = |text: &str| log.line(LogType::Notice, text);
     if args.port.is_some() && !conf.listeners.is_empty() {
         note("-p is not used, because the file has a listener");
@@ -98,9 +101,10 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
         note("persistence is false: the state is lost when this process ends");
     }
     let clock = Clock::start_after(newest_time.as_ref().map_or(Duration::ZERO, NewestTime::found));
-    let listens =
-        if conf.settings.standby.is_some() { "as the primary it listens" } else { "listening" };
-    for listener in &listeners {
+    for (listener, translator) in listeners.iter().zip(&translators) {
+        let is_always_open = conf.settings.standby.is_none()
+            || translator.as_ref().is_some_and(|own| own.holds_clients());
+        let listens = if is_always_open { "listening" } else { "as the primary it listens" };
         note(&format!("{listens} on {}", listener.local_addr()?));
     }
     let first_port = listeners[0].local_addr()?.port();
@@ -122,7 +126,8 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
         route: Box::new(|_, _| None),
         on_event: Box::new(move |_, event, from| event_log.lock().event(&event, from)),
     };
-    let handle = BrokerHandle::start(start).context("the broker cannot be started")?;
+    let handle =
+        BrokerHandle::start_with(start, text_hold).context("the broker cannot be started")?;
     let _membership = join_cluster(&conf, &handle, &log).await?;
     let save_time = || {
         if let Some(newest_time) = &newest_time
@@ -271,6 +276,7 @@ fn needs_restart(started: &Config, now: &Config) -> Vec<&'static str> {
     let differs = [
         ("listener", ports(started) != ports(now)),
         ("protocol", started.origins.text_listeners != now.origins.text_listeners),
+        ("hold_text_clients", started.origins.holds_text_clients != now.origins.holds_text_clients),
         ("cluster", old.cluster != new.cluster || started.discovery != now.discovery),
         ("connection", old.bridges != new.bridges),
         ("persistence", old.persistence != new.persistence),
@@ -284,10 +290,14 @@ fn needs_restart(started: &Config, now: &Config) -> Vec<&'static str> {
 fn listeners(
     args: &Broker,
     conf: &Config,
+    text_hold: Option<&Arc<TextHold>>,
 ) -> anyhow::Result<Vec<(TcpListener, Option<Arc<Translator>>)>> {
     let all: Vec<_> = conf.listeners.iter().map(|own| (own.port, &own.transport)).collect();
-    let translators =
-        Translator::with_text_listeners(&all, &conf.origins.text_listeners, &conf.settings);
+    let translators = Translator::with_text_listeners(
+        &all,
+        (&conf.origins.text_listeners, text_hold),
+        &conf.settings,
+    );
     let translators = translators.map_err(|error| anyhow!("{}: {error}", conf.file))?;
     let listeners = conf.listeners.iter().zip(translators);
     let mut all: Vec<(Vec<SocketAddr>, Option<Arc<Translator>>)> = listeners

@@ -64,6 +64,7 @@ const AFTER_HELP: &str = "\
 Examples:
   twinboard                          open the windows of the dual-board system
   twinboard counting                 count the messages that a bridge loses or duplicates
+  twinboard --program card1_monitor  open one program of it, for brokers that you have started
   twinboard my-scenario/             open the windows of your own scenario
   twinboard test -- python3 lamp.py  test whether your program survives failures
   twinboard run dual-board           run the script without windows, and print the verdict

@@ -18,12 +18,14 @@ use super::script::trace_files::TraceFiles;
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
 use crate::cli::open::Scenario;
 use crate::folder::Folder;
+use crate::program::kind::Window;
 use crate::report::jsonl::Header;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
 use crate::saving::save;
-use crate::system::{Command, System};
+use crate::system::{Command, NodeName, System};
+use crate::trace::names;
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options, PortChoice};
 use crate::world::request::Request;
@@ -41,6 +43,10 @@ pub(crate) struct Windows {
     /// Open only the Lab, whose map has all sensors (F9 switches)
     #[arg(long, env = ONE_WINDOW, hide_env = true)]
     one_window: bool,
+    /// Run only this program, with its window, such as card1_monitor. Its broker must run elsewhere: at the port of its
+    /// config file, or at --engine remote:HOST:PORT
+    #[arg(long, value_name = "NAME", conflicts_with = "fresh")]
+    program: Option<String>,
 }
 
 /// Opens the windows, and waits until the Lab is closed.
@@ -53,6 +59,9 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     #[cfg(target_os = "linux")]
     keep_freed_memory();
     let folder = windows.scenario.folder()?;
+    if let Some(name) = &windows.program {
+        return one_program(windows, &folder, &NodeName::new(name), offset);
+    }
     if let Some(status) = ask(&folder, &windows.scenario)? {
         return Ok(status);
     }
@@ -72,23 +81,8 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         scenarios: Some(open::scenarios(windows.scenario_args.data.as_deref())),
         lesson: None,
     };
-    let trace = windows.trace_files.open(
-        &Header::new(&system.name, offset.whole_seconds()),
-        None,
-        false,
-    )?;
-    let (changed, ready) = repaint_callbacks();
-    let program_path = open::program_path()?;
-    let live = live::start_with(
-        LabOptions { ports, folder: working_folder, ..LabOptions::default() },
-        system,
-        Options { data, auto_ports, offset, program_path, changed, entries: trace.listener() },
-    )
-    .context("the scenario cannot be started")?;
-    quit_on_signal(&live.requests)?;
-    let shown = gui::open(options, live.snapshots.clone(), live.requests.clone(), ready);
-    live.end();
-    trace.finish();
+    let lab = LabOptions { ports, folder: working_folder, ..LabOptions::default() };
+    let shown = windows.show((options, None), (system, data), (lab, auto_ports), offset);
     // On Windows this process waits for the next one, which may open the same scenario.
     drop(lock);
     match shown? {
@@ -97,7 +91,54 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     }
 }
 
+/// Runs one program of a system, and waits until its window is closed.
+fn one_program(
+    windows: &Windows,
+    folder: &Folder,
+    name: &NodeName,
+    offset: UtcOffset,
+) -> anyhow::Result<ExitCode> {
+    let ScenarioArgs { data, engine, .. } = &windows.scenario_args;
+    let system = open::system(folder, engine, &open::host_name())?;
+    let system = system.only_program(name).map_err(|why| anyhow!(why))?;
+    let data = Data::new(data.as_deref(), &system.name).map_err(|why| anyhow!(why))?;
+    let _lock = data.lock()?;
+    let (index, _, program) = system.programs().next().context("the program is missing")?;
+    let window = program.setup.facts.window.clone();
+    let options = gui::Options {
+        title: names::fill_in(&window.title, &system.hosts[index.host].title, name.as_str()),
+        settings_file: Some(data.folder().join("windows.ron")),
+        ..gui::Options::default()
+    };
+    let only = Some((name.clone(), window));
+    windows.show((options, only), (system, data), (LabOptions::default(), false), offset)?;
+    Ok(ExitCode::SUCCESS)
+}
+
 impl Windows {
+    /// Runs a system in real time until its windows are closed. Returns the scenario that the user wants next.
+    fn show(
+        &self,
+        (options, only): (gui::Options, Option<(NodeName, Window)>),
+        (system, data): (System, Data),
+        (lab, auto_ports): (LabOptions, bool),
+        offset: UtcOffset,
+    ) -> anyhow::Result<Option<gui::Choice>> {
+        let header = Header::new(&system.name, offset.whole_seconds());
+        let trace = self.trace_files.open(&header, None, false)?;
+        let (changed, ready) = repaint_callbacks();
+        let (program_path, entries) = (open::program_path()?, trace.listener());
+        let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
+        let live = live::start_with(lab, system, live_options)
+            .context("the scenario cannot be started")?;
+        quit_on_signal(&live.requests)?;
+        let channels = (live.snapshots.clone(), live.requests.clone());
+        let shown = gui::open_with(options, only, channels, ready);
+        live.end();
+        trace.finish();
+        Ok(shown?)
+    }
+
     /// The environment variables with which the next scenario gets the same options.
     fn variables(&self) -> Vec<(&'static str, OsString)> {
         let ScenarioArgs { data, ports, .. } = &self.scenario_args;

@@ -1,18 +1,19 @@
-//! A saved run has a digest of its built-in scenario. The run must still open when only the wording of that scenario has
-//! changed.
+//! A saved run has a digest of its built-in scenario. The run must still open after a change of that scenario that has no
+//! effect in simulated time.
 
-/// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments and
-/// in what the script says.
-pub(crate) const REWORDED: [(&str, &str); 6] = [
+/// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
+/// what the script says, or in listeners for clients from outside.
+pub(crate) const EQUIVALENT: [(&str, &str); 7] = [
     ("ae58118f", "dfc690c9"),
     ("7770ab1d", "6ca64b59"),
     ("0caa9799", "adc1bc4e"),
-    ("2ece4d12", "2f7e5c23"),
+    ("2ece4d12", "4363befe"),
+    ("2f7e5c23", "4363befe"),
     ("c0ca0d7a", "9597053b"),
     ("8b96ea5c", "73a81191"),
 ];
 
 /// Whether a run that was saved with one digest is the same with the present one.
 pub(crate) fn is_same(saved: &str, present: &str) -> bool {
-    saved == present || REWORDED.contains(&(saved, present))
+    saved == present || EQUIVALENT.contains(&(saved, present))
 }

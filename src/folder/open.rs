@@ -111,6 +111,7 @@ impl Folder {
                     (text.text, text.origins) = (joined.text, joined.origins);
                     crate::conf::compatibility::ignore_logins(&board.engine, text, &mut read.0);
                     text.origins.text_listeners.clone_from(&read.0.origins.text_listeners);
+                    text.origins.holds_text_clients = read.0.origins.holds_text_clients;
                     mistakes.extend(self.leaving_bridges(&read.0));
                     text.origins.reach = originals
                         .get(&board.name)

@@ -35,6 +35,8 @@ use egui::IconData;
 
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) use self::app::desktop::open;
+#[cfg(feature = "live")]
+pub(crate) use self::app::desktop::open_with;
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::desktop::{Options, Waker};
 #[cfg(not(target_arch = "wasm32"))]

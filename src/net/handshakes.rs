@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -22,7 +22,8 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use super::http::client::Connector;
 use super::http::server::Api;
 use super::join::run_blocking;
-use super::text;
+use super::text::hold::TextHold;
+use super::text::{self, waiting};
 use super::transport::pipe::{ClientInfo, Pipe};
 use super::transport::relay::Relay;
 use super::transport::tls;
@@ -40,6 +41,8 @@ pub struct Translator {
     protocol: Protocol,
     /// Whether clients send lines of text in place of MQTT.
     is_text: bool,
+    /// Where these clients wait while the broker is a standby.
+    hold: Option<Arc<TextHold>>,
     /// Answers the requests, if the protocol is HTTP.
     api: Option<Api>,
     tls: Option<Tls>,
@@ -61,28 +64,35 @@ impl Translator {
         listeners: &[(u16, &Transport)],
         settings: &Settings,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
-        Self::with_text_listeners(listeners, &BTreeSet::new(), settings)
+        Self::with_text_listeners(listeners, (&BTreeSet::new(), None), settings)
     }
 
-    /// As [`Self::for_listeners`]. `text` has the indexes of the listeners with `protocol text`.
+    /// As [`Self::for_listeners`]. `text` has the indexes of the listeners with `protocol text`, and `hold` is
+    /// for their clients.
     pub(crate) fn with_text_listeners(
         listeners: &[(u16, &Transport)],
-        text: &BTreeSet<usize>,
+        (text, hold): (&BTreeSet<usize>, Option<&Arc<TextHold>>),
         settings: &Settings,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
         let translators = listeners.iter().enumerate().map(|(index, (port, transport))| {
             let is_http = transport.protocol == Protocol::Http;
             let api = is_http.then(|| Api::new(listeners, text, settings)).transpose();
             api.map_err(|error| error.to_string())
-                .and_then(|api| Self::new(transport, text.contains(&index), api))
+                .and_then(|api| Self::new(transport, text.contains(&index), hold, api))
                 .map_err(|error| format!("the listener at port {port} cannot start: {error}"))
         });
         translators.collect()
     }
 
+    /// For lines of text over plain TCP.
+    pub(crate) fn for_text(hold: Option<Arc<TextHold>>) -> Arc<Self> {
+        Arc::new(Self { protocol: Protocol::Mqtt, is_text: true, hold, api: None, tls: None })
+    }
+
     fn new(
         transport: &Transport,
         is_text: bool,
+        hold: Option<&Arc<TextHold>>,
         api: Option<Api>,
     ) -> Result<Option<Arc<Self>>, String> {
         if *transport == Transport::default() && !is_text {
@@ -95,6 +105,7 @@ impl Translator {
         Ok(Some(Arc::new(Self {
             protocol: transport.protocol,
             is_text,
+            hold: hold.filter(|_| is_text).cloned(),
             api,
             tls: tls.transpose()?,
         })))
@@ -116,8 +127,13 @@ impl Translator {
         tls::expiry_warning(&self.tls.as_ref()?.settings.certificate.chain)
     }
 
+    /// Whether the listener stays open while its broker is a standby.
+    pub(crate) fn holds_clients(&self) -> bool {
+        self.hold.is_some()
+    }
+
     /// Does the handshakes with a client. Returns the end for plain MQTT, and the work that passes
-    /// bytes.
+    /// bytes. For a text client that a standby holds, it returns only after the takeover.
     ///
     /// # Errors
     /// With the reason, if the client cannot be accepted.
@@ -132,9 +148,7 @@ impl Translator {
         client: TcpStream,
     ) -> Result<(Pipe, Relay), String> {
         // On the heap: otherwise each connection would have room for a handshake in its task.
-        timeout(limit, Box::pin(self.handshake(client)))
-            .await
-            .unwrap_or_else(|_| Err(format!("the handshake was not finished in {limit:?}")))
+        Box::pin(self.handshake(limit, client)).await
     }
 
     /// Whether clients send requests of HTTP. Then [`Self::answer`] serves them.
@@ -165,26 +179,56 @@ impl Translator {
         Ok(())
     }
 
-    async fn handshake(&self, client: TcpStream) -> Result<(Pipe, Relay), String> {
-        let info = ClientInfo::of(&client);
-        let Some(tls) = &self.tls else { return self.translate(client, info).await };
-        let (stream, info) = tls.accept(client, info).await?;
-        self.translate(stream, info).await
+    async fn handshake(&self, limit: Duration, client: TcpStream) -> Result<(Pipe, Relay), String> {
+        let (info, deadline) = (ClientInfo::of(&client), Deadline::after(limit));
+        let Some(tls) = &self.tls else { return self.translate(client, info, deadline).await };
+        let (stream, info) = deadline.limit(tls.accept(client, info)).await?;
+        Box::pin(self.translate(stream, info, deadline)).await
     }
 
     /// Translates what the client sends over TCP, or inside TLS.
-    async fn translate<S>(&self, stream: S, info: ClientInfo) -> Result<(Pipe, Relay), String>
+    async fn translate<S>(
+        &self,
+        mut stream: S,
+        info: ClientInfo,
+        deadline: Deadline,
+    ) -> Result<(Pipe, Relay), String>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
+        if let Some(hold) = &self.hold {
+            let held = waiting::wait(&mut stream, hold).await.map_err(|why| why.to_string())?;
+            return Ok(text::adapt(stream, info, Some(held)));
+        }
         if self.is_text {
-            return Ok(text::adapt(stream, info));
+            return Ok(text::adapt(stream, info, None));
         }
         if self.protocol == Protocol::WebSockets {
-            return accept_websocket(stream, info).await;
+            return deadline.limit(accept_websocket(stream, info)).await;
         }
         let (outer, inner) = Pipe::pair_for(info);
         Ok((inner, Relay::of_bytes(stream, outer)))
+    }
+}
+
+/// The time by which all handshakes of a connection must be finished.
+#[derive(Clone, Copy)]
+struct Deadline {
+    at: Instant,
+    limit: Duration,
+}
+
+impl Deadline {
+    fn after(limit: Duration) -> Self {
+        Self { at: Instant::now() + limit, limit }
+    }
+
+    async fn limit<T>(
+        self,
+        handshake: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, String> {
+        let too_slow = |_| format!("the handshake was not finished in {:?}", self.limit);
+        timeout_at(self.at, handshake).await.map_err(too_slow)?
     }
 }
 

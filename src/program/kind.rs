@@ -95,6 +95,8 @@ impl Facts {
 pub struct Setup {
     pub kind: &'static Kind,
     pub facts: Arc<Facts>,
+    /// Whether it is a program of the user whose address is a listener with `protocol text`.
+    pub(crate) sends_text: bool,
     keys: Vec<(String, Value)>,
     start: Start,
     source: Source,
@@ -120,6 +122,7 @@ impl Setup {
         Self {
             kind,
             facts: facts.into(),
+            sends_text: false,
             keys: Vec::new(),
             start,
             source: Source::Console(line),
@@ -184,6 +187,7 @@ impl Setup {
         let setup = found.map(|(facts, start)| Self {
             kind,
             facts: facts.into(),
+            sends_text: false,
             keys: written,
             start,
             source,
@@ -248,8 +252,8 @@ impl Program for Changed {
 /// Two programs are the same if the same is written about them.
 impl PartialEq for Setup {
     fn eq(&self, other: &Self) -> bool {
-        (self.kind.name, &self.facts.session.client_id, &self.keys)
-            == (other.kind.name, &other.facts.session.client_id, &other.keys)
+        (self.kind.name, &self.facts.session.client_id, &self.keys, self.sends_text)
+            == (other.kind.name, &other.facts.session.client_id, &other.keys, other.sends_text)
     }
 }
 

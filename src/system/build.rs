@@ -187,10 +187,14 @@ fn program_node(
     let second = program.second_address.as_ref();
     let second =
         second.map(|second| program_target(hosts, addresses, host, Some(second))).transpose()?;
-    let http = program.address.as_ref().is_some_and(|address| {
-        let broker = addresses.listener(address).and_then(|index| node(hosts, index).as_broker());
-        broker.is_some_and(|broker| broker.is_http(address.port))
-    });
+    let is_at = |is_kind: fn(&Broker, u16) -> bool| {
+        program.address.as_ref().is_some_and(|address| {
+            let index = addresses.listener(address);
+            let broker = index.and_then(|index| node(hosts, index).as_broker());
+            broker.is_some_and(|broker| is_kind(broker, address.port))
+        })
+    };
+    let http = is_at(Broker::is_http);
     if http && (!program.setup.kind.http || second.is_some()) {
         return Err(format!(
             "program {}: only a counter with one address can use a listener for HTTP: choose another \
@@ -199,7 +203,8 @@ fn program_node(
         ));
     }
     let link = Link { http, ..program.link.clone() };
-    let (setup, spare) = (program.setup.clone(), program.spare);
+    let (mut setup, spare) = (program.setup.clone(), program.spare);
+    setup.sends_text = setup.command().is_some() && is_at(Broker::is_text);
     Ok(Program { setup, target, second_target: second, spare, link })
 }
 

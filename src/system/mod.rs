@@ -7,6 +7,8 @@
 //! ```
 
 mod addresses;
+#[cfg(feature = "live")]
+mod alone;
 mod build;
 pub mod command;
 pub(crate) mod consent;
@@ -382,7 +384,7 @@ impl System {
         match (&own.role, &node.role) {
             (Role::Broker(own), Role::Broker(broker)) if own.engine == Engine::Native => {
                 **own == Broker { conf: own.conf.clone(), ..Broker::clone(broker) }
-                    && own.conf.origins.text_listeners == broker.conf.origins.text_listeners
+                    && own.conf.origins.has_same_text(&broker.conf.origins)
             }
             _ => own == node,
         }
@@ -465,6 +467,12 @@ impl Broker {
     pub fn is_http(&self, port: u16) -> bool {
         let mut listeners = self.listen.iter().zip(&self.transports);
         listeners.any(|(listen, own)| listen.port() == port && own.protocol == Protocol::Http)
+    }
+
+    /// Whether its listener at this port is for lines of text.
+    pub(crate) fn is_text(&self, port: u16) -> bool {
+        let mut text = self.conf.origins.text_listeners.iter();
+        text.any(|index| self.listen.get(*index).is_some_and(|listen| listen.port() == port))
     }
 }
 

@@ -23,6 +23,7 @@ mod counting;
 mod crash;
 mod cut_points;
 mod daemon;
+mod documents;
 mod dual_board;
 mod engines;
 mod false_alarms;

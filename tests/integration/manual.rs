@@ -58,7 +58,7 @@ fn execute(command: &str, folder: &Path) -> String {
 }
 
 /// Whether a page shows this output. `…` stands for any text, also for whole lines or for none.
-fn matches(shown: &str, real: &str) -> bool {
+pub fn matches(shown: &str, real: &str) -> bool {
     let Some((start, rest)) = shown.split_once('…') else { return shown == real };
     let rest = rest.strip_prefix('\n').unwrap_or(rest);
     real.strip_prefix(start).is_some_and(|real| {
@@ -109,6 +109,9 @@ fn each_link_leads_to_a_file_and_a_heading_and_the_index_has_each_page() {
         assert!(name == "README.md" || index.contains(&format!("]({name})")), "{name}");
     }
     pages.push(root().join("README.md"));
+    let systems = std::fs::read_dir(root().join("broker-configs")).expect("a folder");
+    let readmes = systems.map(|own| own.expect("a folder").path().join("README.md"));
+    pages.extend(readmes.filter(|readme| readme.exists()));
     let mut broken = Vec::new();
     for page in &pages {
         let text = read(page);

@@ -188,21 +188,62 @@ fn lines_can_be_sent_inside_tls() {
     assert_eq!(&answer, b"ACK\n");
 }
 
-#[test]
-fn an_acknowledged_line_survives_a_failover() {
-    let folder = tempfile::tempdir().expect("a folder");
+/// A primary, its standby with the whole state, and their text ports. The options follow the text listeners.
+fn pair(folder: &Path, options: &str) -> ([Process; 2], [u16; 2]) {
     let (mqtt, text) = ([free_port(), free_port()], [free_port(), free_port()]);
-    let [mut primary, mut standby] = [(0, "standby"), (1, "standby_of")].map(|(own, option)| {
+    let machines = [(0, "standby"), (1, "standby_of")].map(|(own, option)| {
         let conf = format!(
-            "persistence true\n{option} localhost:{}\nlistener {} 127.0.0.1\nprotocol text",
+            "persistence true\n{option} localhost:{}\nlistener {} 127.0.0.1\nprotocol text\n{options}",
             mqtt[1 - own],
             text[own]
         );
-        let mut machine = Process::new(TWINBOARD, folder.path(), option, mqtt[own], &conf);
+        let mut machine = Process::new(TWINBOARD, folder, option, mqtt[own], &conf);
         machine.launch();
         machine
     });
-    wait_for_log(&standby, "has the whole state");
+    wait_for_log(&machines[1], "has the whole state");
+    (machines, text)
+}
+
+#[test]
+fn a_standby_holds_lines_until_it_takes_over_and_then_applies_its_acl() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let acl = folder.path().join("acl");
+    std::fs::write(&acl, "topic readwrite n\ntopic read secret\n").expect("a file");
+    let options = format!("hold_text_clients true\nacl_file {}", acl.display());
+    let ([mut primary, standby], text) = pair(folder.path(), &options);
+    assert!(TcpStream::connect(standby.address()).is_err(), "its MQTT port is closed");
+    let mut subscriber = connect(text[1]);
+    subscriber.write_all(b"SUBSCRIBE|#\n").expect("it reads");
+    // The primary is alive, so this line gets too old.
+    let answer = talk(text[1], "PUBLISH|n|0\n");
+    assert!(answer.starts_with("ERROR|") && answer.lines().count() == 1, "{answer}");
+    assert_eq!(talk(text[0], "PUBLISH|n|1\n"), "ACK\n");
+
+    primary.end(false);
+    let answers = talk(text[1], "PUBLISH|n|2\nPUBLISH|secret|x\nPING\nPUBLISH|n|3\n");
+    let answers: Vec<_> = answers.lines().filter_map(|line| line.split('|').next()).collect();
+    assert_eq!(answers, ["ACK", "ERROR", "PONG", "ACK"]);
+    let mut subscriber = Subscriber(BufReader::new(subscriber));
+    assert_eq!([subscriber.line(), subscriber.line()], ["2\n", "3\n"]);
+}
+
+#[test]
+fn a_held_client_that_needs_a_password_is_refused_as_at_the_primary() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = "hold_text_clients true\nlistener_allow_anonymous false";
+    let ([mut primary, _standby], text) = pair(folder.path(), options);
+    let at_primary = talk(text[0], "PUBLISH|n|1\n");
+    primary.end(false);
+    assert!(at_primary.starts_with("ERROR|"), "{at_primary}");
+    assert_eq!(talk(text[1], "PUBLISH|n|2\n"), at_primary);
+}
+
+#[test]
+fn an_acknowledged_line_survives_a_failover() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let ([mut primary, mut standby], text) = pair(folder.path(), "");
+    assert!(TcpStream::connect(("127.0.0.1", text[1])).is_err(), "by default, nothing is held");
     let mut away = Client::new("away", false);
     away.connect(primary.address()).expect("the primary runs");
     away.subscribe("n", QoS::AtLeastOnce).expect("the primary runs");
@@ -246,6 +287,32 @@ fn a_board_of_the_lab_serves_text_clients() {
     assert_eq!(talk(port, "PUBLISH|a|1\n"), "ACK\n");
     assert_eq!(subscriber.line(), "1\n");
     running.end();
+}
+
+#[cfg(unix)]
+#[test]
+fn a_program_of_the_user_sends_text_through_its_own_cable() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let script = r#"
+        exec 3<>/dev/tcp/$MQTT_HOST/$MQTT_PORT
+        echo "PUBLISH|a|1" >&3 && read -r answer <&3
+        [ "$answer" = ACK ] && echo "PUBLISH|a|acknowledged" >&3
+        sleep 600"#;
+    let scenario = format!(
+        "title = 'T'\n[[board]]\nname = 'b'\nconf = 'b.conf'\n\
+         [[board.program]]\nname = 'reader'\nkind = 'client'\ntopics = ['a']\n\
+         [[board.program]]\nname = 'own'\nkind = 'command'\naddress = 'localhost:8080'\nspare = true\n\
+         command = ['bash', '-c', '''{script}''']\n\
+         [[step]]\nwait_until = {{ online = 'reader' }}\n[[step]]\nwait_until = {{ quiet = true }}\n\
+         [[step]]\nstart = {{ program = 'own' }}\n[[step]]\nwait_until = {{ online = 'own' }}\n\
+         [[step]]\nwait_until = {{ received = {{ program = 'reader', topic = 'a', payload = 'acknowledged' }} }}\n"
+    );
+    std::fs::write(folder.path().join("scenario.toml"), scenario).expect("a file");
+    std::fs::write(folder.path().join("b.conf"), format!("{BOARD}listener 1883 127.0.0.1\n"))
+        .expect("a file");
+    let (path, data) = (folder.path().to_str().expect("text"), folder.path().join("data"));
+    let data = data.to_str().expect("text");
+    crate::common::twinboard(&["run", path, "--allow-commands", "--ports", "auto", "--data", data]);
 }
 
 #[test]

@@ -182,6 +182,8 @@ pub struct Origins {
     pub(crate) per_listener: Option<usize>,
     /// The listeners with `protocol text`, by their indexes in the configuration.
     pub(crate) text_listeners: BTreeSet<usize>,
+    /// Whether their clients can connect while the broker is a standby.
+    pub(crate) holds_text_clients: bool,
     /// The line of a certificate without its key, or of a key without its certificate, by the line of their listener.
     pub(crate) half_certificates: BTreeMap<usize, usize>,
     pub(crate) plugins: Vec<Plugin>,
@@ -211,6 +213,12 @@ struct Part {
 }
 
 impl Origins {
+    /// Whether both have the same text listeners, with the same behaviour.
+    pub(crate) fn has_same_text(&self, other: &Self) -> bool {
+        (&self.text_listeners, self.holds_text_clients)
+            == (&other.text_listeners, other.holds_text_clients)
+    }
+
     /// The file and the line from which a line of the joined text comes. `main` is the main file.
     pub fn locate<'a>(&'a self, main: &'a str, line: usize) -> (&'a str, usize) {
         let after = self.parts.partition_point(|part| part.first <= line);

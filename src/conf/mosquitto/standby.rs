@@ -5,6 +5,7 @@
 //! standby_of HOST:PORT          this broker is the standby of the other machine
 //! without_standby alone|refuse  whether clients are served while there is only one copy of the state
 //! takeover_after SECONDS        how long the primary may be silent; default: 3
+//! hold_text_clients true|false  whether text clients can connect to a standby, and wait for its takeover
 //! ```
 
 use super::address;
@@ -50,6 +51,10 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
         "takeover_after" => {
             options.first.get_or_insert(*line);
             options.takeover_after_s = Some(line.number());
+        }
+        "hold_text_clients" => {
+            options.first.get_or_insert(*line);
+            reader.config.origins.holds_text_clients = line.flag();
         }
         _ => return Ok(false),
     }

@@ -632,6 +632,7 @@ fn options_of_a_standby() {
             "persistence true\nstandby a\nstandby_of b\n",
             "b.conf:3: a broker can have only one standby",
         ),
+        ("hold_text_clients true\n", "`hold_text_clients` has an effect only with a standby"),
         ("takeover_after 3\n", "b.conf:1: `takeover_after` has an effect only with a standby"),
         (
             "persistence true\nstandby a\nwithout_standby no\n",

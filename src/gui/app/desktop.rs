@@ -17,6 +17,8 @@ use crate::conf::scenario::lesson::Lesson;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
+use crate::program::kind::Window;
+use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::request::Request;
 
@@ -67,25 +69,43 @@ pub(crate) fn open(
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
+    open_with(options, None, (snapshots, requests), on_ready)
+}
+
+/// As [`open`]. With `only`, the window of that program takes the place of the Lab, and no other one opens.
+pub(crate) fn open_with(
+    options: Options,
+    only: Option<(NodeName, Window)>,
+    (snapshots, requests): (Receiver<Arc<Snapshot>>, Sender<Request>),
+    on_ready: impl FnOnce(Waker) + 'static,
+) -> Result<Option<Choice>, DisplayError> {
     display_available()?;
     let Options { title, one_window, settings_file, source, scenarios, lesson } = options;
     let chosen: Arc<OnceLock<Choice>> = Arc::default();
     let next = Arc::clone(&chosen);
     let platform = &Platform::find();
-    let native_options = eframe::NativeOptions {
+    let points = |(width, height): (u16, u16)| [f32::from(width), f32::from(height)];
+    let (title, size, least) = match &only {
+        Some((_, window)) => (title, points(window.size), points(window.least)),
+        // The Lab gets its size with the first snapshot. A desktop would maximize a window that opens too large.
+        None => (format!("Twinboard - {title}"), [480.0, 300.0], [320.0, 200.0]),
+    };
+    let mut native_options = eframe::NativeOptions {
         viewport: ViewportBuilder::default()
-            .with_title(format!("Twinboard - {title}"))
+            .with_title(title)
             .with_app_id("twinboard")
             .with_icon(icon())
-            // The Lab gets its size with the first snapshot. A desktop would maximize a window that opens too large.
-            .with_inner_size([480.0, 300.0])
-            .with_min_inner_size([320.0, 200.0]),
+            .with_inner_size(size)
+            .with_min_inner_size(least),
         renderer: eframe::Renderer::Glow,
         persistence_path: settings_file,
         // There are no gradients, and dithering is slow on a software renderer.
         dithering: false,
         ..eframe::NativeOptions::default()
     };
+    if only.is_none() {
+        platform.size_lab(&mut native_options.viewport);
+    }
     let has_opened = &Cell::new(false);
     let create: AppCreator<'_> = Box::new(move |creation| {
         has_opened.set(true);
@@ -104,6 +124,7 @@ pub(crate) fn open(
         }
         let outbox = Outbox::new(&creation.egui_ctx, requests);
         let mut app = App::new(snapshots, outbox, one_window, creation.storage);
+        app.only = only.map(|(name, _)| name);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
         if let Some(source) = source {
             app.edit_rules(source);

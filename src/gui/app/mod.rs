@@ -67,6 +67,8 @@ pub(crate) struct App {
     latest: Option<Arc<ViewContext>>,
     windows: Windows,
     pub(super) lab: Lab,
+    /// The program whose window is shown in place of the Lab and all other windows.
+    only: Option<NodeName>,
     /// Whether the Lab is the only window.
     is_one_window: bool,
     /// Whether *A+* was on in the last frame, and whether it has closed the other windows.
@@ -94,6 +96,7 @@ impl App {
             latest: None,
             windows: Windows::default(),
             lab: Lab::load(storage),
+            only: None,
             is_one_window: one_window,
             was_enlarged: None,
             is_alone_for_size: false,
@@ -155,6 +158,9 @@ impl App {
             panel.show(ui, |ui| ui.centered_and_justified(|ui| ui.label("Starting…")));
             return;
         };
+        if let Some(window) = self.only.as_ref().and_then(|name| ProgramWindow::find(&cx, name)) {
+            return show_window(ui, &cx, &window, &self.outbox);
+        }
         if !self.geometries.are_placed() {
             self.place_windows(ui.ctx(), &cx);
         }
@@ -255,6 +261,7 @@ impl App {
 
     fn handle_request(&mut self, ctx: &Context, request: AppRequest) {
         match request {
+            AppRequest::WindowClosed(_) | AppRequest::ToggleWindows if self.only.is_some() => {}
             AppRequest::WindowClosed(program) => {
                 let Some(snapshot) = &self.latest else { return };
                 self.geometries.on_closed(&program);
@@ -289,7 +296,8 @@ impl App {
 
     /// The programs that are to have a window of their own.
     fn own_windows(&self) -> BTreeSet<NodeName> {
-        let latest = self.latest.iter().filter(|_| !self.is_one_window && !self.lab.is_teaching());
+        let is_alone = self.is_one_window || self.only.is_some() || self.lab.is_teaching();
+        let latest = self.latest.iter().filter(|_| !is_alone);
         let programs = latest.flat_map(|cx| cx.programs());
         let names = programs.map(|(_, program)| &program.name);
         names.filter(|name| self.windows.is_open(name)).cloned().collect()

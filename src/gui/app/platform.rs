@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use eframe::{AppCreator, Frame, NativeOptions};
-use egui::{Context, Rect, pos2, vec2};
+use egui::{Context, Rect, ViewportBuilder, pos2, vec2};
 
 use super::arrangement::Screen;
 #[cfg(target_os = "linux")]
@@ -48,6 +48,14 @@ impl Platform {
         }
     }
 
+    /// Gives the Lab its size before it opens, on Wayland: the compositor finds a place only for that size.
+    pub(crate) fn size_lab(&self, lab: &mut ViewportBuilder) {
+        if let DisplayServer::Wayland(monitor) = self.server {
+            let area = monitor.map(|monitor| monitor.size);
+            lab.inner_size = Some(super::arrangement::alone_size(area));
+        }
+    }
+
     /// Opens the windows, and returns after the last one is closed.
     pub(crate) fn run<'a>(
         &'a self,
@@ -64,10 +72,7 @@ impl Platform {
                 // A covered window gets one refresh a second there, and all windows would wait for it.
                 options.glow_options.vsync = false;
             }
-            DisplayServer::Wayland(monitor) => {
-                // The compositor finds a place only for the size with which the window opens.
-                let area = monitor.map(|monitor| monitor.size);
-                options.viewport.inner_size = Some(super::arrangement::alone_size(area));
+            DisplayServer::Wayland(_) => {
                 return super::wayland_loop::run(NAME, options, create, &self.needs_frame);
             }
         }
@@ -104,6 +109,8 @@ impl Platform {
     pub(crate) fn find() -> Self {
         Self { monitor: Cell::default() }
     }
+
+    pub(crate) fn size_lab(&self, _: &mut ViewportBuilder) {}
 
     pub(crate) fn run(&self, options: NativeOptions, create: AppCreator<'_>) -> eframe::Result {
         eframe::run_native(NAME, options, create)

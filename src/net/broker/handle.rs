@@ -15,7 +15,7 @@ use super::durable_store::{OpenStore, StoreReporter};
 use super::inbox::{Inbox, InternalEvent, InternalSender, LocalConnector};
 use super::owner::{BrokerControl, Owner, OwnerState};
 use super::password_checker::PasswordChecker;
-use super::ports::Ports;
+use super::ports::{Listener, Ports, to_tokio};
 use super::tasks::Tasks;
 use crate::balancer::CHECK_CLIENT;
 use crate::broker::durable::StoredState;
@@ -24,6 +24,7 @@ use crate::mqtt::ClientId;
 use crate::mqtt::Topic;
 use crate::net::clock::Clock;
 use crate::net::handshakes::Translator;
+use crate::net::text::hold::{HoldSwitch, TextHold};
 use crate::net::transport::dial::Route;
 use crate::standby::Replica;
 
@@ -112,8 +113,23 @@ impl BrokerHandle {
     /// # Errors
     /// When a listener cannot be used, or the store's thread cannot be started.
     pub fn start(options: StartOptions) -> io::Result<Self> {
-        let ports = Ports::new(options.listeners)?;
-        let addresses = ports.addresses().to_vec();
+        Self::start_with(options, None)
+    }
+
+    /// As [`Self::start`]. `text_hold` is that of the broker's text listeners, which may be in front of a cable.
+    pub(crate) fn start_with(
+        options: StartOptions,
+        text_hold: Option<Arc<TextHold>>,
+    ) -> io::Result<Self> {
+        let addresses = options.listeners.iter().map(TcpListener::local_addr);
+        let addresses = addresses.collect::<io::Result<_>>()?;
+        let mut translators = options.translators.into_iter();
+        let listeners = options.listeners.into_iter();
+        let listeners = listeners.map(|own| Ok((to_tokio(own)?, translators.next().flatten())));
+        let holds = |(_, own): &Listener| own.as_ref().is_some_and(|own| own.holds_clients());
+        let (always_open, others): (Vec<_>, Vec<_>) =
+            listeners.collect::<io::Result<Vec<_>>>()?.into_iter().partition(holds);
+        let ports = Ports::new(others)?;
         let (inbox, network_events) = Inbox::new();
         let (internal_sender, internal_events) = mpsc::unbounded_channel();
         let internal_sender = InternalSender(internal_sender);
@@ -127,14 +143,14 @@ impl BrokerHandle {
         let now = options.clock.now();
         let bridges = options.settings.bridges.iter();
         let bridge_tls = bridges.map(|bridge| bridge.tls.clone().map(Arc::new)).collect();
-        let owner = Owner {
+        let mut owner = Owner {
             name: options.name.clone(),
             max_packet_size: options.settings.limits.max_packet_size,
             passwords: Arc::new(PasswordChecker::new(Arc::clone(&options.settings.access))),
             broker: Replica::new(now, options.settings, options.stored_state, options.seed),
             clock: options.clock,
             route: options.route,
-            translators: options.translators,
+            text_hold: text_hold.map(HoldSwitch),
             bridge_tls,
             store,
             on_event: without_checks(options.on_event),
@@ -145,6 +161,9 @@ impl BrokerHandle {
             ports,
             state: OwnerState::default(),
         };
+        for listener in always_open {
+            owner.listen(listener);
+        }
         let task = tokio::spawn(owner.run(network_events, internal_events, control_receiver));
         Ok(Self {
             name: options.name,

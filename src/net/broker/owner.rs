@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
+use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::connection_task::ConnectionTask;
@@ -21,7 +22,7 @@ use super::durable_store::DurableStore;
 use super::handle::EventHandler;
 use super::inbox::{Inbox, InternalEvent, InternalSender, NetworkEvent};
 use super::password_checker::PasswordChecker;
-use super::ports::Ports;
+use super::ports::{Listener, Ports};
 use super::tasks::{Dial, Tasks};
 use crate::broker::Broker;
 use crate::broker::transport::BridgeTls;
@@ -30,8 +31,8 @@ use crate::mqtt::Packet;
 use crate::mqtt::codec::LARGER_FROM_BROKER;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::net::clock::Clock;
-use crate::net::handshakes::Translator;
 use crate::net::join::{resume_panic, run_blocking};
+use crate::net::text::hold::HoldSwitch;
 use crate::net::transport::dial::Route;
 use crate::net::transport::relay::Relay;
 use crate::net::transport::stream::{ResettableStream, Stream};
@@ -66,8 +67,8 @@ pub(super) struct Owner {
     pub(in crate::net) max_packet_size: usize,
     pub(super) passwords: Arc<PasswordChecker>,
     pub(in crate::net) route: Route,
-    /// See [`StartOptions::translators`](crate::net::StartOptions::translators).
-    pub(in crate::net) translators: Vec<Option<Arc<Translator>>>,
+    /// Tells the text clients that wait for a takeover.
+    pub(super) text_hold: Option<HoldSwitch>,
     /// For each bridge, its TLS.
     pub(super) bridge_tls: Vec<Option<Arc<BridgeTls>>>,
     pub(in crate::net) store: Option<Box<dyn DurableStore>>,
@@ -359,29 +360,27 @@ impl Owner {
         }
     }
 
+    pub(super) fn listen(&mut self, listener: Listener) -> AbortHandle {
+        let events = (self.inbox.clone(), self.internal_sender.clone());
+        self.tasks.listen(listener, self.name.clone(), events)
+    }
+
     /// Listens while the broker accepts connections. A standby does not.
     fn update_listeners(&mut self) {
         let listens = self.broker.listens();
         self.inbox.set_open(listens);
+        if let Some(hold) = &self.text_hold {
+            hold.set_serving(self.broker.broker().is_some());
+        }
         if !listens {
-            self.ports.close();
-            return self.tasks.listeners.abort_all();
+            return self.ports.close();
         }
         if self.ports.is_open() {
             return;
         }
         match self.ports.open() {
             Ok(listeners) => {
-                for (index, listener) in listeners.into_iter().enumerate() {
-                    let (name, inbox) = (self.name.clone(), self.inbox.clone());
-                    match self.translators.get(index).cloned().flatten() {
-                        None => self.tasks.listen(listener, name, inbox),
-                        Some(translator) => {
-                            let events = (inbox, self.internal_sender.clone());
-                            self.tasks.listen_outside(listener, name, translator, events);
-                        }
-                    }
-                }
+                self.ports.tasks = listeners.into_iter().map(|own| self.listen(own)).collect();
             }
             Err(Some(reason)) => {
                 let text = format!("cannot accept clients yet: {reason}");

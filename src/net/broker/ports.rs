@@ -1,14 +1,23 @@
-//! The ports of a live broker. They are closed while it is a standby.
+//! The ports of a live broker that are closed while it is a standby.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
 
+use tokio::task::AbortHandle;
+
+use crate::net::handshakes::Translator;
 use crate::net::transport::bind::bind;
 
+/// An open port, and what its clients need besides plain MQTT.
+pub(super) type Listener = (tokio::net::TcpListener, Option<Arc<Translator>>);
+
 pub(super) struct Ports {
-    addresses: Vec<SocketAddr>,
+    addresses: Vec<(SocketAddr, Option<Arc<Translator>>)>,
     /// Listeners that no task has yet.
-    ready: Vec<tokio::net::TcpListener>,
+    ready: Vec<Listener>,
+    /// The tasks that accept their clients.
+    pub(super) tasks: Vec<AbortHandle>,
     is_open: bool,
     /// Why they could not be opened.
     error: Option<String>,
@@ -16,14 +25,11 @@ pub(super) struct Ports {
 
 impl Ports {
     /// Ports that are open already.
-    pub(in crate::net) fn new(listeners: Vec<TcpListener>) -> io::Result<Self> {
-        let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<_>>()?;
-        let ready = listeners.into_iter().map(to_tokio).collect::<io::Result<_>>()?;
-        Ok(Self { addresses, ready, is_open: false, error: None })
-    }
-
-    pub(in crate::net) fn addresses(&self) -> &[SocketAddr] {
-        &self.addresses
+    pub(in crate::net) fn new(ready: Vec<Listener>) -> io::Result<Self> {
+        let address =
+            |(listener, translator): &Listener| Ok((listener.local_addr()?, translator.clone()));
+        let addresses = ready.iter().map(address).collect::<io::Result<_>>()?;
+        Ok(Self { addresses, ready, tasks: Vec::new(), is_open: false, error: None })
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -32,13 +38,13 @@ impl Ports {
 
     /// The listeners. After an error, try it again later; `None` stands for the same error as
     /// before.
-    pub(in crate::net) fn open(&mut self) -> Result<Vec<tokio::net::TcpListener>, Option<String>> {
+    pub(in crate::net) fn open(&mut self) -> Result<Vec<Listener>, Option<String>> {
         if self.ready.is_empty() {
-            let open = |address: &SocketAddr| {
+            let open = |(address, translator): &(SocketAddr, Option<Arc<Translator>>)| {
                 let listener = bind(*address).map_err(|error| error.to_string())?;
-                to_tokio(listener).map_err(|error| error.to_string())
+                Ok((to_tokio(listener).map_err(|error| error.to_string())?, translator.clone()))
             };
-            let opened: Result<Vec<_>, _> = self.addresses.iter().map(open).collect();
+            let opened: Result<Vec<_>, String> = self.addresses.iter().map(open).collect();
             self.ready = opened.map_err(|error| {
                 let is_new = self.error.as_ref() != Some(&error);
                 self.error = Some(error.clone());
@@ -51,11 +57,12 @@ impl Ports {
 
     pub(in crate::net) fn close(&mut self) {
         self.ready.clear();
+        self.tasks.drain(..).for_each(|task| task.abort());
         self.is_open = false;
     }
 }
 
-fn to_tokio(listener: TcpListener) -> io::Result<tokio::net::TcpListener> {
+pub(super) fn to_tokio(listener: TcpListener) -> io::Result<tokio::net::TcpListener> {
     listener.set_nonblocking(true)?;
     tokio::net::TcpListener::from_std(listener)
 }

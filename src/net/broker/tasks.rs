@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use tokio::net::TcpListener;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 
 use super::inbox::{Inbox, InternalEvent, InternalSender, LocalConnector, NetworkEvent};
+use super::ports::Listener;
 use crate::broker::transport::BridgeTls;
 use crate::broker::{Address, BridgeNumber, Input};
 use crate::freeze::FreezeGate;
@@ -32,7 +33,21 @@ pub(super) struct Tasks {
 
 impl Tasks {
     /// Starts a task that accepts connections.
-    pub(in crate::net) fn listen(&mut self, listener: TcpListener, name: String, inbox: Inbox) {
+    pub(super) fn listen(
+        &mut self,
+        (listener, translator): Listener,
+        name: String,
+        (inbox, internal_sender): (Inbox, InternalSender),
+    ) -> AbortHandle {
+        match translator {
+            None => self.listen_plain(listener, name, inbox),
+            Some(translator) => {
+                self.listen_outside(listener, name, translator, (inbox, internal_sender))
+            }
+        }
+    }
+
+    fn listen_plain(&mut self, listener: TcpListener, name: String, inbox: Inbox) -> AbortHandle {
         self.listeners.spawn(self.freeze_gate.clone().run(async move {
             loop {
                 let stream = accept(&listener, &name).await;
@@ -41,18 +56,17 @@ impl Tasks {
                     return;
                 }
             }
-        }));
+        }))
     }
 
-    /// Starts a task that accepts connections with TLS, WebSocket or HTTP. Each handshake has its own
-    /// task, so a slow client delays no other.
-    pub(super) fn listen_outside(
+    /// Each handshake has its own task, so a slow client delays no other.
+    fn listen_outside(
         &mut self,
         listener: TcpListener,
         name: String,
         translator: Arc<Translator>,
         (inbox, internal_sender): (Inbox, InternalSender),
-    ) {
+    ) -> AbortHandle {
         self.listeners.spawn(self.freeze_gate.clone().run(async move {
             let mut handshakes = JoinSet::new();
             loop {
@@ -87,7 +101,7 @@ impl Tasks {
                     }
                 });
             }
-        }));
+        }))
     }
 
     /// Starts a task that dials for a bridge, and sends the result to the owner.

@@ -115,6 +115,11 @@ pub(super) fn delivery(payload: &[u8]) -> Vec<u8> {
     bytes.chain(*b"\n").collect()
 }
 
+/// The answer to a line that is refused.
+pub(super) fn error_line(why: &str) -> Vec<u8> {
+    format!("ERROR|{why}\n").into_bytes()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,9 +11,11 @@
 //! ```
 //!
 //! A line is read only after the one before it is answered, so the answers keep the order of the lines.
-//! The broker decides what is allowed: this folder knows no settings.
+//! The broker decides what is allowed. That also holds for the lines that a standby has kept until it took over: see `hold`.
 
+pub(super) mod hold;
 mod lines;
+pub(super) mod waiting;
 
 use std::io;
 use std::time::Duration;
@@ -22,7 +24,9 @@ use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use self::lines::{BadLine, LineReader, Request, delivery};
+use self::hold::Rank;
+use self::lines::{BadLine, LineReader, Request, delivery, error_line};
+use self::waiting::Held;
 use super::transport::pipe::{ClientInfo, Pipe};
 use super::transport::query::QueryClient;
 use super::transport::relay::Relay;
@@ -37,18 +41,37 @@ const LEVEL: ProtocolLevel = ProtocolLevel::V5;
 /// How long the client may take to close a connection that this side has closed.
 const LINGER_LIMIT: Duration = Duration::from_millis(250);
 
-/// Returns the end for plain MQTT, and the work that translates between it and the client.
+/// Returns the end for plain MQTT, and the work that translates between it and the client. `held` is what the client
+/// has sent so far.
 pub(super) fn adapt(
     client: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     info: ClientInfo,
+    held: Option<Held>,
 ) -> (Pipe, Relay) {
     let (outer, inner) = Pipe::pair_for(info);
     let work = async move {
         if let Ok(broker) = QueryClient::new(Stream::Pipe(outer), Connect::unknown(LEVEL)).await {
-            Session { client, broker, is_subscribed: false }.run().await;
+            Session { client, broker, is_subscribed: false }.run(held).await;
         }
     };
     (inner, Relay::new(work))
+}
+
+/// Closes the connection. To close it with unread input would reset it, and the client could lose the last line.
+async fn linger(client: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
+    let closed = async {
+        client.shutdown().await?;
+        tokio::io::copy(client, &mut tokio::io::sink()).await
+    };
+    if !matches!(timeout(LINGER_LIMIT, closed).await, Ok(Ok(_))) {
+        tracing::debug!("a text client did not close its connection properly");
+    }
+}
+
+/// The longest line that a broker with these limits accepts, in bytes.
+fn max_bytes(limits: &Properties) -> usize {
+    let announced = limits.maximum_packet_size().and_then(|size| usize::try_from(size).ok());
+    announced.unwrap_or(usize::MAX).min(MAX_PACKET_SIZE)
 }
 
 struct Session<S> {
@@ -72,45 +95,51 @@ impl From<io::Error> for End {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
-    async fn run(mut self) {
-        if let Err(End::Refused(why)) = self.serve().await {
+    async fn run(mut self, held: Option<Held>) {
+        if let Err(End::Refused(why)) = self.serve(held).await {
             self.write_error(&why).await;
         }
         let Self { mut client, broker, .. } = self;
         drop(broker);
-        // To close with unread input would reset the connection, and the client could lose the last line.
-        let linger = async {
-            client.shutdown().await?;
-            tokio::io::copy(&mut client, &mut tokio::io::sink()).await
+        linger(&mut client).await;
+    }
+
+    /// Connects, and passes on what a standby has held. Returns the broker's limits, and the reader for further lines.
+    async fn begin(&mut self, held: Option<Held>) -> Result<(Properties, LineReader), End> {
+        let Some(Held { place, reader, filters, lines }) = held else {
+            let limits = self.connack().await?;
+            let reader = LineReader::new(max_bytes(&limits));
+            return Ok((limits, reader));
         };
-        if !matches!(timeout(LINGER_LIMIT, linger).await, Ok(Ok(_))) {
-            tracing::debug!("a text client did not close its connection properly");
+        let subscribe = async {
+            let limits = self.connack().await?;
+            for filter in filters {
+                self.subscribe(filter).await?;
+            }
+            Ok::<_, End>(limits)
+        };
+        let limits = place.in_turn(Rank::Subscribe, subscribe).await?;
+        if !lines.is_empty() {
+            let publish = async {
+                for held in lines {
+                    self.answer(held.line, max_bytes(&limits)).await?;
+                }
+                Ok::<_, End>(())
+            };
+            place.in_turn(Rank::Publish, publish).await?;
         }
+        Ok((limits, reader))
     }
 
     /// Answers lines and delivers messages until the client's input ends.
-    async fn serve(&mut self) -> Result<(), End> {
-        let limits = self.connack().await?;
-        let max_bytes = limits.maximum_packet_size().and_then(|size| usize::try_from(size).ok());
-        let max_bytes = max_bytes.unwrap_or(usize::MAX).min(MAX_PACKET_SIZE);
+    async fn serve(&mut self, held: Option<Held>) -> Result<(), End> {
+        let (limits, mut lines) = self.begin(held).await?;
         // A broker with `max_keepalive` closes silent connections, and a text subscriber is always silent.
         let keep_alive = Duration::from_secs(limits.server_keep_alive_s().unwrap_or(0).into());
         let mut next_ping = Instant::now() + keep_alive / 2;
-        let mut lines = LineReader::new(max_bytes);
         loop {
             while let Some(line) = lines.next() {
-                match line {
-                    Ok(Request::Publish(topic, payload)) => {
-                        self.publish(topic, payload, max_bytes).await?;
-                    }
-                    Ok(Request::Subscribe(filter)) => self.subscribe(filter).await?,
-                    Ok(Request::Ping) => {
-                        self.ask(Packet::PingReq).await?;
-                        self.write(b"PONG\n").await;
-                    }
-                    Err(bad @ BadLine::OtherProtocol) => return Err(End::Refused(bad.to_string())),
-                    Err(bad) => self.write_error(&bad.to_string()).await,
-                }
+                self.answer(line, max_bytes(&limits)).await?;
             }
             tokio::select! {
                 read = self.client.read_buf(lines.buffer()) => if !matches!(read, Ok(1..)) {
@@ -126,6 +155,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 }
             }
         }
+    }
+
+    async fn answer(
+        &mut self,
+        line: Result<Request, BadLine>,
+        max_bytes: usize,
+    ) -> Result<(), End> {
+        match line {
+            Ok(Request::Publish(topic, payload)) => self.publish(topic, payload, max_bytes).await?,
+            Ok(Request::Subscribe(filter)) => self.subscribe(filter).await?,
+            Ok(Request::Ping) => {
+                self.ask(Packet::PingReq).await?;
+                self.write(b"PONG\n").await;
+            }
+            Err(bad @ BadLine::OtherProtocol) => return Err(End::Refused(bad.to_string())),
+            Err(bad) => self.write_error(&bad.to_string()).await,
+        }
+        Ok(())
     }
 
     /// Waits until the broker has accepted the session. Returns the limits that it announces.
@@ -206,7 +253,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     }
 
     async fn write_error(&mut self, why: &str) {
-        self.write(format!("ERROR|{why}\n").as_bytes()).await;
+        self.write(&error_line(why)).await;
     }
 
     /// A failure does not end the session: a publisher may close its connection without waiting for

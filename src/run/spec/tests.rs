@@ -187,7 +187,7 @@ fn a_link_opens_with_the_punctuation_of_a_chat_around_it() {
 
 #[test]
 fn a_scenario_with_other_comments_has_not_changed() {
-    for (saved, present) in crate::compat::digests::REWORDED {
+    for (saved, present) in crate::compat::digests::EQUIVALENT {
         let has_digest =
             |name: &&&str| digest(&Folder::builtin(name).expect("built in")) == present;
         let name = crate::conf::builtin::NAMES.iter().find(has_digest).expect(present);

@@ -18,7 +18,7 @@ use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
     nats, rumqttd,
 };
-use crate::net::{self, BrokerHandle, Disk, StartOptions, Target, Translator};
+use crate::net::{self, BrokerHandle, Disk, StartOptions, Target, TextHold, Translator};
 use crate::standby::LINK;
 use crate::store::Store;
 use crate::system::HostName;
@@ -48,6 +48,8 @@ pub(crate) struct BrokerNode {
     pub ports: PublicPorts,
     /// Where cables connect to it, while it runs.
     target: Target,
+    /// For the cables of the user's programs that send lines of text. Each start has its own.
+    pub text: Arc<Translator>,
     observers: ObserverFactory,
     /// Runs the broker and its cables.
     thread: Handle,
@@ -88,8 +90,10 @@ impl BrokerNode {
             link: link.transpose()?,
             is_standby: broker.settings.standby.as_ref().is_some_and(|options| options.is_standby),
             host,
-            ports: PublicPorts::new(broker.listen.clone(), ports)?,
+            ports: PublicPorts::new(broker.listen.clone(), ports)?
+                .with_text(&broker.conf.origins.text_listeners),
             target: Target::Nowhere,
+            text: Translator::for_text(None),
             observers,
             thread,
         })
@@ -141,10 +145,13 @@ impl BrokerNode {
         let public = self.ports.open()?;
         let ports = public.iter().map(|own| own.local_addr().map_or(0, |own| own.port()));
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();
-        let text = &broker.conf.origins.text_listeners;
+        let origins = &broker.conf.origins;
+        let hold = TextHold::new(&broker.settings).filter(|_| origins.holds_text_clients);
+        let text = (&origins.text_listeners, hold.as_ref());
         let translators = Translator::with_text_listeners(&listeners, text, &broker.settings)?;
+        self.text = Translator::for_text(hold.clone());
         let running = match &broker.engine {
-            Engine::Native => RunningBroker::Native(self.open_native(broker, disk, context)?),
+            Engine::Native => RunningBroker::Native(self.open_native(broker, disk, hold, context)?),
             Engine::Remote(address) => RunningBroker::Remote(Target::Host(address.clone())),
             engine => {
                 let (process, addresses) = match engine {
@@ -187,6 +194,7 @@ impl BrokerNode {
         &self,
         broker: &Broker,
         disk: &Disk,
+        text_hold: Option<Arc<TextHold>>,
         context: &WorldContext<'_>,
     ) -> Result<BrokerHandle, String> {
         let WorldContext { data, clock, reports, .. } = *context;
@@ -225,7 +233,7 @@ impl BrokerNode {
             }),
         };
         let _within = self.thread.enter();
-        BrokerHandle::start(start).map_err(|error| error.to_string())
+        BrokerHandle::start_with(start, text_hold).map_err(|error| error.to_string())
     }
 
     /// Lets bridges dial the listeners of their cables instead of the configured addresses.

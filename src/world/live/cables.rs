@@ -35,6 +35,8 @@ pub(crate) struct DialledCable {
     ends: Vec<Endpoint>,
     /// The indexes of the listeners that [`Self::set_open`] has closed.
     closed: BTreeSet<usize>,
+    /// For a dialer that sends lines of text: the translator of each listener, by its index.
+    translators: BTreeMap<usize, Arc<Translator>>,
     /// Listeners that were replaced. Their connections may not have ended yet.
     retired: Vec<CableListener>,
     runtime: Handle,
@@ -155,6 +157,7 @@ impl DialledCable {
             listeners,
             ends,
             closed: BTreeSet::new(),
+            translators: BTreeMap::new(),
             retired: Vec::new(),
             runtime: Handle::current(),
         })
@@ -211,7 +214,7 @@ impl DialledCable {
         let (_within, observer) = (self.runtime.enter(), self.observer(index, observers));
         CableListener::listen(
             socket,
-            None,
+            self.translators.get(&index).cloned(),
             self.named.cable.clone(),
             net::Target::Nowhere,
             observer,
@@ -225,30 +228,34 @@ impl DialledCable {
     }
 
     /// Closes the port that leads to a node, so that it refuses connections as that of a stopped broker does. With a
-    /// `target`, it opens the port again.
+    /// `target`, it opens the port again. With a `translator`, the port then expects lines of text.
     ///
     /// # Errors
     /// If another program has taken the port meanwhile.
     pub(crate) async fn set_open(
         &mut self,
         node: &NodeName,
-        target: Option<&net::Target>,
+        (target, translator): (Option<&net::Target>, Option<&Arc<Translator>>),
         observers: &ObserverFactory,
     ) -> io::Result<()> {
         for index in 0..self.listeners.len() {
             let (Target::Node(name), listener) = &self.listeners[index] else { continue };
-            match target {
-                None if name == node && self.closed.insert(index) => {
-                    listener.stop_listening().await;
-                }
-                Some(target) if name == node && self.closed.contains(&index) => {
-                    let new = self.listen_at(index, listener.address().port(), observers)?;
-                    new.set_target(target.clone());
-                    self.closed.remove(&index);
-                    self.retired.retain(CableListener::is_running);
-                    self.retired.push(std::mem::replace(&mut self.listeners[index].1, new));
-                }
-                _ => {}
+            if name != node {
+                continue;
+            }
+            let is_outdated =
+                translator.map(Arc::as_ptr) != self.translators.get(&index).map(Arc::as_ptr);
+            if (target.is_none() || is_outdated) && self.closed.insert(index) {
+                listener.stop_listening().await;
+            }
+            if let Some(target) = target.filter(|_| self.closed.contains(&index)) {
+                let port = listener.address().port();
+                self.translators.extend(translator.map(|own| (index, Arc::clone(own))));
+                let new = self.listen_at(index, port, observers)?;
+                new.set_target(target.clone());
+                self.closed.remove(&index);
+                self.retired.retain(CableListener::is_running);
+                self.retired.push(std::mem::replace(&mut self.listeners[index].1, new));
             }
         }
         Ok(())

@@ -12,7 +12,7 @@ use super::environment;
 use crate::cable::Direction;
 use crate::engine::own_program::{Output, OwnProgram, OwnProgramOptions};
 use crate::mqtt::{ClientId, Packet};
-use crate::net::{Ownership, Target};
+use crate::net::{Ownership, Target, Translator};
 use crate::program::command::{Mirror, Settings};
 use crate::program::{self, ConnectionState, Input, Program as _, ProgramState};
 use crate::system::{NodeName, Program, System};
@@ -29,6 +29,7 @@ const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 pub(crate) struct CommandNode {
     settings: Arc<Settings>,
     client_id: ClientId,
+    sends_text: bool,
     /// `None` while it does not run.
     process: Option<OwnProgram>,
     pub run: RunState,
@@ -61,6 +62,7 @@ impl CommandNode {
             mirror: Mirror::new(Arc::clone(&settings), seed()),
             settings,
             client_id: program.setup.facts.session.client_id.clone(),
+            sends_text: program.setup.sends_text,
             process: None,
             run: RunState::Stopped,
             connections: BTreeSet::new(),
@@ -91,13 +93,15 @@ impl CommandNode {
         }
     }
 
-    /// See [`DialledCable::set_open`].
+    /// See [`DialledCable::set_open`]. `text` is the node's translator for lines of text.
     pub(crate) async fn set_open(
         &mut self,
         node: &NodeName,
         target: Option<&Target>,
+        text: Option<Arc<Translator>>,
     ) -> io::Result<()> {
-        self.cable.set_open(node, target, &self.observers).await
+        let text = text.filter(|_| self.sends_text);
+        self.cable.set_open(node, (target, text.as_ref()), &self.observers).await
     }
 
     /// Notes whether it is without a connection although one of its brokers runs.

@@ -1,6 +1,8 @@
 //! What the live world does for the user's own programs: it follows their processes and their connections, and lets their
 //! ports behave as those of their brokers.
 
+use std::sync::Arc;
+
 use super::World;
 use super::host::Node;
 use crate::system::{CableName, HostName, NodeIndex, NodeName, Role, Target};
@@ -57,8 +59,12 @@ impl World {
             for target in targets {
                 let (node, broker) = (self.node(target), self.system.node(target).name.clone());
                 let address = node.target().filter(|_| node.run().is_alive());
+                let text = match node {
+                    Node::Broker(broker) => Some(Arc::clone(&broker.text)),
+                    Node::Program(_) | Node::Command(_) | Node::Balancer(_) => None,
+                };
                 if let Node::Command(command) = self.node_mut(index)
-                    && let Err(error) = command.set_open(&broker, address.as_ref()).await
+                    && let Err(error) = command.set_open(&broker, address.as_ref(), text).await
                 {
                     self.record.last_error =
                         Some(format!("the port of {name} cannot be opened again: {error}"));

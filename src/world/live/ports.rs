@@ -1,5 +1,6 @@
 //! The public ports of a broker or balancer of the live world.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
@@ -14,7 +15,7 @@ const SPARE_PORT_OFFSET: u16 = 10_000;
 /// Which ports brokers and balancers listen on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PortChoice {
-    /// Those of the conf files. A node whose port is in use does not start.
+    /// Those of the conf files. A node whose port is in use does not start, unless that is an additional port for text.
     Conf,
     /// Those of the conf files, and a free one for each that is in use.
     ConfOrFree,
@@ -26,6 +27,8 @@ pub(crate) struct PublicPorts {
     /// As in the conf file.
     configured: Vec<SocketAddr>,
     listen: Vec<SocketAddr>,
+    /// The indexes of the ports for lines of text.
+    text: BTreeSet<usize>,
     /// Free ports, kept open until the first start.
     reserved: Vec<TcpListener>,
     /// For each port that was replaced by a free one: "listens on port …, because …".
@@ -50,12 +53,16 @@ impl PublicPorts {
                 reserved.push(listener);
             }
         }
-        Ok(Self { choice, configured, listen, reserved, notes: Vec::new() })
+        Ok(Self { choice, configured, listen, text: BTreeSet::new(), reserved, notes: Vec::new() })
+    }
+
+    pub(crate) fn with_text(self, text: &BTreeSet<usize>) -> Self {
+        Self { text: text.clone(), ..self }
     }
 
     /// Takes the ports of the node that this one replaces, if the conf file did not change them.
     pub(crate) fn keep(&mut self, old: &mut Self) {
-        if self.configured == old.configured {
+        if (&self.configured, &self.text) == (&old.configured, &old.text) {
             std::mem::swap(self, old);
         }
     }
@@ -100,7 +107,10 @@ impl PublicPorts {
     fn bind(&mut self, index: usize) -> Result<TcpListener, net::BindError> {
         let address = self.listen[index];
         let (ip, port) = (address.ip(), address.port());
-        if self.choice != PortChoice::ConfOrFree {
+        // Text often has port 8080, as many other programs do. The rest of the system does not depend on that port.
+        let may_move = self.choice == PortChoice::ConfOrFree
+            || self.choice == PortChoice::Conf && index > 0 && self.text.contains(&index);
+        if !may_move {
             return net::bind(address);
         }
         let why = match net::bind(address) {
@@ -115,7 +125,9 @@ impl PublicPorts {
         let free =
             listener.local_addr().map_err(|source| net::BindError::Other { address, source })?;
         self.listen[index] = free;
-        self.notes.push(format!("listens on port {}, because {why} port {port}", free.port()));
+        let whom = if self.text.contains(&index) { " for text clients" } else { "" };
+        self.notes
+            .push(format!("listens{whom} on port {}, because {why} port {port}", free.port()));
         Ok(listener)
     }
 
@@ -149,6 +161,21 @@ mod tests {
     fn the_port_of_a_stopped_node_is_not_given_to_another_one() {
         let ports = (0..1_000).flat_map(|_| free_ports(1).expect("a free port"));
         assert_eq!(ports.collect::<std::collections::BTreeSet<_>>().len(), 1_000);
+    }
+
+    #[test]
+    fn an_additional_text_port_that_is_in_use_is_replaced() {
+        let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+        let taken = taken.local_addr().map(|address| (taken, address)).expect("its address");
+        let free = (Ipv4Addr::LOCALHOST, free_ports(1).expect("a free port")[0]).into();
+        let ports = |text: &[usize]| {
+            let ports = PublicPorts::new(vec![free, taken.1], PortChoice::Conf).expect("ports");
+            ports.with_text(&text.iter().copied().collect())
+        };
+        assert!(ports(&[]).open().is_err());
+        let mut with_text = ports(&[1]);
+        assert_eq!(with_text.open().expect("another port").len(), 2);
+        assert_eq!(with_text.take_notes().len(), 1);
     }
 
     #[test]

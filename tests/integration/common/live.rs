@@ -18,10 +18,24 @@ pub fn start_with(
     data: &Path,
     changed: impl Fn() + Send + 'static,
 ) -> RunningWorld {
-    let data = Data::new(Some(data), &system.name).expect("a data folder");
-    let own = env!("CARGO_BIN_EXE_twinboard").into();
-    let (offset, changed) = (UtcOffset::UTC, Box::new(changed));
-    let options =
-        Options { data, auto_ports: true, offset, program_path: own, changed, entries: None };
+    let options = Options { changed: Box::new(changed), ..options(&system, data) };
     live::start(system, options).expect("threads and ports")
+}
+
+/// Starts a live world at the ports of its config files.
+#[cfg(target_os = "linux")]
+pub fn start_at_own_ports(system: System, data: &Path) -> RunningWorld {
+    let options = Options { auto_ports: false, ..options(&system, data) };
+    live::start(system, options).expect("threads and ports")
+}
+
+fn options(system: &System, data: &Path) -> Options {
+    Options {
+        data: Data::new(Some(data), &system.name).expect("a data folder"),
+        auto_ports: true,
+        offset: UtcOffset::UTC,
+        program_path: env!("CARGO_BIN_EXE_twinboard").into(),
+        changed: Box::new(|| {}),
+        entries: None,
+    }
 }

@@ -43,11 +43,15 @@ pub fn dual_board_on(engines: &[&str]) -> System {
 impl World {
     /// Starts the system, and waits until the bridge is connected and all programs agree.
     pub fn start(system: System, data: &Path) -> Self {
-        let live = live::start(system, data);
-        let newest = live.snapshots.recv_timeout(TIMEOUT).expect("a first snapshot");
-        let mut world = Self { live, commands_sent: newest.commands_done, newest };
+        let mut world = Self::of(live::start(system, data));
         world.wait_until_agreed();
         world
+    }
+
+    /// Any system that has just been started.
+    pub fn of(live: RunningWorld) -> Self {
+        let newest = live.snapshots.recv_timeout(TIMEOUT).expect("a first snapshot");
+        Self { live, commands_sent: newest.commands_done, newest }
     }
 
     /// Sends a command, and waits until it is executed; returns its error.

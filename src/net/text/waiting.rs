@@ -1,0 +1,247 @@
+//! A text client at a standby: its lines are read and kept, and none is acknowledged before the standby takes over.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use thiserror::Error;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::hold::{Place, TextHold};
+use super::lines::{BadLine, LineReader, Request, error_line};
+use crate::mqtt::Filter;
+
+/// The memory of a held line without its text, in bytes.
+const LINE_BYTES: usize = 128;
+/// A client that does not read an error within this time is disconnected.
+const WRITE_LIMIT: Duration = Duration::from_secs(1);
+
+/// What a client has sent before its turn.
+pub(in crate::net) struct Held {
+    pub(super) place: Place,
+    pub(super) reader: LineReader,
+    pub(super) filters: Vec<Filter>,
+    /// All other lines, the oldest first.
+    pub(super) lines: VecDeque<HeldLine>,
+}
+
+pub(super) struct HeldLine {
+    pub(super) line: Result<Request, BadLine>,
+    until: Instant,
+    bytes: usize,
+}
+
+/// Why a client is not passed on to the broker.
+#[derive(Debug, PartialEq, Eq, Error)]
+pub(in crate::net) enum NotAdmitted {
+    #[error("the line is dropped: this broker is a standby, and has not taken over")]
+    Expired,
+    #[error("this broker is a standby, and cannot hold more text clients or lines")]
+    Full,
+    #[error("{}", BadLine::OtherProtocol)]
+    OtherProtocol,
+    #[error("the text client left before this standby took over")]
+    Left,
+    #[error("the standby has ended")]
+    Ended,
+}
+
+/// Reads the client's lines until the broker serves clients and it is this client's turn. A publisher may have closed its
+/// connection by then.
+pub(in crate::net) async fn wait<S: AsyncRead + AsyncWrite + Unpin>(
+    client: &mut S,
+    hold: &Arc<TextHold>,
+) -> Result<Held, NotAdmitted> {
+    let result = match hold.enter() {
+        Some(place) => {
+            let reader = LineReader::new(hold.max_line_bytes);
+            let empty = Held { place, reader, filters: Vec::new(), lines: VecDeque::new() };
+            empty.fill(client, hold.time).await
+        }
+        None => Err(NotAdmitted::Full),
+    };
+    if let Err(why @ (NotAdmitted::Full | NotAdmitted::OtherProtocol)) = &result {
+        write_error(client, &why.to_string()).await;
+        super::linger(client).await;
+    }
+    result
+}
+
+impl Held {
+    async fn fill<S: AsyncRead + AsyncWrite + Unpin>(
+        mut self,
+        client: &mut S,
+        time: Duration,
+    ) -> Result<Self, NotAdmitted> {
+        let mut is_open = true;
+        loop {
+            let expiry = self.lines.front().map(|line| line.until);
+            tokio::select! {
+                biased;
+                is_admitted = self.place.admission() => {
+                    return if is_admitted { Ok(self) } else { Err(NotAdmitted::Ended) };
+                }
+                () = sleep_until(expiry.unwrap_or_else(Instant::now)), if expiry.is_some() => {
+                    let is_told = self.drop_oldest(client).await;
+                    if is_open && !is_told || !is_open && self.lines.is_empty() {
+                        return Err(NotAdmitted::Expired);
+                    }
+                }
+                read = client.read_buf(self.reader.buffer()), if is_open => {
+                    is_open = matches!(read, Ok(1..));
+                    self.keep_lines(Instant::now() + time)?;
+                    if !is_open && self.lines.is_empty() {
+                        return Err(NotAdmitted::Left);
+                    }
+                }
+            }
+        }
+    }
+
+    fn keep_lines(&mut self, until: Instant) -> Result<(), NotAdmitted> {
+        while let Some(line) = self.reader.next() {
+            let text_bytes = match &line {
+                Ok(Request::Publish(topic, payload)) => topic.as_str().len() + payload.len(),
+                Ok(Request::Subscribe(filter)) => filter.as_str().len(),
+                Err(BadLine::OtherProtocol) => return Err(NotAdmitted::OtherProtocol),
+                Ok(Request::Ping) | Err(_) => 0,
+            };
+            let bytes = LINE_BYTES + text_bytes;
+            if !self.place.reserve(bytes) {
+                return Err(NotAdmitted::Full);
+            }
+            let line = match line {
+                Ok(Request::Subscribe(filter)) => {
+                    self.place.join_subscribers();
+                    self.filters.push(filter);
+                    continue;
+                }
+                // A part of the reader's buffer would keep all of that buffer in memory.
+                Ok(Request::Publish(topic, payload)) => {
+                    Ok(Request::Publish(topic, Bytes::copy_from_slice(&payload)))
+                }
+                other => other,
+            };
+            self.lines.push_back(HeldLine { line, until, bytes });
+        }
+        Ok(())
+    }
+
+    /// Returns whether the client could be told.
+    async fn drop_oldest(&mut self, client: &mut (impl AsyncWrite + Unpin)) -> bool {
+        let Some(HeldLine { line, bytes, .. }) = self.lines.pop_front() else { return true };
+        self.place.release(bytes);
+        let why = line.map_or_else(|bad| bad.to_string(), |_| NotAdmitted::Expired.to_string());
+        write_error(client, &why).await
+    }
+}
+
+/// Returns whether the error was written.
+async fn write_error(client: &mut (impl AsyncWrite + Unpin), why: &str) -> bool {
+    let written = async {
+        client.write_all(&error_line(why)).await?;
+        client.flush().await
+    };
+    matches!(timeout(WRITE_LIMIT, written).await, Ok(Ok(())))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncBufReadExt, BufReader, DuplexStream, duplex};
+    use tokio::task::JoinHandle;
+
+    use super::super::hold::{HoldSwitch, Rank};
+    use super::*;
+
+    const LONG: Duration = Duration::from_hours(1);
+    const LINE_LIMIT: usize = 2_000_000;
+
+    /// A client that has sent this text, and the task that holds it.
+    async fn client(
+        hold: &Arc<TextHold>,
+        text: &str,
+    ) -> (BufReader<DuplexStream>, JoinHandle<Result<Held, NotAdmitted>>) {
+        let ((mut near, mut far), hold) = (duplex(2 * LINE_LIMIT), Arc::clone(hold));
+        near.write_all(text.as_bytes()).await.expect("it has room");
+        let task = tokio::spawn(async move { wait(&mut far, &hold).await });
+        tokio::task::yield_now().await;
+        (BufReader::new(near), task)
+    }
+
+    async fn line(client: &mut BufReader<DuplexStream>) -> String {
+        let mut line = String::new();
+        client.read_line(&mut line).await.expect("text");
+        line
+    }
+
+    async fn refusal(task: JoinHandle<Result<Held, NotAdmitted>>) -> Option<NotAdmitted> {
+        task.await.expect("no panic").err()
+    }
+
+    #[tokio::test]
+    async fn subscribers_go_first_and_a_stuck_client_does_not_stop_the_others() {
+        let switch = HoldSwitch(TextHold::with_limits(LONG, LINE_LIMIT));
+        let (closed, first) = client(&switch.0, "PUBLISH|a|1\n").await;
+        drop(closed);
+        let (_open, second) = client(&switch.0, "PUBLISH|a|2\nPING\n").await;
+        let (_late, subscriber) = client(&switch.0, "SUBSCRIBE|a\n").await;
+        assert!(!subscriber.is_finished());
+
+        switch.set_serving(true);
+        let subscriber = subscriber.await.expect("no panic").expect("its turn");
+        assert_eq!(subscriber.filters.len(), 1);
+        assert!(!first.is_finished() && !second.is_finished());
+        subscriber.place.in_turn(Rank::Subscribe, async {}).await;
+        let first = first.await.expect("no panic").expect("its turn");
+        assert_eq!(first.lines.len(), 1);
+        assert!(!second.is_finished());
+        tokio::select! {
+            () = first.place.in_turn(Rank::Publish, std::future::pending()) => {}
+            second = second => assert_eq!(second.expect("no panic").expect("its turn").lines.len(), 2),
+        }
+    }
+
+    #[tokio::test]
+    async fn an_old_line_gets_an_error_and_a_subscription_stays() {
+        let switch = HoldSwitch(TextHold::with_limits(Duration::from_millis(10), LINE_LIMIT));
+        let (mut open, task) = client(&switch.0, "SUBSCRIBE|a\nPUBLISH|a|1\nwrong\n").await;
+        assert_eq!(line(&mut open).await, format!("ERROR|{}\n", NotAdmitted::Expired));
+        assert_eq!(line(&mut open).await, format!("ERROR|{}\n", BadLine::Unknown));
+        let (closed, publisher) = client(&switch.0, "PUBLISH|a|2\n").await;
+        drop(closed);
+        assert_eq!(refusal(publisher).await, Some(NotAdmitted::Expired));
+
+        switch.set_serving(true);
+        let held = task.await.expect("no panic").expect("its turn");
+        assert_eq!((held.filters.len(), held.lines.len()), (1, 0));
+    }
+
+    #[tokio::test]
+    async fn the_memory_is_limited_and_is_free_again_when_a_client_has_ended() {
+        let switch = HoldSwitch(TextHold::with_limits(LONG, LINE_LIMIT));
+        let large = format!("PUBLISH|a|{}\n", "x".repeat(1024 * 1024));
+        for _ in 0..2 {
+            let (mut open, task) = client(&switch.0, "").await;
+            for _ in 0..16 {
+                open.write_all(large.as_bytes()).await.expect("15 lines fit");
+            }
+            assert_eq!(line(&mut open).await, format!("ERROR|{}\n", NotAdmitted::Full));
+            assert_eq!(refusal(task).await, Some(NotAdmitted::Full));
+        }
+    }
+
+    #[tokio::test]
+    async fn the_connections_are_limited_and_end_with_the_broker() {
+        let switch = HoldSwitch(TextHold::with_limits(LONG, LINE_LIMIT));
+        let (_open, held) = client(&switch.0, "SUBSCRIBE|a\n").await;
+        let (_web, other) = client(&switch.0, "POST / HTTP/1.1\r\n\r\nPUBLISH|a|1\n").await;
+        assert_eq!(refusal(other).await, Some(NotAdmitted::OtherProtocol));
+        let places: Vec<_> = std::iter::from_fn(|| switch.0.enter()).take(10_000).collect();
+        assert_eq!(places.len(), 1_999);
+        assert_eq!(refusal(client(&switch.0, "PING\n").await.1).await, Some(NotAdmitted::Full));
+        drop(switch);
+        assert_eq!(refusal(held).await, Some(NotAdmitted::Ended));
+    }
+}

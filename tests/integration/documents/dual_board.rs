@@ -1,0 +1,146 @@
+//! The dual board with each broker and each program in a process of its own, and with real windows.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use super::terminal::{Job, TIMEOUT, in_own_network, readme};
+
+/// A screen, and a folder with the config files.
+struct Desk {
+    display: String,
+    folder: tempfile::TempDir,
+    _screen: Job,
+}
+
+impl Desk {
+    fn new() -> Self {
+        let mut server = Command::new("Xvfb");
+        server.args(["-displayfd", "1", "-nolisten", "unix", "-noreset"]);
+        server.args(["-screen", "0", "1920x1080x24"]).stdout(Stdio::piped());
+        let mut screen = Job::start(&mut server);
+        let display = format!(":{}", screen.lines().next().expect("the number of the display"));
+        let folder = tempfile::tempdir().expect("a folder");
+        for name in ["board1.conf", "board2.conf"] {
+            let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("broker-configs/dual-board");
+            std::fs::copy(from.join(name), folder.path().join(name)).expect("a file");
+        }
+        Self { display, folder, _screen: screen }
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut words = line.split(' ');
+        let program = words.next().expect("a program");
+        let mut command = Command::new(if program == "twinboard" {
+            env!("CARGO_BIN_EXE_twinboard")
+        } else {
+            program
+        });
+        command.args(words).current_dir(&self.folder).env("DISPLAY", &self.display);
+        command.env("TWINBOARD_DATA", self.folder.path()).env_remove("WAYLAND_DISPLAY");
+        command.env("TWINBOARD_THEME", "Light");
+        command
+    }
+
+    /// Empty if the command fails.
+    fn output(&self, line: &str) -> String {
+        let output = self.command(line).output().expect("the command starts");
+        String::from_utf8_lossy(&output.stdout).trim().to_owned()
+    }
+
+    /// Starts a program, and gives its window a known size, in one of three columns of the screen.
+    fn open(&self, line: &str, title: &str, column: u32) -> (Job, Window) {
+        let job = Job::start(self.command(line).stderr(Stdio::null()));
+        let search = format!("xdotool search --onlyvisible --name {title}");
+        wait_until(title, || !self.output(&search).is_empty());
+        let (id, left) = (self.output(&search), 640 * column);
+        self.output(&format!("xdotool windowmove {id} {left} 0 windowsize {id} 600 600"));
+        (job, Window { left })
+    }
+
+    /// Waits until the first tiles of a window have these states: `o` for OK, `x` for KO.
+    fn wait_for_tiles(&self, window: Window, expected: &str) {
+        let state = |tile| {
+            let (x, y) = window.point(tile);
+            let format = "%[fx:int(255*(r-g))]";
+            let read = format!("import -window root -crop 1x1+{x}+{y} -format {format} info:");
+            match self.output(&read).parse().unwrap_or(0) {
+                20.. => 'x',
+                ..=-20 => 'o',
+                _ => '?',
+            }
+        };
+        wait_until(expected, || (0..).zip(expected.chars()).all(|(tile, own)| state(tile) == own));
+    }
+
+    fn click(&self, window: Window, tile: u32) {
+        let (x, y) = window.point(tile);
+        self.output(&format!("xdotool mousemove --sync {x} {y} click 1"));
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Window {
+    left: u32,
+}
+
+impl Window {
+    /// A point on a tile, away from its text. Each row has three tiles.
+    fn point(self, tile: u32) -> (u32, u32) {
+        (self.left + 180 + 195 * (tile % 3), if tile < 3 { 120 } else { 400 })
+    }
+}
+
+fn wait_until(what: &str, holds: impl Fn() -> bool) {
+    let until = Instant::now() + TIMEOUT;
+    while !holds() {
+        assert!(Instant::now() < until, "this did not happen: {what}");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+fn restart_card2(broker: &str) {
+    let (desk, readme) = (Desk::new(), readme("dual-board").replace("twinboard broker", broker));
+    let lines = readme.rsplit("```sh\n").next().expect("a block").lines().take(5);
+    let [broker1, broker2, card1, card2, display] = lines.collect::<Vec<_>>()[..] else {
+        panic!("five commands")
+    };
+    let _brokers =
+        [broker1, broker2].map(|line| Job::start(desk.command(line).stderr(Stdio::null())));
+    let (_card1, monitor1) = desk.open(card1, "Card.1", 0);
+    let (first_card2, monitor2) = desk.open(card2, "Card.2", 1);
+    let (_display, display) = desk.open(display, "Global", 2);
+    assert_eq!(desk.output("xdotool search --onlyvisible --name .").lines().count(), 3);
+    for (window, states) in [(monitor1, "ooo"), (monitor2, "ooo"), (display, "oooooo")] {
+        desk.wait_for_tiles(window, states);
+    }
+
+    desk.click(monitor1, 1);
+    desk.wait_for_tiles(display, "oxoooo");
+    desk.click(monitor2, 1);
+    desk.wait_for_tiles(display, "oxooxo");
+
+    assert!(first_card2.interrupt());
+    desk.click(monitor1, 2);
+    wait_until("the click has reached board 2", || {
+        let retained = desk.output("mosquitto_sub -p 1884 -t sensors/card1 -C 1 -W 1");
+        retained.replace(' ', "").contains(r#""sensor_3":false"#)
+    });
+    desk.wait_for_tiles(display, "oxooxo");
+
+    let (_card2, monitor2) = desk.open(card2, "Card.2", 1);
+    desk.wait_for_tiles(monitor2, "oxooxx");
+    desk.wait_for_tiles(display, "oxxoxo");
+}
+
+#[test]
+#[ignore = "needs user namespaces, Xvfb, xdotool, ImageMagick and mosquitto's clients"]
+fn card_2_restores_all_states_with_twinboards_brokers() {
+    in_own_network(|| restart_card2("twinboard broker"));
+}
+
+#[test]
+#[ignore = "needs user namespaces, Xvfb, xdotool, ImageMagick and mosquitto"]
+fn card_2_restores_all_states_with_mosquitto() {
+    in_own_network(|| restart_card2("mosquitto"));
+}
