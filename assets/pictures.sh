@@ -57,6 +57,16 @@ picture assets/simulated-time.png
 kill "${processes[-1]}"
 sleep 1
 
+# The other systems, so many seconds after "Play demo".
+for shot in redundant-tree:22 cluster:18 gateway:14 primary-backup:31; do
+    start "$program" "${shot%:*}" --data "$work/systems"
+    sleep 4
+    click 805 47 "${shot#*:}"
+    picture "assets/systems/${shot%:*}.png"
+    kill "${processes[-1]}"
+    sleep 1
+done
+
 # "Add board", and a bridge from the new board to each of the others.
 start "$program" dual-board --data "$work/ring" --one-window
 sleep 4

@@ -39,9 +39,13 @@ pub(crate) fn open(
             .filter_map(|broker| Some((broker.old_name.as_deref()?, &*broker.name)))
             .collect::<Vec<_>>(),
     )?;
+    let now = OffsetDateTime::now_utc().to_offset(offset);
+    let is_own = data.claim_state(folder, now)?;
+    if folder.is_draft() {
+        data.note_edit(folder)?;
+    }
     // A system that was built before had boards of the same names.
-    if scenario_args.fresh || folder.name == builtin::EMPTY || folder.is_draft() {
-        let now = OffsetDateTime::now_utc().to_offset(offset);
+    if scenario_args.fresh || folder.name == builtin::EMPTY || folder.is_draft() && !is_own {
         let archive = data.archive_state(now).context("the old state cannot be archived")?;
         if let Some(archive) = archive {
             errln!("the old state is kept in {}", archive.display());

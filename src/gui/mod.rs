@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Each folder may use those after it: `app`, `lab`, `lesson`, `editor`, `build`, `dialogs`, `panels`, `map`, `boards`,
-//! `widgets`.
+//! `parts`, `widgets`.
 //!
 //! A program's window knows only the state of its program. The Lab knows the whole snapshot, and
 //! controls a run in simulated time. The application repaints after a new snapshot, after user
@@ -25,6 +25,7 @@ mod lab;
 mod lesson;
 mod map;
 mod panels;
+mod parts;
 #[cfg(test)]
 mod tests;
 mod widgets;

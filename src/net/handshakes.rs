@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::http::{HeaderValue, StatusCode, header};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
 use super::http::client::Connector;
-use super::http::server::Api;
+use super::http::server::{AnswerHandler, Api};
 use super::join::run_blocking;
 use super::text::hold::TextHold;
 use super::text::{self, waiting};
@@ -125,6 +125,13 @@ impl Translator {
     /// Why clients may refuse the certificate of this listener.
     pub fn warning(&self) -> Option<String> {
         tls::expiry_warning(&self.tls.as_ref()?.settings.certificate.chain)
+    }
+
+    /// Lets an HTTP listener report its answers from now on.
+    pub(crate) fn report_answers(&self, handler: impl FnOnce() -> AnswerHandler) {
+        if let Some(api) = &self.api {
+            api.on_answer.get_or_init(handler);
+        }
     }
 
     /// Whether the listener stays open while its broker is a standby.

@@ -38,6 +38,7 @@ pub use self::cable::event::{
 pub use self::cable::listener::{CableConnector, CableListener, Target};
 pub use self::cable::shared_cable::{CableStatus, SharedCable};
 pub(crate) use self::cable::switchboard::{Ownership, ProgramRoute, Switchboard};
+pub(crate) use self::http::server::AnswerHandler;
 pub(crate) use self::text::hold::TextHold;
 pub use self::transport::bind::{BindError, PAGE_PORT, PortOwner, bind, page_address};
 pub use self::transport::dial::Route;

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use super::count::DEFAULT_TOPIC;
 use super::keys::Keys;
 use super::kind::{Facts, Kind, Start, start};
+use super::state::Count;
 use super::state::ReceivedMessage;
 use super::{ConnectionState, Input, Output, Program, ProgramState, Token};
 use crate::mqtt::{Filter, Message, QoS, Topic};
@@ -196,6 +197,11 @@ impl Program for Relay {
         self.check(now);
         outputs.extend(self.work(now));
         self.state.shown.set_traffic(self.published, self.received, self.unacknowledged.len());
+        if self.copies.is_some() {
+            let stored = u64::try_from(self.stored.len()).unwrap_or(u64::MAX);
+            self.state.shown.counts =
+                vec![Count::new("in its buffer", stored), Count::fault("dropped", self.dropped)];
+        }
         outputs
     }
 

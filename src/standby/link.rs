@@ -19,7 +19,7 @@ use crate::mqtt::{ClientId, Packet, Properties, Property, QoS, Topic};
 /// The user property in CONNECT and CONNACK.
 const PROPERTY: &str = "twinboard-standby";
 /// Clients never get topics with this beginning by a subscription to `#`.
-const TOPIC: &str = "$standby";
+pub(super) const TOPIC: &str = "$standby";
 
 /// How many bytes of the stream one packet has.
 const PIECE_BYTES: usize = 32 << 10;

@@ -34,11 +34,16 @@ use std::time::Duration;
 use crate::broker::{
     BridgeNumber, Broker, Commit, ConnId, Input, Output, Record, Settings, Status, StoredState,
 };
-use crate::mqtt::Packet;
+use crate::mqtt::{ClientId, Packet};
 use pair::Pair;
 
 /// The number by which the dials to the other machine are known. It is no bridge.
 pub const LINK: BridgeNumber = BridgeNumber(usize::MAX);
+
+/// Whether this is the client id with which one machine connects to the other one.
+pub(crate) fn is_link(client: &ClientId) -> bool {
+    client.as_str() == link::TOPIC
+}
 
 /// To be called when a broker without a standby starts: if its store has the copy of a standby, that is its own
 /// state from now on. Returns what the store must commit first.

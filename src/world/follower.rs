@@ -132,7 +132,7 @@ impl Follower<'_> {
         let mut is_open = true;
         lane.iter().rev().filter(|change| change.number < visit.entry).find_map(|change| {
             is_open &= !matches!(change.what, What::Disconnected);
-            matches!(change.what, What::Connected).then_some((change.number, is_open))
+            matches!(change.what, What::Connected(_)).then_some((change.number, is_open))
         })
     }
 

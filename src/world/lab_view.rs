@@ -12,7 +12,7 @@ use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
-use crate::trace::PacketEvent;
+use crate::trace::{Connection, PacketEvent};
 use crate::verdict::journey::Journeys;
 use crate::verdict::{Breach, Client, Diagnosis};
 
@@ -39,6 +39,8 @@ pub struct LabView {
     /// All causes, also those in config files and those of earlier processes.
     #[cfg(feature = "live")]
     pub(crate) causes: Arc<[Diagnosis]>,
+    /// The connections that balancers forward now.
+    pub(crate) forwarded: Vec<Arc<Connection>>,
     /// The last lines of the console, oldest first.
     pub(crate) console: Vec<Arc<Run>>,
     /// None in simulated time.
@@ -59,7 +61,13 @@ pub(crate) struct LiveView {
     /// The clients from outside that are cut off, each with the cable at whose ports it connects.
     pub cut_clients: BTreeSet<(CableName, ClientId)>,
     pub network: BTreeMap<HostName, NetworkView>,
+    /// The ports that the listeners of each broker have now.
+    pub ports: BTreeMap<HostName, Vec<u16>>,
+    /// The status and the body of the answer to the user's last HTTP request, or why there is none.
+    pub http_answer: Option<HttpAnswer>,
 }
+
+pub(crate) type HttpAnswer = Result<(u16, Arc<str>), String>;
 
 /// A program of the kind `command`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

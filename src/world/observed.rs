@@ -38,6 +38,12 @@ impl ObservedConnections {
             .map(|(_, since)| *since)
     }
 
+    /// The connections that balancers forward.
+    pub(crate) fn forwarded(&self) -> Vec<Arc<Connection>> {
+        let all = self.connections.values().map(|(connection, _)| connection);
+        all.filter(|connection| connection.balancer.is_some()).cloned().collect()
+    }
+
     /// How many connections a balancer forwards through this cable.
     pub(crate) fn through(&self, cable: &CableName) -> usize {
         let connections = self.connections.values();

@@ -34,7 +34,7 @@ pub(super) struct WorldRecord {
     pub(super) ledger: Ledger,
     /// For brokers that report no status.
     pub(super) observed: ObservedConnections,
-    history: History,
+    pub(super) history: History,
     pub(super) console: Transcript,
     mistakes: Arc<[Diagnosis]>,
     causes: Arc<[Diagnosis]>,
@@ -71,7 +71,7 @@ impl WorldRecord {
         }
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
-        self.history.record(&entry);
+        self.history.record(&entry, |connection| self.ledger.clients.address(connection));
         self.console.record(&entry, &self.ledger);
         entry
     }
@@ -195,6 +195,7 @@ impl WorldRecord {
                 mistakes: Arc::clone(&self.mistakes),
                 #[cfg(feature = "live")]
                 causes: Arc::clone(&self.causes),
+                forwarded: self.observed.forwarded(),
                 console: self.console.runs(),
                 live: None,
             },

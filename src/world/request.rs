@@ -34,6 +34,26 @@ pub(crate) enum LiveRequest {
         board: HostName,
         is_open: bool,
     },
+    /// Sends a request to the HTTP listener of this board.
+    SendHttp(HostName, HttpCall),
+}
+
+/// An HTTP request without its host.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct HttpCall {
+    /// The index of the listener among those of its broker.
+    pub listener: usize,
+    pub path: &'static str,
+    /// With a body, the method is POST, and otherwise GET.
+    pub body: Option<String>,
+    /// `NAME:PASSWORD` or an API key; may be empty.
+    pub login: String,
+}
+
+impl std::fmt::Debug for HttpCall {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("HttpCall").field("path", &self.path).finish_non_exhaustive()
+    }
 }
 
 /// What a user allows to be executed.

@@ -42,6 +42,7 @@ const MAP: &[(&str, &[&str])] = &[
     (
         "gui",
         &[
+            "standby",
             "report",
             "experiment",
             "saving",
@@ -167,7 +168,7 @@ const PARTS: &[(&str, &[&str])] = &[
         "gui",
         &[
             "app", "lab", "lesson", "editor", "build", "dialogs", "panels", "map", "boards",
-            "widgets",
+            "parts", "widgets",
         ],
     ),
     (

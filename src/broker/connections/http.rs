@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{BridgeRule, ClientId, Direction, Packet, Property, QoS, Topic};
+use crate::mqtt::{BridgeRule, ClientId, Direction, Packet, Property, QoS, Reason, Topic};
 
 /// The user property in the CONNECT of a client that stands for an HTTP request. It can publish to
 /// bridges. When a message of QoS 0 is refused, it is disconnected, because it must know.
@@ -32,6 +32,18 @@ pub fn bridge_topic(bridge: &str, topic: &str) -> String {
 /// The user name and the password in an API key. A key without a colon is a user with an empty password.
 pub(crate) fn login_of_key(key: &str) -> (&str, &str) {
     key.split_once(':').unwrap_or((key, ""))
+}
+
+/// The HTTP status for the reason code with which the broker has answered the message of a request.
+pub(crate) fn status(reason: Reason, is_for_bridge: bool) -> u16 {
+    match reason {
+        Reason::NoMatchingSubscribers if is_for_bridge => 404,
+        Reason::NotAuthorized => 403,
+        Reason::PacketTooLarge => 413,
+        Reason::QosNotSupported | Reason::RetainNotSupported => 400,
+        reason if reason.is_error() => 503,
+        _ => 200,
+    }
 }
 
 /// Whether this is the client of one HTTP request.

@@ -208,8 +208,10 @@ impl App {
     fn receive(&mut self, ctx: &Context) {
         self.feed.receive(ctx);
         self.latest = self.feed.newest();
-        if let Some(snapshot) = &self.latest {
-            self.windows.update(snapshot);
+        if let Some(snapshot) = &self.latest
+            && let Some(added) = self.windows.update(snapshot)
+        {
+            self.geometries.make_room_for(ctx, &added, snapshot, &self.feed.windows());
         }
         if self.feed.has_ended() {
             // There is nothing left to show.

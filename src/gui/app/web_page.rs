@@ -536,7 +536,7 @@ mod tests {
         page.0.run_steps(100);
         page.buttons("Click sensor1 of Garden sensors", true);
         page.0.run_steps(100);
-        let way = "House reader received garden/sensor1 false, live";
+        let way = "House reader received garden/sensor1: false, live";
         assert_eq!(page.buttons(way, false), 1);
         // Three boards and bridges less, step by step, and all of it again.
         let shape = |page: &mut TestPage| {

@@ -4,14 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::system::NodeName;
+use crate::system::{HostName, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;
 
 /// The windows that are closed. All others of known programs are open.
 #[derive(Debug, Default)]
 pub(crate) struct Windows {
-    has_started: bool,
+    boards: BTreeSet<HostName>,
     known: BTreeSet<NodeName>,
     closed: BTreeMap<NodeName, Closed>,
 }
@@ -59,16 +59,25 @@ impl Windows {
         self.closed.insert(name.clone(), Closed::Hidden);
     }
 
-    /// Must see every snapshot, so that it misses no stop between two starts.
-    pub(crate) fn update(&mut self, snapshot: &Snapshot) {
-        // The window of a program that is added later would cover another one.
-        let opens = snapshot.system.windows && !std::mem::replace(&mut self.has_started, true);
-        for (_, program) in snapshot.programs() {
-            let has_content = program.setup.has_window_content();
-            if self.known.insert(program.name.clone()) && !(opens && has_content) {
+    /// Must see every snapshot, so that it misses no stop between two starts. Returns a program whose window opens because its
+    /// board was added just now.
+    pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Option<NodeName> {
+        let mut added = None;
+        for (board, program) in snapshot.programs() {
+            if !self.known.insert(program.name.clone()) {
+                continue;
+            }
+            // A client that is added to a board is not worth moving all windows.
+            if snapshot.system.windows
+                && program.setup.has_window_content()
+                && !self.boards.contains(&board.name)
+            {
+                added = (!self.boards.is_empty()).then(|| program.name.clone());
+            } else {
                 self.hide(&program.name);
             }
         }
+        self.boards.extend(snapshot.hosts.iter().map(|host| host.name.clone()));
         self.closed.retain(|name, state| match (*state, is_running(snapshot, name)) {
             (Closed::Stopping, false) => {
                 *state = Closed::Stopped;
@@ -77,6 +86,7 @@ impl Windows {
             (Closed::Stopped, true) => false,
             _ => true,
         });
+        added
     }
 }
 
@@ -133,6 +143,19 @@ mod tests {
         windows.update(&snapshot(true));
         let is_open = |name| windows.is_open(&NodeName::new(name));
         assert!(is_open("card2_monitor") && !is_open("global_display"));
+    }
+
+    #[test]
+    fn a_board_that_is_added_later_opens_its_windows() {
+        let (mut windows, mut first) = (Windows::default(), snapshot(true));
+        first.hosts.pop();
+        assert_eq!(windows.update(&first), None);
+        assert!(windows.update(&snapshot(true)).is_some());
+        assert!(
+            ["card2_monitor", "global_display"]
+                .iter()
+                .all(|name| windows.is_open(&NodeName::new(name)))
+        );
     }
 
     #[test]

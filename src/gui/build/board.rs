@@ -8,6 +8,7 @@ use crate::edit::{SensorId, SensorText};
 use crate::folder::Folder;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
+use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, names, theme};
 use crate::program::command;
 use crate::system::{BridgeName, HostName};
@@ -54,7 +55,6 @@ impl BoardForm {
         }
         let mut result = Ok(None);
         let board = host.name.as_str();
-        ui.label(theme::bold(format!("Settings of {}", host.title)));
         ui.horizontal_wrapped(|ui| {
             if field(ui, &mut self.title, 140.0, "", &format!("Title of {}", host.title)) {
                 let (what, title) =
@@ -267,24 +267,27 @@ fn show_sensors(
                 field(ui, &mut sensor.name, 84.0, "name", &format!("Name of sensor {name}"));
             let hint = "OK or KO";
             let label = format!("Values of sensor {name}");
-            if field(ui, &mut sensor.values, 124.0, hint, &label) || renamed {
+            if field(ui, &mut sensor.values, 140.0, hint, &label) || renamed {
                 change = Some((
                     format!("Changed the sensor \"{}\"", sensor.name),
                     at,
                     Some(sensor.clone()),
                 ));
             }
+            if Button::symbol(Icon::X, "Remove").of(&format!("sensor {name}")).clicked(ui) {
+                change = Some((format!("Removed the sensor \"{name}\""), at, None));
+            }
+        });
+        ui.horizontal(|ui| {
+            ui.add_space(space::XL);
             for ((key, label, hint), text) in KEYS.into_iter().zip(texts) {
-                if field(ui, text, 56.0, hint, &format!("{label} of sensor {name}")) {
+                if field(ui, text, 84.0, hint, &format!("{label} of sensor {name}")) {
                     result = Some(files.change(
                         &format!("Changed the sensor \"{name}\""),
                         outbox,
                         |folder| folder.set_sensor_key(program, at, key, text),
                     ));
                 }
-            }
-            if Button::symbol(Icon::X, "Remove").of(&format!("sensor {name}")).clicked(ui) {
-                change = Some((format!("Removed the sensor \"{name}\""), at, None));
             }
         });
     }

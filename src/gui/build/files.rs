@@ -201,6 +201,10 @@ impl Files {
         }
     }
 
+    pub(crate) fn is_origin_of(&self, draft: &Folder) -> bool {
+        self.origin.as_ref().is_some_and(|own| own.is_of(draft))
+    }
+
     /// Says that these texts run, and not those of the source.
     pub(crate) fn set_running(&mut self, texts: Texts) {
         self.running = texts;

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::files::Texts;
+use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::text_file;
 use crate::folder::Folder;
@@ -37,6 +38,17 @@ impl Origin {
                     path.is_none() && folder.originals.is_none() && folder.project.is_none();
                 Some(Self { may_be_built_in, ..Self::saved(place.map(PathBuf::from), folder) })
             }
+        }
+    }
+
+    /// Whether this draft began here. One that began with no system belongs to the system that opens by default.
+    pub(super) fn is_of(&self, draft: &Folder) -> bool {
+        match Self::of(draft).filter(|own| own.name != builtin::EMPTY || own.place.is_some()) {
+            Some(own) => {
+                (&own.name, &own.place, &own.originals)
+                    == (&self.name, &self.place, &self.originals)
+            }
+            None => self.may_be_built_in && self.name == builtin::NAMES[0],
         }
     }
 

@@ -9,7 +9,7 @@ use crate::folder::Folder;
 use crate::folder::security::{BOARD, Security, Tls};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::findings::{show_findings, show_with_fix};
+use crate::gui::widgets::findings::{fix_button, show_findings};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::lint::Severity;
 use crate::project::listed;
@@ -23,6 +23,8 @@ pub(crate) struct Dialog {
     pub machines: Vec<(String, String, String)>,
     pub security: Security,
     can_secure: bool,
+    /// Whether the questions about the real machines are shown.
+    pub(super) is_about_machines: bool,
     /// What a check finds in the files of the machines.
     pub(super) findings: Vec<Checked>,
     /// The files to which the user has applied fixes.
@@ -43,6 +45,7 @@ impl Dialog {
             machines: folder.machines(),
             security,
             can_secure,
+            is_about_machines: !asks_for_path || !folder.machine_confs().is_empty(),
             findings: Vec::new(),
             fixed: Texts::new(),
             error: None,
@@ -98,6 +101,16 @@ impl Dialog {
         });
         let (mut is_changed, mut fix) = (false, None);
         dialog::scrolled(ui, if self.error.is_some() { 2.0 } else { 1.0 }, |ui| {
+            if self.path.is_some() && !self.machines.is_empty() {
+                let more = Button::choice(
+                    "For real machines: addresses, passwords and TLS",
+                    self.is_about_machines,
+                );
+                self.is_about_machines ^= more.icon(Icon::Server).clicked(ui);
+            }
+            if !self.is_about_machines {
+                return;
+            }
             is_changed = self.can_secure && self.show_security(ui);
             if !self.fixed.is_empty() {
                 let files = listed(self.fixed.keys().cloned());
@@ -141,10 +154,8 @@ impl Dialog {
         let shown = all.filter(|(_, own)| (own.finding.severity > Severity::Note) == are_serious);
         let clicked = ui.push_id(are_serious, |ui| {
             shown.fold(None, |clicked, (index, Checked { finding, fixed })| {
-                if fixed.is_none() {
-                    show_findings(ui, [finding].into_iter());
-                }
-                (fixed.is_some() && show_with_fix(ui, finding)).then_some(index).or(clicked)
+                show_findings(ui, [finding].into_iter());
+                (fixed.is_some() && fix_button(ui, finding)).then_some(index).or(clicked)
             })
         });
         clicked.inner

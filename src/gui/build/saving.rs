@@ -93,6 +93,7 @@ impl Saving {
             return self.write_or_ask(changes, files);
         }
         let mut dialog = Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none());
+        dialog.is_about_machines |= action == SaveAction::Machines || has_lost_addresses;
         if has_lost_addresses {
             dialog.use_addresses(&self.saved.machines(), folder);
         }

@@ -121,12 +121,15 @@ impl Chooser {
     }
 
     /// The path and the name of the newest unsaved system. A page needs none, because it opens with what it showed last.
-    pub(crate) fn newest_draft(&self) -> Option<(String, String)> {
+    pub(crate) fn newest_draft(
+        &self,
+        is_wanted: impl Fn(&Folder) -> bool,
+    ) -> Option<(String, String)> {
         let scenarios = self.scenarios.as_ref().filter(|_| !IN_BROWSER)?;
-        scenarios
-            .recent
-            .iter()
-            .find_map(|path| Some((path.clone(), systems::draft_label(scenarios, path)?)))
+        scenarios.recent.iter().find_map(|path| {
+            let label = systems::draft_label(scenarios, path)?;
+            is_wanted(&(scenarios.read)(path).ok()?).then(|| (path.clone(), label))
+        })
     }
 
     /// Shows a dialog while it is open. Returns what the user chooses.

@@ -66,7 +66,7 @@ impl WhyRestore {
                 ));
             }
             let smallest = restart.smallest_loss(&whole)?.unwrap_or_default();
-            without.extend(&smallest);
+            without.extend(if smallest.is_empty() { &Support::ALL[..] } else { &smallest });
             Ok((whole, conclusion(&smallest)))
         });
         Self { explanation, restart, result, without, comparison: None }
@@ -94,6 +94,10 @@ impl WhyRestore {
                 }
             }
         });
+        if self.without.is_empty() {
+            controls::remark(ui, "Choose what the second run lacks, to compare the two.");
+            return;
+        }
         let states = if self.restart.has_other_states {
             " In the copy, one sensor of each board is KO, because OK is the default and would hide a loss."
         } else {
@@ -106,11 +110,7 @@ impl WhyRestore {
         let play = || {
             let without: Vec<_> = self.without.iter().copied().collect();
             let changes = joined(without.iter().map(|own| own.words().1), "and");
-            let title = if changes.is_empty() {
-                "Without a change".to_owned()
-            } else {
-                capitalized(&changes)
-            };
+            let title = capitalized(&changes);
             Ok(Comparison::new(
                 ["As it is", &title],
                 [whole, &self.restart.play(&without)?],

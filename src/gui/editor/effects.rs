@@ -1,4 +1,4 @@
-//! What the edited rules do: findings in other places, where messages go, and what a failure would
+//! What the edited rules do: where messages go, and what a failure would
 //! lose. It only shows results.
 
 use egui::{Grid, Label, RichText, TextStyle, Ui};
@@ -6,22 +6,10 @@ use egui::{Grid, Label, RichText, TextStyle, Ui};
 use super::reading::Loss;
 use crate::gui::widgets::part_text;
 use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, dialog, findings, names, theme};
-use crate::lint::{Finding, Route};
+use crate::gui::widgets::{controls, dialog, names, theme};
+use crate::lint::Route;
 use crate::mqtt::Topic;
 use crate::system::System;
-
-/// Shows a button for each verified fix. Returns the index of the one that was clicked.
-pub(crate) fn show_cures<'a>(
-    ui: &mut Ui,
-    findings: impl Iterator<Item = &'a Finding>,
-) -> Option<usize> {
-    let mut clicked = None;
-    for (at, finding) in findings.enumerate() {
-        clicked = findings::show_with_fix(ui, finding).then_some(at).or(clicked);
-    }
-    clicked
-}
 
 /// Shows a row for each board that a message reaches, and a field for a topic of the user's choice.
 /// Returns whether that topic was changed.

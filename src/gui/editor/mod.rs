@@ -7,7 +7,7 @@
 //! Apply          ---> Command::ChangeSystem
 //! ```
 //!
-//! This folder owns the tab *Files*, and the settings in the tab *Details*. It may use `build`, `panels`, `map` and
+//! This folder owns the tab *Files*, and the settings in the inspector. It may use `build`, `panels`, `map` and
 //! `widgets`.
 
 mod details;
@@ -30,14 +30,13 @@ use super::build;
 use super::build::{BoardForm, Files, Message, NewBoard, SaveAction, Saving, Source};
 use super::map::Selection;
 use super::widgets::button::Button;
-use super::widgets::findings::show_findings;
+use super::widgets::findings::{self, show_findings};
 use super::widgets::outbox::Outbox;
 use super::widgets::rule_switch::Switch;
 use super::widgets::tokens::NARROW;
 use super::widgets::{dialog, theme};
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::folder::Folder;
-use crate::lint::Finding;
 use crate::mqtt::Topic;
 use crate::system::{BridgeName, HostName, System};
 use crate::world::Snapshot;
@@ -194,6 +193,11 @@ impl RuleEditor {
     /// Whether the system was opened as unsaved work.
     pub(crate) fn is_resumed(&self) -> bool {
         self.editor.as_ref().is_some_and(|editor| editor.files.is_resumed)
+    }
+
+    /// Whether this unsaved work began with the system that is open.
+    pub(crate) fn is_origin_of(&self, draft: &Folder) -> bool {
+        self.editor.as_ref().is_some_and(|editor| editor.files.is_origin_of(draft))
     }
 
     /// Whether the user has typed something that does not run yet.
@@ -383,7 +387,10 @@ impl Editor {
             effects.resizable(false).exact_size((size * EFFECTS_PART).round()).show(ui, |ui| {
                 // With a wide table, a panel without a horizontal scroll bar would grow.
                 let area = ScrollArea::both().id_salt("effects").auto_shrink([false, false]);
-                area.show(ui, |ui| self.show_effects(ui, system, true, outbox));
+                area.show(ui, |ui| {
+                    self.show_findings(ui, true, outbox);
+                    self.show_effects(ui, system);
+                });
             });
         }
         CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui, is_lesson));
@@ -539,35 +546,35 @@ impl Editor {
         self.files.error = cured.err().or(self.files.error.take());
     }
 
-    /// Beside the text, the findings at its lines are left out, because it has them.
-    fn show_effects(
-        &mut self,
-        ui: &mut Ui,
-        system: &System,
-        is_beside_text: bool,
-        outbox: &Outbox,
-    ) {
-        if let Some(at) =
-            effects::show_cures(ui, self.reading.cures.iter().map(|(finding, _)| finding))
-        {
+    /// Beside the text, the findings at its lines are left out, because it has them. Elsewhere, each is folded.
+    fn show_findings(&mut self, ui: &mut Ui, is_beside_text: bool, outbox: &Outbox) {
+        let file = self.reading.files.get(self.chosen.0).filter(|_| is_beside_text);
+        let shown_file = file.map(|file| &file.shown_name);
+        let cures = self.reading.cures.iter().map(|(finding, _)| finding);
+        let others = self.reading.findings.iter().filter(|found| {
+            cures.clone().all(|own| own != *found)
+                && (found.line.is_none() || Some(&found.file) != shown_file)
+        });
+        let mut clicked = None;
+        for (at, finding) in cures.clone().chain(others).enumerate() {
+            if is_beside_text || ui.push_id(at, |ui| findings::show_folded(ui, finding)).inner {
+                show_findings(ui, [finding].into_iter());
+                clicked = (at < cures.len() && findings::fix_button(ui, finding))
+                    .then_some(at)
+                    .or(clicked);
+            }
+        }
+        if let Some(at) = clicked {
             self.cure(at, outbox);
         }
-        let shown_file = self
-            .reading
-            .files
-            .get(self.chosen.0)
-            .map(|file| &file.shown_name)
-            .filter(|_| is_beside_text);
-        let has_fix = |found: &&Finding| self.reading.cures.iter().any(|(own, _)| own == *found);
-        let elsewhere = self.reading.findings.iter().filter(|found| !has_fix(found));
-        let elsewhere =
-            elsewhere.filter(|found| found.line.is_none() || Some(&found.file) != shown_file);
-        show_findings(ui, elsewhere);
         if let Some(Err(why)) = &self.system
             && !self.reading.has_mistakes
         {
             dialog::error(ui, why);
         }
+    }
+
+    fn show_effects(&mut self, ui: &mut Ui, system: &System) {
         if effects::show_routes(ui, system, &self.reading.routes, &mut self.topic) {
             self.read(false);
         }

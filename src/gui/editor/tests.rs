@@ -134,6 +134,7 @@ fn a_topic_is_followed_from_each_board() {
 fn a_built_in_scenario_is_saved_in_a_new_folder() {
     let mut editor = TestEditor::new();
     editor.click("Save rules");
+    editor.click("For real machines: addresses, passwords and TLS");
     editor.expect("Each broker gets a mosquitto.conf");
     editor.click("Save");
     editor.expect("my-dual-board exists already");

@@ -13,16 +13,16 @@ use lucide_icons::Icon;
 use super::Now;
 use super::notice::Notice;
 use super::notice_line::Action;
-use crate::conf::scenario::{Step, StepAction};
+use crate::conf::scenario::{Condition, Step, StepAction};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::run::script::{Script, ScriptAction, timeout_in_titles};
-use crate::system::Command;
 use crate::system::command::to_command;
 use crate::system::run_control::{RunControl, Speed};
+use crate::system::{Command, NodeName};
 use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::condition::holds;
@@ -30,6 +30,15 @@ use std::path::PathBuf;
 
 /// How long a sentence of the demo stays before the next step.
 const READING_TIME: Duration = Duration::from_secs(4);
+
+/// How long the result of a sentence's steps stays before the next sentence, and a failure before the next command.
+const RESULT_TIME: Duration = Duration::from_secs(3);
+const FAILURE_TIME: Duration = Duration::from_secs(2);
+
+/// A wait for more numbers or seconds than these can be skipped. The last numbers come at their usual rate: a counter that
+/// went on counting meanwhile would otherwise exceed its limit.
+const LAST_NUMBERS: u64 = 15;
+const LONG_WAIT: Duration = Duration::from_secs(3);
 
 /// The time between the last step and the result.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -47,6 +56,7 @@ pub(super) struct Demos {
 pub(super) enum DemoAction {
     Play(bool),
     Step,
+    Skip,
     End,
 }
 
@@ -82,14 +92,22 @@ impl Demos {
         self.demo.take_if(|_| !can_play(now.cx));
     }
 
-    pub(super) fn act(&mut self, action: DemoAction, clock: Clock) {
-        let Some(demo) = &mut self.demo else { return };
+    pub(super) fn act(&mut self, action: DemoAction, Now { cx, outbox, .. }: Now<'_>) {
+        let (Some(demo), clock) = (&mut self.demo, cx.clock) else { return };
         match action {
             DemoAction::Play(plays) => demo.set_playing(plays, clock),
             DemoAction::Step => {
                 demo.set_playing(false, clock);
                 demo.does_one_step = true;
             }
+            DemoAction::Skip => match demo.shortcut(cx) {
+                Some(Shortcut::Publish(command)) => {
+                    outbox.send(command);
+                    demo.skipped = Some(demo.script.progress().0);
+                }
+                Some(Shortcut::EndWait) => demo.script.skip_wait(),
+                None => {}
+            },
             DemoAction::End => self.demo = None,
         }
     }
@@ -122,8 +140,13 @@ impl Demos {
                     .icon(Icon::StepForward)
                     .of("of the demo")
                     .hint("Do only the next step");
-                Notice::new(Level::Normal, sentence)
-                    .titled(progress(demo.script.steps(), demo.told))
+                let mut notice = Notice::new(Level::Normal, sentence)
+                    .titled(progress(demo.script.steps(), demo.told));
+                if demo.shortcut(snapshot).is_some() {
+                    let skip = Button::quiet("Skip the wait").icon(Icon::FastForward);
+                    notice = notice.with(skip, Action::Demo(DemoAction::Skip));
+                }
+                notice
                     .with(
                         Button::quiet(text).icon(icon).of("the demo"),
                         Action::Demo(DemoAction::Play(!demo.is_playing)),
@@ -154,11 +177,19 @@ impl Demos {
         let end = (self.concluded_at == Some(snapshot.commands_done))
             .then_some((steps.len(), steps.len()));
         let (done, all) = snapshot.run_status.as_ref()?.script.or(end)?;
-        let told = steps.iter().take(done + 1).rposition(|step| step.say.is_some())?;
+        let reached = if is_result(steps, done) { done } else { done + 1 };
+        let told = steps.iter().take(reached).rposition(|step| step.say.is_some())?;
         let title =
             if done == all { "The demo is over.".to_owned() } else { progress(steps, told) };
         Some(Notice::new(Level::Normal, steps[told].say.clone()?).titled(title))
     }
+}
+
+/// Whether the sentence of a step says what has become true, so that it must not be shown while the step waits. The first
+/// sentence introduces the demo.
+fn is_result(steps: &[Step], index: usize) -> bool {
+    let waits = |step: &Step| matches!(step.action, StepAction::WaitUntil { .. });
+    steps.get(index).is_some_and(waits) && has_sentences(&steps[..index])
 }
 
 fn has_sentences(steps: &[Step]) -> bool {
@@ -191,6 +222,13 @@ pub(super) fn can_play(snapshot: &Snapshot) -> bool {
         && snapshot.run_status.as_ref().is_none_or(|run| run.script.is_none())
 }
 
+/// How a long wait is skipped.
+enum Shortcut {
+    /// Lets a counter publish at once what it would publish later.
+    Publish(Command),
+    EndWait,
+}
+
 /// The scenario's script, played step by step.
 #[derive(Debug)]
 struct Demo {
@@ -211,8 +249,11 @@ struct Demo {
     /// When the last step was done, and whether its messages have had time to arrive.
     ended: Option<Duration>,
     has_settled: bool,
-    /// When the next step may begin, in the time of the demo.
+    /// When the next sentence may be shown, and when the next command may be sent; in the time of the demo.
     next_at: Duration,
+    command_at: Duration,
+    /// The index of the last step that was skipped.
+    skipped: Option<usize>,
     /// Why it cannot continue.
     problem: Option<String>,
 }
@@ -235,6 +276,8 @@ impl Demo {
             ended: None,
             has_settled: false,
             next_at: Duration::ZERO,
+            command_at: Duration::ZERO,
+            skipped: None,
             problem: None,
         }
     }
@@ -249,19 +292,17 @@ impl Demo {
         }
         while self.problem.is_none() && (self.is_playing || self.does_one_step) {
             let now = cx.clock.now().saturating_sub(self.paused);
-            let (next, _) = self.script.progress();
-            let say = self.script.steps().get(next).and_then(|step| step.say.clone());
-            if let Some(say) = say.filter(|say| *say != self.sentence) {
-                if now < self.next_at && !self.does_one_step {
-                    ui.ctx().request_repaint_after(self.next_at.saturating_sub(now));
-                    return;
-                }
-                (self.sentence, self.told, self.next_at) = (say, next, now + READING_TIME);
+            let due = self.begin_step(cx, now);
+            if now < due {
+                return ui.ctx().request_repaint_after(due.saturating_sub(now));
             }
             match self.script.next_action(cx, now) {
                 ScriptAction::Send(0, _) if self.is_first_sent => {}
-                ScriptAction::Send(_, command) => outbox.send(command),
-                ScriptAction::StepDone(_) => {}
+                ScriptAction::Send(step, command) => {
+                    outbox.send(command);
+                    self.end_step(step, now);
+                }
+                ScriptAction::StepDone(step) => self.end_step(step, now),
                 ScriptAction::Wait { until: Some(until) } | ScriptAction::Sleep { until } => {
                     ui.ctx().request_repaint_after(until.saturating_sub(now));
                     return;
@@ -280,6 +321,68 @@ impl Demo {
                 }
             }
             self.does_one_step = false;
+        }
+    }
+
+    /// Shows the sentence of the next step if that is due. Returns when the step may begin.
+    fn begin_step(&mut self, snapshot: &Snapshot, now: Duration) -> Duration {
+        let (steps, (next, _)) = (self.script.steps(), self.script.progress());
+        let Some(step) = steps.get(next) else { return now };
+        let is_true = matches!(&step.action, StepAction::WaitUntil { condition, .. } if holds(condition, snapshot));
+        let say = step
+            .say
+            .as_ref()
+            .filter(|say| **say != self.sentence && (is_true || !is_result(steps, next)));
+        let due = match (say, &step.action) {
+            _ if self.does_one_step => now,
+            (Some(_), _) => self.next_at,
+            (None, StepAction::Wait(_) | StepAction::WaitUntil { .. }) => now,
+            (None, _) => self.command_at,
+        };
+        if let Some(say) = say.filter(|_| now >= due) {
+            (self.sentence, self.told, self.next_at) = (say.clone(), next, now + READING_TIME);
+        }
+        due
+    }
+
+    /// Keeps what a step has done on the screen for a while.
+    fn end_step(&mut self, index: usize, now: Duration) {
+        let steps = self.script.steps();
+        match &steps[index].action {
+            // The script has chosen this moment for its next step, and a counter may go on.
+            StepAction::Wait(_)
+            | StepAction::WaitUntil { condition: Condition::Published { .. }, .. } => {}
+            action => {
+                self.next_at = self.next_at.max(now + RESULT_TIME);
+                if has_sentences(steps)
+                    && matches!(
+                        action,
+                        StepAction::Kill(_) | StepAction::PowerOff(_) | StepAction::Stop(_)
+                    )
+                {
+                    self.command_at = now + FAILURE_TIME;
+                }
+            }
+        }
+    }
+
+    /// None unless the present step is a long wait.
+    fn shortcut(&self, snapshot: &Snapshot) -> Option<Shortcut> {
+        let next = Some(self.script.progress().0).filter(|next| self.skipped != Some(*next))?;
+        match &self.script.steps().get(next)?.action {
+            StepAction::Wait(time) if *time > LONG_WAIT => Some(Shortcut::EndWait),
+            StepAction::WaitUntil {
+                condition: Condition::Published { program, count }, ..
+            } => {
+                let (_, view) = snapshot.program(&NodeName::new(program))?;
+                let shown = Some(&view.state.shown).filter(|_| view.is_online())?;
+                let count =
+                    count.checked_sub(shown.number("published")? + shown.unsent + LAST_NUMBERS)?;
+                (count > 0).then(|| {
+                    Shortcut::Publish(Command::Publish { program: view.name.clone(), count })
+                })
+            }
+            _ => None,
         }
     }
 

@@ -7,6 +7,7 @@ use super::demo::can_play;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::cable::CableCommand;
+use crate::gui::parts;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::names;
@@ -32,15 +33,14 @@ pub(crate) struct Hints {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hint {
     Draft,
-    OneWindow,
     Copies,
     NextStep,
 }
 
 impl Hints {
-    /// Offers the unsaved work of an earlier start, unless the user has chosen to begin a new system.
+    /// Offers the unsaved work of an earlier start, until the user begins to work with this system.
     pub(super) fn offer(&mut self, snapshot: &Snapshot) -> Option<Notice> {
-        self.draft.take_if(|_| snapshot.hosts.is_empty());
+        self.draft.take_if(|_| snapshot.hosts.is_empty() || snapshot.commands_done > 0);
         let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
         let notice = Notice::new(Level::Normal, name).titled("Continue your work?");
         let notice =
@@ -68,21 +68,25 @@ impl Hints {
         }
         let next = if self.are_done { None } else { next_hint(snapshot) };
         self.are_done = next.is_none();
-        let windows =
-            "Separate windows would cover each other on this screen; F9 opens them anyway.";
-        let (text, name, hint) = match (next, self.tells_of_one_window) {
-            (Some(next), true) => (format!("{next} {windows}"), "Close the hints", Hint::NextStep),
-            (Some(next), false) => (next, "Close the hints", Hint::NextStep),
-            (None, true) => (windows.to_owned(), "Close the note", Hint::OneWindow),
-            (None, false) => return None,
+        let why = "Separate windows would cover each other on this screen.";
+        let notice = match next {
+            Some(next) => Notice::new(Level::Normal, next),
+            None if self.tells_of_one_window => Notice::new(Level::Normal, why),
+            None => return None,
         };
-        Some(Notice::new(Level::Normal, text).closable(name, Action::Close(hint)))
+        let windows =
+            Button::quiet("Separate windows").icon(Icon::AppWindow).of("anyway").hint(why);
+        let notice = if self.tells_of_one_window {
+            notice.with(windows, Action::ToggleWindows)
+        } else {
+            notice
+        };
+        Some(notice.closable("Close the hints", Action::Close(Hint::NextStep)))
     }
 
     pub(super) fn close(&mut self, hint: Hint) {
         match hint {
             Hint::Draft => self.declined_draft = self.draft.take().unwrap_or_default().0,
-            Hint::OneWindow => self.tells_of_one_window = false,
             Hint::Copies => self.has_copies = false,
             Hint::NextStep => (self.are_done, self.tells_of_one_window) = (true, false),
         }
@@ -104,7 +108,11 @@ fn next_hint(snapshot: &Snapshot) -> Option<String> {
     let with_sensors = programs().find(|program| !program.state.own_sensors.is_empty());
     let (first, again, was_tried) = match (with_sensors, counters().next()) {
         (Some(program), _) => (
-            format!("Click a sensor of {}, here on the map.", name(program)),
+            if parts::has_any(&snapshot.system) {
+                format!("Click {} on the map, and then one of its sensors.", name(program))
+            } else {
+                format!("Click a sensor of {}, here on the map.", name(program))
+            },
             "click a sensor again",
             sensors().any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
         ),

@@ -25,7 +25,9 @@ impl Lab {
         let part = match &self.map.selected {
             Some(Selection::Node(node)) => (Some(node), None),
             Some(Selection::Cable(cable)) => (None, Some(cable)),
-            Some(Selection::Host(_) | Selection::Client(_)) | None => (None, None),
+            Some(Selection::Host(_) | Selection::Client(_) | Selection::Http(_)) | None => {
+                (None, None)
+            }
         };
         if !keys::handle(ui, now.cx, part, now.outbox) {
             self.line.failure =

@@ -1,9 +1,10 @@
-//! The Lab: a header, the map, tabs, and one line for hints and errors. It shows the true state of the world, from a
+//! The Lab: a header, the map, the inspector, tabs, and one line for hints and errors. It shows the true state of the world, from a
 //! snapshot only.
 //!
 //! This folder owns the layout of that window. It may use all folders of `gui` but `app`.
 
 mod demo;
+mod details;
 mod fates;
 mod findings;
 mod header;
@@ -62,6 +63,9 @@ pub(crate) struct Lab {
     tab: Tab,
     /// Whether a Lab in which the map is one of the tabs shows another one.
     covers_map: bool,
+    /// Whether the window has room for the inspector at its side, and whether a field or a menu was in use there.
+    has_side_inspector: bool,
+    is_inspector_busy: bool,
     split: Split,
     topics: Topics,
     timeline: Timeline,
@@ -150,10 +154,13 @@ impl Lab {
         eframe::set_value(storage, KEY, &saved);
     }
 
-    /// Lets the user open one of these scenarios, and offers the newest unsaved system.
+    /// Lets the user open one of these scenarios, and offers the newest unsaved work on this system.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
         self.chooser.offer(scenarios);
-        self.hints.draft = self.chooser.newest_draft().filter(|_| !self.rules.is_resumed());
+        self.hints.draft = self
+            .chooser
+            .newest_draft(|draft| self.rules.is_origin_of(draft))
+            .filter(|_| !self.rules.is_resumed());
         if self.rules.is_resumed() {
             // New work on it is offered again.
             self.hints.declined_draft.clear();
@@ -205,7 +212,7 @@ impl Lab {
         let mut bars = regions::bars(ui, notice.as_ref(), has_time);
         let request = self.header(ui, bars.header, now);
         self.show_lesson(ui, &mut bars, now);
-        self.show_map_and_tabs(ui, &bars, now);
+        self.show_body(ui, &bars, now);
         if let Some(status) = cx.run_status.as_ref().filter(|_| has_time) {
             match time_bar::show(ui, bars.time, status, outbox) {
                 None => {}
@@ -249,11 +256,6 @@ impl Lab {
         self.chooser.show(ui)
     }
 
-    /// Selects a part, so that *Details* shows what can be changed of it.
-    fn select(&mut self, part: Selection) {
-        (self.map.selected, self.tab) = (Some(part), Tab::Details);
-    }
-
     fn show_map(&mut self, ui: &mut Ui, rect: Rect, arranged: Arranged, now: Now<'_>) {
         let Now { cx, outbox, .. } = now;
         let request = controls::show_in(ui, "map", rect, |ui| {
@@ -274,7 +276,10 @@ impl Lab {
         self.is_selection_new = std::mem::take(&mut self.map.was_clicked);
         // The text of the files follows a selected bridge, too.
         let is_cable = matches!(self.map.selected, Some(Selection::Cable(_)));
-        if self.is_selection_new && !(self.tab == Tab::Files && is_cable) {
+        if self.is_selection_new
+            && !self.has_side_inspector
+            && !(self.tab == Tab::Files && is_cable)
+        {
             // In a lesson, a click may be an answer, and the map then shows the result.
             (self.tab, self.covers_map) = (Tab::Details, !self.is_teaching());
         }

@@ -31,6 +31,8 @@ use crate::world::snapshot::RunState;
 
 /// How long the line confirms what the user has done, in seconds.
 const CONFIRMATION_TIME: f64 = 10.0;
+/// How long it names the last command before it goes on with its hints.
+const COMMAND_TIME: f64 = 4.0;
 
 /// What the line remembers between frames.
 #[derive(Debug, Default)]
@@ -63,6 +65,8 @@ struct Confirmation {
     /// When it was shown first, and until when it stays, in the time of egui.
     since: f64,
     until: f64,
+    /// How many requests the windows had sent when it was shown first. It ends with the next one.
+    sent: Option<u64>,
 }
 
 /// What a button of the line does.
@@ -82,6 +86,7 @@ pub(super) enum Action {
     Demo(DemoAction),
     Help,
     OpenDraft,
+    ToggleWindows,
     Close(Hint),
     /// A button of a callout.
     Map(Request),
@@ -92,8 +97,14 @@ impl Line {
     pub(super) fn confirm(&mut self, ui: &Ui, text: impl Into<String>) {
         let since = ui.input(|input| input.time);
         let until = since + CONFIRMATION_TIME;
-        self.confirmation =
-            Some(Confirmation { title: None, text: text.into(), can_undo: false, since, until });
+        self.confirmation = Some(Confirmation {
+            title: None,
+            text: text.into(),
+            can_undo: false,
+            since,
+            until,
+            sent: None,
+        });
         ui.ctx().request_repaint();
     }
 
@@ -135,8 +146,9 @@ impl Line {
         Some(notice.closable(format!("Dismiss {}", kind.title()), Action::Dismiss(text.clone())))
     }
 
-    fn confirmation(&mut self, ui: &Ui) -> Option<Notice> {
-        self.confirmation.take_if(|own| !is_before(ui, own.until));
+    fn confirmation(&mut self, ui: &Ui, sent: u64) -> Option<Notice> {
+        self.confirmation
+            .take_if(|own| *own.sent.get_or_insert(sent) != sent || !is_before(ui, own.until));
         let Confirmation { title, text, can_undo, .. } = self.confirmation.as_ref()?;
         let level = if title.is_some() { Level::Normal } else { Level::Good };
         let mut notice =
@@ -187,8 +199,7 @@ impl Line {
     fn command(&mut self, ui: &Ui, snapshot: &Snapshot) -> Option<String> {
         let last = snapshot.lab.history.last_command.as_ref()?;
         if self.command.as_ref().is_none_or(|(known, _)| known != last) {
-            self.command =
-                Some((Arc::clone(last), ui.input(|input| input.time) + CONFIRMATION_TIME));
+            self.command = Some((Arc::clone(last), ui.input(|input| input.time) + COMMAND_TIME));
         }
         self.command.as_ref().filter(|(_, until)| is_before(ui, *until))?;
         let EventText { subject, text, .. } = EventText::of(snapshot, &last.event);
@@ -221,8 +232,7 @@ impl Lab {
         if let Some(message) = self.rules.take_message() {
             self.line.confirm_change(ui, message.text, message.can_undo);
         }
-        let (restored, command) =
-            (self.restored(snapshot, &ports), self.line.command(ui, snapshot));
+        let (restored, command) = (self.restored(snapshot), self.line.command(ui, snapshot));
         // A new callout that has no room on the map matters more than the last confirmation.
         let unplaced = self.map.unplaced.as_ref().map(|own| (own.place.clone(), own.tone));
         if unplaced.is_some() && self.line.unplaced != unplaced {
@@ -233,24 +243,27 @@ impl Lab {
             Notice::new(Level::Normal, "Click the board to which the new bridge should connect.")
         });
         let urgent = (self.line.error(&errors).or(drawing))
-            .or_else(|| self.line.confirmation(ui))
+            .or_else(|| self.line.confirmation(ui, now.outbox.sent()))
             .or_else(|| self.line.mistake(snapshot))
             .or_else(|| self.unplaced(false))
             .or_else(|| self.line.stopped(snapshot))
-            .or_else(|| self.demos.notice(snapshot, &self.verdict.text))
-            .or_else(|| self.hints.offer(snapshot));
-        if urgent.is_some() {
-            return urgent;
+            .or_else(|| self.demos.notice(snapshot, &self.verdict.text));
+        if self.line.confirmation.is_some() {
+            self.hints.draft = None;
         }
-        let mut notice = restored.or_else(|| self.line.error(&ports)).unwrap_or_else(|| {
-            self.demos.script_notice(snapshot).unwrap_or_else(|| {
-                // In slow motion, the commands are those of the map.
-                let command = command.filter(|_| !self.map.has_slow_motion()).unwrap_or_default();
-                let hint = self.hints.notice(snapshot).map(|hint| hint.titled(&command));
-                let last_hop = Notice { text: self.map.last_hop().to_owned(), ..Notice::default() };
-                hint.or(self.unplaced(true)).unwrap_or(last_hop.titled(command))
-            })
-        });
+        if let Some(urgent) = urgent.or_else(|| self.hints.offer(snapshot)) {
+            return Some(urgent);
+        }
+        // In slow motion, the commands are those of the map.
+        let command = command.filter(|_| !self.map.has_slow_motion());
+        let hint = self.hints.notice(snapshot);
+        let plain = |text: String| Notice { text, ..Notice::default() };
+        let mut notice =
+            (self.line.error(&ports).filter(|_| snapshot.commands_done == 0).or(restored))
+                .or_else(|| self.demos.script_notice(snapshot))
+                .or_else(|| command.map(plain))
+                .or_else(|| self.line.error(&ports).or(hint).or(self.unplaced(true)))
+                .unwrap_or_else(|| plain(self.map.last_hop().to_owned()));
         if self.next_step(true).is_some() {
             notice.buttons.insert(
                 0,
@@ -286,19 +299,15 @@ impl Lab {
         })
     }
 
-    /// What the last start brought back, with the notes about `ports`.
-    fn restored(&mut self, snapshot: &Snapshot, ports: &[(Kind, String)]) -> Option<Notice> {
+    /// What the last start brought back.
+    fn restored(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let line = &mut self.line;
         let (start, text) = line.restore.update(snapshot).unzip();
         line.start = start;
         // A script has sentences of its own for what it starts.
         line.restore.is_dismissed |= self.demos.follow_script(snapshot);
         let text = text.filter(|_| !line.restore.is_dismissed)?;
-        let ports = ports.iter().filter(|(_, text)| !line.dismissed.contains(text));
-        let mut notice = Notice::new(
-            Level::Normal,
-            ports.fold(text, |text, (_, port)| format!("{text} {port}")),
-        );
+        let mut notice = Notice::new(Level::Normal, text);
         if WhyRestore::fits(&snapshot.system) {
             notice = notice.with(Button::quiet("Why?").icon(Icon::Lightbulb), Action::Why);
         }
@@ -331,13 +340,14 @@ impl Lab {
             }
             Action::CloseRestore => self.line.restore.is_dismissed = true,
             Action::PlayDemo => self.play_demo(now),
-            Action::Demo(action) => self.demos.act(action, now.cx.clock),
+            Action::Demo(action) => self.demos.act(action, now),
             Action::Help => self.shows_help = true,
             Action::OpenDraft => {
                 if let Some((path, _)) = self.hints.draft.take() {
                     self.chooser.open_folder(&path, cx.run_status.is_some());
                 }
             }
+            Action::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
             Action::Close(hint) => self.hints.close(hint),
             Action::Map(request) => self.request(ui, request, now),
         }

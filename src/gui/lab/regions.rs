@@ -3,8 +3,8 @@
 //! ```text
 //! +------------------+     +-------------------+     +-----------+
 //! | header           |     | header            |     | header    |
-//! | map              |     | map      | tabs   |     | Map, tabs |
-//! | tabs             |     | time bar          |     |           |
+//! | map  | inspector |     | map      | tabs   |     | Map, tabs |
+//! | tabs |           |     | time bar          |     |           |
 //! | time bar         |     | line              |     | time bar  |
 //! | line             |     +-------------------+     | line      |
 //! +------------------+       wide and low            +-----------+
@@ -12,7 +12,9 @@
 
 use egui::{Color32, Rangef, Rect, Ui, Vec2};
 
+use super::details::SIDE_WIDTH;
 use super::notice::Notice;
+use super::tabs::Tab;
 use super::{Lab, Now};
 use crate::gui::map::Room;
 use crate::gui::widgets::theme;
@@ -23,6 +25,8 @@ pub(super) const MIN_MAP: Vec2 = egui::vec2(400.0, 150.0);
 const MIN_TABS: Vec2 = egui::vec2(440.0, 176.0);
 /// A lower map could not show a board with two programs, so it gets a tab of its own; in points.
 const USEFUL_MAP: f32 = 240.0;
+/// The least width of a map that has the inspector beside it, in points.
+const MAP_BESIDE_INSPECTOR: f32 = 680.0;
 /// The part of the width or the height that the map has at first.
 const MAP_PART: f32 = 0.6;
 
@@ -70,14 +74,43 @@ pub(super) fn paint_bar(ui: &Ui, rect: Rect, fill: Color32, y: f32) {
 }
 
 impl Lab {
-    /// Shows the tabs below the map or beside it. Where there is no room for both, the map is one of the tabs.
-    pub(super) fn show_map_and_tabs(&mut self, ui: &mut Ui, bars: &Bars, now: Now<'_>) {
-        let (body, size) = (bars.body, bars.body.size() + egui::vec2(0.0, bars.borrowed));
+    /// Shows the map, the tabs and the inspector.
+    pub(super) fn show_body(&mut self, ui: &mut Ui, bars: &Bars, now: Now<'_>) {
+        let size = bars.body.size() + egui::vec2(0.0, bars.borrowed);
         self.map.can_build = self.rules.can_build() && !self.is_teaching();
         let is_beside = size.x >= 1150.0 && size.x > 2.9 * size.y;
-        let is_small = size.x < NARROW || size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
+        let is_small =
+            self.is_teaching() || size.x < NARROW || size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
+        self.has_side_inspector =
+            !is_small && !is_beside && size.x >= MAP_BESIDE_INSPECTOR + SIDE_WIDTH;
+        if self.has_side_inspector && self.tab == Tab::Details {
+            self.tab = Tab::default();
+        }
+        let is_open = self.has_side_inspector && self.inspected(now).is_some();
+        let (body, inspector) = bars
+            .body
+            .split_left_right_at_x(bars.body.right() - if is_open { SIDE_WIDTH } else { 0.0 });
+        self.show_map_and_tabs(ui, (body, size.y), (is_small, is_beside), now);
+        if is_open {
+            self.side_inspector(ui, inspector, now);
+        }
+        if self.has_side_inspector && is_open != self.inspected(now).is_some() {
+            ui.ctx().request_repaint();
+        }
+    }
+
+    /// Shows the tabs below the map or beside it. In a small window, the map is one of the tabs. The map is arranged for
+    /// `height`.
+    fn show_map_and_tabs(
+        &mut self,
+        ui: &mut Ui,
+        (body, height): (Rect, f32),
+        (is_small, is_beside): (bool, bool),
+        now: Now<'_>,
+    ) {
+        let size = egui::vec2(body.width(), height);
         let room = |width, heights| Room { width, heights };
-        if is_small || self.is_teaching() {
+        if is_small {
             let (names, content) = body.split_top_bottom_at_y(body.top() + bar_height(ui));
             self.tab_names(ui, names, true, None);
             let height = Rangef::point(size.y - names.height());

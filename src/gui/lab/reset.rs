@@ -39,7 +39,7 @@ impl Lab {
             return self.command_failed(why);
         }
         self.map.rearrange(None);
-        self.demos.act(DemoAction::End, now.cx.clock);
+        self.demos.act(DemoAction::End, now);
         (self.map.selected, self.line.failure, self.line.closed) = (None, None, None);
         self.rules.take_message();
         self.line.confirm_change(

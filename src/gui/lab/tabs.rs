@@ -5,12 +5,9 @@ use lucide_icons::Icon;
 
 use super::regions::paint_bar;
 use super::{Lab, Now};
-use crate::gui::map::Selection;
-use crate::gui::panels::inspector::{self, Section};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::tokens::{NARROW, space};
 use crate::gui::widgets::{controls, theme};
-use crate::system::CableName;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Tab {
@@ -59,7 +56,8 @@ impl Lab {
         let map = has_map.then(|| (None, Button::tab("Map", shown.is_none())));
         let tabs = TABS
             .map(|(tab, text, hint)| (Some(tab), Button::tab(text, shown == Some(tab)).hint(hint)));
-        let all: Vec<_> = map.into_iter().chain(tabs).collect();
+        let mut all: Vec<_> = map.into_iter().chain(tabs).collect();
+        all.retain(|(tab, _)| !self.has_side_inspector || *tab != Some(Tab::Details));
         let needed: f32 = all.iter().map(|(_, button)| button.size(ui).x).sum();
         let room = rect.width() - axis.map_or(0.0, |_| theme::sizes(ui).control + space::M);
         let gap = ((room - needed) / 8.0).clamp(0.0, space::L + space::XS);
@@ -113,29 +111,5 @@ impl Lab {
                 }
             }
         });
-    }
-
-    /// The state and the buttons of the selected part, with its settings.
-    fn details(&mut self, ui: &mut Ui, now: Now<'_>) {
-        let Now { cx, outbox, .. } = now;
-        let selected = self.map.selected.clone().filter(|part| inspector::exists(cx, part));
-        let (next, testing) = (&mut self.map.selected, &mut self.testing);
-        let state = |ui: &mut Ui, section| match &selected {
-            Some(part) => {
-                if section == Section::More {
-                    testing.show(ui, part, now);
-                }
-                *next = inspector::show(ui, cx, (part, section), outbox).or(next.take());
-            }
-            None if section == Section::Main => {
-                controls::remark(ui, "Click a board, a broker, a program or a bridge on the map.");
-            }
-            None => {}
-        };
-        match self.rules.show_details(ui, cx, selected.as_ref(), outbox, state) {
-            Ok(None) => {}
-            Ok(Some(bridge)) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
-            Err(why) => self.line.failure = Some(why),
-        }
     }
 }

@@ -64,7 +64,6 @@ impl Testing {
         if let Some(tester) = self.0.as_ref().filter(|_| is_own) {
             show_results(ui, tester, cx.clock.now());
         }
-        ui.separator();
     }
 }
 
@@ -80,7 +79,7 @@ fn subject(cx: &ViewContext, part: &Selection) -> Option<Subject> {
             let id = OutsideClient::find(cx, session)?.seen?.connect.client_id.clone();
             (session.broker.as_board()?, Who::Outside(Some(id)))
         }
-        Selection::Host(_) | Selection::Cable(_) => return None,
+        Selection::Host(_) | Selection::Cable(_) | Selection::Http(_) => return None,
     };
     let is_native = cx.brokers().any(|(host, broker)| host.name == *board && broker.reports_status);
     is_native.then(|| Subject { board: board.clone(), who })

@@ -17,7 +17,7 @@ use crate::gui::widgets::{names, text};
 use crate::system::NodeName;
 use crate::text::counted;
 use crate::verdict::Breach;
-use crate::world::snapshot::RunState;
+use crate::world::snapshot::{CableState, RunState};
 use crate::world::truth::Tile;
 use crate::world::{Snapshot, is_at_rest};
 
@@ -41,7 +41,7 @@ pub(crate) struct Verdict {
 enum Cause {
     /// The callout on the map that says why a tile is wrong.
     WrongTile,
-    Program(NodeName),
+    Node(NodeName),
     /// The description of a breach, and its first trace entry.
     Breach(String, Option<u64>),
     /// The last message that MQTT allowed to be lost or duplicated.
@@ -93,7 +93,30 @@ impl Verdict {
         });
         (breach.map(|breach| Self::of_breach(cx, breach)).or(incomplete))
             .or_else(|| Self::of_unknown(cx, tiles))
-            .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()))
+            .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
+    }
+
+    /// All is not well while a broker is down, even if nothing is lost. A spare board may be switched off.
+    fn unless_down(self, snapshot: &Snapshot) -> Self {
+        let down = snapshot.brokers().filter(|(host, broker)| {
+            broker.run != RunState::Running
+                && (host.power || !snapshot.system.is_spare(&broker.name))
+        });
+        let down: Vec<_> = down.map(|(_, broker)| &broker.name).collect();
+        let what = match down[..] {
+            [] => return self,
+            _ if matches!(self.level, Level::Warn | Level::Bad) => return self,
+            [one] => format!("{} is down", names::part(&snapshot.system, one.as_str())),
+            _ => format!("{} brokers are down", down.len()),
+        };
+        let counts = &snapshot.verdict.counts;
+        let rest = if counts.lost_on_the_way + counts.dropped == 0 {
+            "; nothing is lost so far"
+        } else {
+            ""
+        };
+        let verdict = Self::new(Level::Warn, format!("{what}{rest}"), "A broker is down");
+        Self { without_reason: Some(what), ..verdict }.leading_to(Cause::Node(down[0].clone()))
     }
 
     /// `is_final` says that no message is going to correct the tiles, or that a promise is broken anyway.
@@ -131,7 +154,7 @@ impl Verdict {
             BreachKind::Doubled => messages(counts.doubled, "duplicated"),
             BreachKind::Reordered => messages(counts.reordered, "out of order"),
             BreachKind::Forgot => words("A broker has lost a session", "Session lost"),
-            BreachKind::Loop => words("Messages circulate in a loop", "Loop"),
+            BreachKind::Loop => words("Messages have circulated in a loop", "Loop"),
             BreachKind::Disagree => {
                 words("The brokers retain different messages", "Brokers differ")
             }
@@ -156,7 +179,7 @@ impl Verdict {
                 format!("{} does not run", names::part(&snapshot.system, down.name.as_str()));
             return Some(
                 Self::new(Level::Warn, text, "A program is down")
-                    .leading_to(Cause::Program(down.name.clone())),
+                    .leading_to(Cause::Node(down.name.clone())),
             );
         }
         let tile =
@@ -164,7 +187,7 @@ impl Verdict {
         let text = format!("{} has no state yet", text::capitalized(&tile.truth.name.title()));
         Some(
             Self::new(Level::Warn, text, "State unknown")
-                .leading_to(Cause::Program(tile.owner.name.clone())),
+                .leading_to(Cause::Node(tile.owner.name.clone())),
         )
     }
 
@@ -184,6 +207,13 @@ impl Verdict {
                 words,
                 format!("{} pending", counts.under_way + counts.waiting + counts.stalled),
             );
+        }
+        let bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+        if let Some(cut) =
+            bridges.into_iter().find(|own| own.cable != CableState::Whole && own.queued > 0)
+        {
+            let text = format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"));
+            return Self::new(Level::Warn, text, format!("{} queued", cut.queued));
         }
         let counted = tallies
             .iter()
@@ -257,7 +287,7 @@ impl Lab {
     fn show_cause(&mut self, ui: &Ui, cause: Cause, cx: &ViewContext) {
         let entry = match cause {
             Cause::WrongTile => return self.show_wrong_tile(ui, cx),
-            Cause::Program(name) => {
+            Cause::Node(name) => {
                 self.covers_map = true;
                 return self.select(Selection::Node(name));
             }

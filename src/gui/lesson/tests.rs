@@ -27,7 +27,7 @@ fn the_message_comes_before_the_result() {
     learner.frames(40);
     assert!(
         learner.shows_part("\"Ben\" is right.")
-            && learner.shows_part("Ben received door open")
+            && learner.shows_part("Ben received door: open")
             && learner.shows_part("Anna does not know")
     );
     learner.click_all(&["Packets"]);
@@ -205,7 +205,7 @@ fn a_will_message_is_called_so_everywhere() {
         learner.click_all(&[&right.expect("an answer"), "Skip"]);
     }
     learner.expect(&[
-        "Watcher received pump/state gone, will message",
+        "Watcher received pump/state: gone, will message",
         "Delivered to Watcher: pump/state \"gone\", QoS 2, will message",
     ]);
     learner.click("Topics");

@@ -6,11 +6,13 @@ use egui::{Rect, Response, Sense, vec2};
 use lucide_icons::Icon;
 
 use super::canvas::{Canvas, take_top};
+use super::grid::Kind;
 use super::look::{Detail, Look};
 use super::new_bridge::NewBridge;
 use super::node::NodeCard;
 use super::traffic::Traffic;
 use super::{Selection, client};
+use crate::gui::parts::cluster::Forwarding;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::controls;
@@ -18,7 +20,6 @@ use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::truth::{self, Accuracies, Accuracy, USUAL_DELAY};
 use crate::system::{Command, HostName};
-use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
@@ -27,7 +28,7 @@ pub(super) struct BoardCard {
     pub id: HostName,
     pub title: String,
     power: bool,
-    has_broker: bool,
+    pub kind: Kind,
     nodes: Vec<NodeCard>,
 }
 
@@ -43,19 +44,31 @@ pub(super) struct Sources<'a> {
     pub can_edit: bool,
     /// Whether the boards are only tiles, which need no details.
     pub are_tiles: bool,
+    /// Whether the sensors may be reduced to a remark, because the system is about something else.
+    pub folds_sensors: bool,
+    /// Where the last message in a cluster has gone.
+    pub forwarding: Option<Forwarding>,
 }
 
 impl BoardCard {
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
-        let nodes = host.nodes.iter().map(|node| NodeCard::new(sources, host, node));
+        let mut nodes: Vec<_> =
+            host.nodes.iter().map(|node| NodeCard::new(sources, host, node)).collect();
+        if let Some(listener) = NodeCard::of_http(sources.cx, host).filter(|_| !sources.are_tiles) {
+            nodes.insert(1, listener);
+        }
         let clients =
             if sources.are_tiles { Vec::new() } else { client::outside_cards(sources.cx, host) };
         Self {
             id: host.name.clone(),
             title: host.title.clone(),
             power: host.power,
-            has_broker: host.broker().is_some(),
-            nodes: nodes.chain(clients).collect(),
+            kind: match (host.broker(), host.balancers().next()) {
+                (Some(_), _) => Kind::Broker,
+                (None, Some(_)) => Kind::Balancer,
+                (None, None) => Kind::Clients,
+            },
+            nodes: nodes.into_iter().chain(clients).collect(),
         }
     }
 
@@ -79,12 +92,7 @@ impl BoardCard {
     /// The nodes that are shown and their places, if the board is at `rect`.
     pub(super) fn nodes(&self, rect: Rect, look: Look) -> impl Iterator<Item = (&NodeCard, Rect)> {
         let mut room = rect.shrink2(vec2(look.padding(), 0.0)).with_min_y(rect.top() + look.head());
-        let shown = self.nodes.iter().enumerate().filter(move |(index, node)| match look.detail {
-            Detail::Tile => false,
-            Detail::Least => *index == 0 || node.has_results(),
-            _ => true,
-        });
-        shown.map(move |(_, node)| {
+        self.nodes.iter().filter(move |_| look.detail != Detail::Tile).map(move |node| {
             let height = node.height(look, room.width());
             let place = take_top(&mut room, height);
             room.min.y += look.gap();
@@ -129,7 +137,7 @@ impl BoardCard {
         let (power, beside) =
             canvas.square_at_right(room.with_max_x(head.right() - look.padding()));
         room = if canvas.has_buttons { beside } else { room };
-        if let Some(new_bridge) = new_bridge.filter(|_| self.has_broker) {
+        if let Some(new_bridge) = new_bridge.filter(|_| self.kind == Kind::Broker) {
             room.max.x -= new_bridge.button(canvas, self, room);
         }
         if canvas.has_buttons {
@@ -137,15 +145,8 @@ impl BoardCard {
         }
         let font = egui::FontId { size: look.sizes.text + 1.0, ..look.sizes.bold_font() };
         let beside = canvas.text(room, &[&self.title], font, colour);
-        let hidden = self.nodes.len() - self.nodes(rect, look).count();
         if !self.power {
             canvas.remark(beside, &["No power"], palette.weak);
-        } else if hidden > 0 {
-            canvas.remark(
-                beside,
-                &[counted(hidden, "more program"), format!("+{hidden}")],
-                palette.weak,
-            );
         }
         for (node, place) in self.nodes(rect, look) {
             node.show(canvas, place);

@@ -1,5 +1,5 @@
-//! The card of a cable between two boards: that of a bridge, of a balancer, or of a program that connects to another
-//! board.
+//! A cable between two boards: that of a bridge, of a balancer, or of a program that connects to another board. In a system
+//! of two boards, it is shown as an open card.
 
 use std::collections::BTreeMap;
 
@@ -11,22 +11,24 @@ use super::Selection;
 use super::board::Sources;
 use super::canvas::{Canvas, take_top};
 use super::grid::Link;
+use super::label::Label;
+use super::link::{self, Condition};
 use super::look::{Detail, Look};
 use super::rule::{RuleRow, ShownRule};
-use crate::broker::status::Role;
 use crate::gui::boards::keys::cut_or_mend;
+use crate::gui::parts;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::part_text::queued_text;
 use crate::gui::widgets::rule_switch;
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{names, text};
-use crate::mqtt::BridgeRule;
-use crate::system::{self, BridgeName, CableName, NodeName, Target};
+use crate::mqtt::{BridgeRule, Direction};
+use crate::system::{self, CableName, NodeName, Target};
 use crate::text::counted;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
-use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, HostView};
+use crate::world::snapshot::{BridgeView, CableState, CableView, HostView};
 
 /// A bridge with more rules than this shows how many more it has.
 const MAX_RULES: usize = 4;
@@ -36,12 +38,11 @@ pub(super) struct CableCard {
     pub id: CableName,
     /// The cable of the bridge in the other direction, between two peers. They share the card.
     pub opposite: Option<CableName>,
-    name: String,
+    pub name: String,
     /// The config file that defines its bridge.
     file: Option<String>,
-    pub is_cut: bool,
-    /// Whether packets can pass now.
-    pub works: bool,
+    pub condition: Condition,
+    pub label: Label,
     /// The indexes of the board that connects and of the other one, and their titles.
     pub from: usize,
     pub to: Option<usize>,
@@ -51,7 +52,7 @@ pub(super) struct CableCard {
     can_edit: bool,
     is_held: bool,
     /// Its state in ever fewer words.
-    state: (Vec<String>, Level),
+    pub state: (Vec<String>, Level),
     /// How many packets it holds, and how many messages it has lost.
     packets: (usize, u64),
 }
@@ -68,42 +69,26 @@ pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCar
         Endpoint::Client(_) | Endpoint::Outside(_) => None,
         _ => nodes.get(end.name()).copied(),
     };
-    let cards = snapshot.cables.iter().filter_map(|cable| {
-        let (from, to) = (host_of(cable.dialer.as_ref()?)?, host_of(&cable.target));
+    let mut all: Vec<CableCard> = Vec::new();
+    for cable in &snapshot.cables {
+        let Some(from) = cable.dialer.as_ref().and_then(host_of) else { continue };
+        let to = host_of(&cable.target);
         let bridges = hosts[from].broker().map_or(&[][..], |broker| &broker.bridges);
         let bridge = bridges.iter().find(|bridge| bridge.name.as_str() == cable.name.as_str());
         let leads_to_spare = to.is_none() && cable.target.as_board().is_some();
-        let is_shown = !leads_to_spare && (bridge.is_some() || to != Some(from));
-        is_shown.then(|| CableCard::new(sources, hosts, (cable, bridge), (from, to)))
-    });
-    let mut all: Vec<CableCard> = Vec::new();
-    for card in cards {
-        let opposite = snapshot.system.opposite_bridge(&BridgeName::new(card.id.as_str()));
-        let same =
-            opposite.and_then(|id| all.iter_mut().find(|own| own.id.as_str() == id.as_str()));
-        match same {
-            Some(other) => other.add_opposite(card),
-            None => all.push(card),
+        let is_shown = all.iter().any(|own| own.opposite.as_ref() == Some(&cable.name));
+        if !leads_to_spare && !is_shown && (bridge.is_some() || to != Some(from)) {
+            all.push(CableCard::new(sources, hosts, (cable, bridge), (from, to)));
         }
     }
     all
 }
 
-fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeView>) -> bool {
-    if let Some(bridge) = bridge {
-        return matches!(bridge.state, BridgeState::Connected { .. });
-    }
-    if let Some((_, program)) = snapshot.program(&NodeName::new(cable.name.as_str())) {
-        return program.is_online();
-    }
-    match (&cable.dialer, &cable.target) {
-        // The cable of a standby.
-        (Some(Endpoint::Board(one)), Endpoint::Board(other)) => snapshot.hosts.iter().any(|host| {
-            let role = host.broker().filter(|broker| broker.run.is_alive()).and_then(|b| b.role);
-            [one, other].contains(&&host.name) && role == Some(Role::Primary { is_copied: true })
-        }),
-        _ => true,
-    }
+fn is_peer(snapshot: &Snapshot, host: &HostView, cable: &CableView) -> bool {
+    let mut bridges = parts::broker(&snapshot.system, &host.name)
+        .into_iter()
+        .flat_map(|own| &own.settings.bridges);
+    bridges.any(|own| own.peer && own.name == cable.name.as_str())
 }
 
 /// The links of all cables, to each broker that a program may connect to: the boards stay where they are when it changes
@@ -115,16 +100,23 @@ pub(super) fn possible_links(
 ) -> Vec<Link> {
     let mut links = Vec::new();
     for cable in cables {
-        links.push((cable.from, cable.to));
+        let count = links.len();
         let node = snapshot.system.find(&NodeName::new(cable.id.as_str()));
         if let Some(system::Role::Program(program)) = node.map(|node| &node.role) {
             links.extend(program.targets().filter_map(|target| {
                 let Target::Node(name) = target else { return None };
                 Some((
                     cable.from,
-                    Some(hosts.iter().position(|host| host.name.as_str() == name.as_str())?),
+                    Some(
+                        hosts
+                            .iter()
+                            .position(|host| host.nodes.iter().any(|own| own.name() == name))?,
+                    ),
                 ))
             }));
+        }
+        if links.len() == count {
+            links.push((cable.from, cable.to));
         }
     }
     links
@@ -132,23 +124,32 @@ pub(super) fn possible_links(
 
 impl CableCard {
     fn new(
-        &Sources { cx, traffic, can_edit, .. }: &Sources<'_>,
+        sources: &Sources<'_>,
         hosts: &[&HostView],
         (cable, bridge): (&CableView, Option<&BridgeView>),
         (from, to): (usize, Option<usize>),
     ) -> Self {
-        let state = bridge.map_or(cable.state, |bridge| bridge.cable);
-        let is_connected = is_connected(cx, cable, bridge);
-        let (words, level) = match (state, is_connected) {
-            (CableState::Cut, _) => ("Cut", Level::Bad),
-            (CableState::Silent, _) => ("Cut silently", Level::Bad),
-            (CableState::Whole, true) if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
-            (CableState::Whole, true) => ("Connected", Level::Good),
-            (CableState::Whole, false) => ("Not connected", Level::Warn),
+        let Sources { cx, traffic, can_edit, .. } = *sources;
+        let opposite = bridge.filter(|_| is_peer(cx, hosts[from], cable)).and_then(|bridge| {
+            let (_, bridge) = cx.bridge(cx.system.opposite_bridge(&bridge.name)?)?;
+            Some((cx.cables.iter().find(|own| own.name.as_str() == bridge.name.as_str())?, bridge))
+        });
+        let condition = Condition::of(sources, cable, bridge);
+        let condition = opposite.map_or(condition, |(cable, bridge)| {
+            condition.with(Condition::of(sources, cable, Some(bridge)))
+        });
+        let (words, level) = match condition {
+            Condition::Cut if cable.state == CableState::Silent => ("Cut silently", Level::Bad),
+            Condition::Cut => ("Cut", Level::Bad),
+            Condition::Down => ("Down", Level::Bad),
+            Condition::NotConnected => ("Not connected", Level::Warn),
+            _ if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
+            Condition::Idle | Condition::InUse => ("Connected", Level::Good),
         };
-        let queued = queued_text(bridge.map_or(0, |bridge| cx.waiting_at(bridge)));
+        let bridges: Vec<_> = bridge.into_iter().chain(opposite.map(|(_, own)| own)).collect();
+        let queued = queued_text(bridges.iter().map(|bridge| cx.waiting_at(bridge)).sum());
         let mut texts = vec![format!("{words}{queued}"), words.to_owned()];
-        if state == CableState::Whole && is_connected && !cable.faults.is_empty() {
+        if condition.works() && !cable.faults.is_empty() {
             texts.insert(0, text::capitalized(&cable.faults_text()));
         }
         let settings = bridge
@@ -158,55 +159,48 @@ impl CableCard {
             broker.settings.bridges.iter().find(|own| own.name == cable.name.as_str())
         });
         let is_held = cable.is_holding();
-        if is_held && state == CableState::Whole && is_connected {
+        if is_held && condition.works() {
             texts = ["Holds packets", "Holds"].map(str::to_owned).to_vec();
         }
+        let ends = [&*hosts[from].title, to.map_or("the remote broker", |to| &hosts[to].title)];
         let name = match &cable.dialer {
-            // Nobody has chosen the id of this cable.
+            // Nobody has chosen the ids of these cables.
             Some(balancer @ Endpoint::Balancer(_)) => {
                 let ends = [balancer, &cable.target].map(|end| names::endpoint(&cx.system, end));
                 ends.join(" to ")
             }
+            _ if opposite.is_some() => ends.join(" and "),
             _ => cx.name_of(cable.name.as_str()).to_owned(),
         };
+        // Nobody has written the rules between peers.
+        let own = own.filter(|_| opposite.is_none());
+        let rules = own.map(|own| own.rules.to_vec()).unwrap_or_default();
+        let cables = || [cable].into_iter().chain(opposite.map(|(own, _)| own));
         Self {
             id: cable.name.clone(),
-            opposite: None,
+            opposite: opposite.map(|(own, _)| own.name.clone()),
             name,
-            file: file.filter(|file| !file.is_empty()).map(str::to_owned),
-            is_cut: state != CableState::Whole,
-            works: state == CableState::Whole && is_connected,
+            file: file.filter(|file| !file.is_empty() && own.is_some()).map(str::to_owned),
+            condition,
+            label: link::label(sources, (cable, condition), &bridges, &rules),
             from,
             to,
-            ends: [
-                hosts[from].title.clone(),
-                to.map_or("the remote broker", |to| &hosts[to].title).to_owned(),
-            ],
-            rules: own.map(|own| own.rules.to_vec()).unwrap_or_default(),
+            ends: ends.map(str::to_owned),
+            rules,
             can_edit: can_edit && own.is_some_and(|own| !own.peer),
             is_held,
             state: (texts, level),
-            packets: (cable.held.len(), traffic.lost(&cable.name)),
+            packets: (
+                cables().map(|own| own.held.len()).sum(),
+                cables().map(|own| traffic.lost(&own.name)).sum(),
+            ),
         }
     }
 
-    /// Adds the bridge in the other direction. What is worse of both is shown.
-    fn add_opposite(&mut self, other: Self) {
-        (self.name, self.file) = (self.ends.join(" and "), None);
-        // Nobody has written the rules between peers.
-        self.rules.clear();
-        self.works &= other.works;
-        self.is_cut |= other.is_cut;
-        if self.state.1 == Level::Good {
-            self.state = other.state;
-        }
-        self.packets = (self.packets.0 + other.packets.0, self.packets.1 + other.packets.1);
-        self.opposite = Some(other.id);
-    }
-
-    /// The height of a bridge with two rules.
-    pub(super) fn usual_height(look: Look) -> f32 {
-        Self::head_height(look) + look.sizes.line() + 2.0 * RuleRow::usual_height(look) + space::S
+    /// Whether its rules bring messages to the board that connects, and to the other one.
+    pub(super) fn arrows(&self) -> [bool; 2] {
+        [Direction::Out, Direction::In]
+            .map(|away| self.rules.iter().any(|rule| rule.direction() != away))
     }
 
     pub(super) fn height(&self, look: Look, width: f32) -> f32 {
@@ -267,7 +261,7 @@ impl CableCard {
         if look.detail == Detail::Tile {
             let colour = event_text::state_colour(palette, self.state.1);
             canvas.card(&part, rect, palette.card, response.hovered());
-            let icon = if self.is_cut { Icon::Unplug } else { Icon::Cable };
+            let icon = if self.condition == Condition::Cut { Icon::Unplug } else { Icon::Cable };
             text::icon(canvas.ui.painter(), rect.center(), icon, look.sizes.icon_font(), colour);
             response.on_hover_text(format!("{}: {}", self.name, self.state.0[0]));
             return;
@@ -283,7 +277,7 @@ impl CableCard {
             (self.rule_row(look, rect.width()), self.ends.each_ref().map(String::as_str));
         for (index, rule) in self.rules.iter().enumerate().take(MAX_RULES) {
             let (id, place) = (canvas.id(&part).with(index), take_top(&mut room, row.height()));
-            let shown = ShownRule { rule, ends, direction, works: self.works };
+            let shown = ShownRule { rule, ends, direction, works: self.condition.works() };
             if let Some(switch) = row.show(canvas, id, &shown, place) {
                 canvas.request = Some(Request::Switch(self.id.clone(), index, switch));
             }
@@ -320,7 +314,7 @@ impl CableCard {
     fn show_head(&self, canvas: &mut Canvas<'_>, mut room: Rect) {
         let (sizes, (texts, level)) = (canvas.look.sizes, &self.state);
         let slow = ["Slow motion", "Slow"].map(str::to_owned);
-        let texts = if self.works && self.is_held && canvas.slow.contains(&self.id) {
+        let texts = if self.condition.works() && self.is_held && canvas.slow.contains(&self.id) {
             &slow[..]
         } else {
             texts
@@ -328,8 +322,11 @@ impl CableCard {
         let mend = Button::primary("Mend").icon(Icon::Plug).sized(sizes);
         let place =
             egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), mend.size(canvas.ui));
-        let button =
-            if self.is_cut { mend } else { Button::new("Cut").icon(Icon::Scissors).sized(sizes) };
+        let button = if self.condition == Condition::Cut {
+            mend
+        } else {
+            Button::new("Cut").icon(Icon::Scissors).sized(sizes)
+        };
         room.max.x = place.left() - space::XS;
         // The Tab key follows the order of these calls.
         if canvas.has_buttons && !self.rules.is_empty() {
@@ -344,7 +341,7 @@ impl CableCard {
         if response.clicked() && !response.double_clicked() {
             cut_or_mend(canvas.cx, &self.id, canvas.outbox);
         }
-        let kind = if self.file.is_some() || self.opposite.is_some() { "Bridge" } else { "Cable" };
+        let kind = if self.file.is_some() { "Bridge" } else { "Link" };
         if self.is_one_line(canvas.look) && *level == Level::Good {
             canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
             let room = room.with_min_x(room.left() + space::L);

@@ -1,7 +1,9 @@
 //! A few sentences beside the card that they are about. A callout stands in the free room, so that it covers no text.
 
 use egui::text::LayoutJob;
-use egui::{Align2, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat, Vec2, pos2, vec2};
+use egui::{
+    Align2, Color32, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat, Vec2, pos2, vec2,
+};
 use lucide_icons::Icon;
 
 use super::canvas::Canvas;
@@ -11,6 +13,9 @@ use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::tokens::{radius, space};
 use crate::gui::widgets::{controls, scene_text};
 use crate::run::story::Tone;
+
+/// A callout within this distance of its card is clearly about that card; in points.
+const NEAR: f32 = 28.0;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Callout {
@@ -89,9 +94,7 @@ impl Canvas<'_> {
         // A click on it is no click on the map.
         self.ui.interact(rect, id, Sense::CLICK);
         painter.rect(rect, radius::M, fill, Stroke::new(1.5, colour), StrokeKind::Inside);
-        painter.extend(
-            card.map(|card| Shape::convex_polygon(pointer(rect, card), colour, Stroke::NONE)),
-        );
+        painter.extend(card.map(|card| pointer(rect, card, places.cards(), colour)));
         let place = Rect::from_min_size(rect.min + padding, galley.size());
         painter.galley(place.min, galley, self.palette.text);
         let words = format!("{}. {}", callout.title, callout.text);
@@ -116,8 +119,23 @@ impl Canvas<'_> {
     }
 }
 
-/// The corners of a small triangle on the edge of `rect` that faces `card`.
-fn pointer(rect: Rect, card: Rect) -> Vec<Pos2> {
+/// A small triangle on the edge of `rect` that faces `card`. If it would point at another one of the `cards`, it is a line
+/// that ends on `card`.
+fn pointer(
+    rect: Rect,
+    card: Rect,
+    mut cards: impl Iterator<Item = Rect>,
+    colour: Color32,
+) -> Shape {
+    let end = card.clamp(rect.center());
+    let start = rect.clamp(end);
+    let way = Rect::from_two_pos(start, end).expand(0.5);
+    if start.distance(end) > NEAR
+        || cards.any(|other| other.intersects(way) && !other.contains_rect(card))
+    {
+        let line = Shape::line_segment([start, end], Stroke::new(1.5, colour));
+        return Shape::Vec(vec![line, Shape::circle_filled(end, 3.0, colour)]);
+    }
     let inner = rect.shrink(space::L.min(rect.height() / 2.0));
     let near = inner.clamp(card.center());
     let (base, outward) =
@@ -131,7 +149,11 @@ fn pointer(rect: Rect, card: Rect) -> Vec<Pos2> {
             (pos2(rect.right(), near.y), Vec2::X)
         };
     let side = outward.rot90() * radius::S;
-    vec![base + side, base + outward * radius::S, base - side]
+    Shape::convex_polygon(
+        vec![base + side, base + outward * radius::S, base - side],
+        colour,
+        Stroke::NONE,
+    )
 }
 
 /// The place of this size in `view` that touches no card and is nearest to `near`.
@@ -158,7 +180,9 @@ fn free_place(
 
 /// The card of a node or of a cable. A node that has no card has the place of its board.
 pub(super) fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
-    let cable = cards.cables.iter().position(|cable| cable.id.as_str() == id);
+    let cable = cards.cables.iter().position(|cable| {
+        [&cable.id].into_iter().chain(&cable.opposite).any(|own| own.as_str() == id)
+    });
     let boards = || cards.boards.iter().zip(&places.boards);
     let mut nodes = boards().flat_map(|(board, rect)| board.nodes(*rect, places.look));
     let node = nodes.find(|(node, _)| node.id.as_str() == id).map(|(_, rect)| rect);

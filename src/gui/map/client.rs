@@ -3,7 +3,8 @@
 use lucide_icons::Icon;
 
 use super::Selection;
-use super::node::{CardAction, Line, NodeCard};
+use super::line::Line;
+use super::node::{CardAction, NodeCard};
 use crate::gui::widgets::clients::{self, OutsideClient};
 use crate::gui::widgets::event_text::Level;
 use crate::program::{command, console};

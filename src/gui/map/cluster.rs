@@ -1,41 +1,53 @@
 //! The number of nodes of a cluster, and buttons to change it.
 
-use egui::Ui;
+use egui::{Rect, Ui, Vec2, vec2};
 use lucide_icons::Icon;
 
+use crate::gui::parts::cluster;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::space;
-use crate::system::{Action, Command, Host, NodeName};
+use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::{controls, theme};
+use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
-/// The height of the row with the buttons; zero if the system has no spare boards.
-pub(super) fn height(ui: &Ui, snapshot: &Snapshot) -> f32 {
-    let has_spares = snapshot.system.hosts.iter().any(|host| host.spare);
-    if has_spares { theme::sizes(ui).control + space::S } else { 0.0 }
+/// The room that the buttons take at the left of a map of this width, or above a narrow one. They take none if the system has
+/// no spare boards.
+pub(super) fn room(ui: &Ui, snapshot: &Snapshot, width: f32) -> Vec2 {
+    let control = theme::sizes(ui).control;
+    match snapshot.system.hosts.iter().any(|host| host.spare) {
+        false => Vec2::ZERO,
+        true if width < NARROW => vec2(0.0, control + space::S),
+        true => vec2(control + space::XL, 0.0),
+    }
 }
 
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
-    if height(ui, snapshot) > 0.0 {
+    let (all, room) = (ui.max_rect(), room(ui, snapshot, ui.available_width()));
+    if room.y > 0.0 {
         ui.spacing_mut().item_spacing.y = 0.0;
         ui.add_space(space::S);
-        ui.horizontal(|ui| buttons(ui, snapshot, outbox));
+        ui.horizontal(|ui| {
+            ui.add_space(space::L);
+            buttons(ui, snapshot, outbox);
+        });
+    } else if room.x > 0.0 {
+        let column =
+            Rect::from_min_size(all.min + Vec2::splat(space::M), vec2(room.x, all.height()));
+        controls::show_in(ui, "nodes", column, |ui| {
+            ui.vertical_centered(|ui| buttons(ui, snapshot, outbox))
+        });
     }
 }
 
 fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
-    let is_node = |host: &&HostView| {
-        let known = snapshot.system.hosts.iter().find(|known| known.name == host.name);
-        known.and_then(Host::broker).is_some_and(|broker| broker.settings.cluster.is_some())
-    };
+    let is_node = |host: &&HostView| cluster::is_node(&snapshot.system, &host.name);
     let runs = |host: &HostView| host.broker().is_some_and(|broker| broker.run.is_alive());
     let (running, stopped): (Vec<_>, Vec<_>) =
         snapshot.hosts.iter().filter(is_node).partition(|host| runs(host));
     let on_broker =
         |host: &HostView, action| Command::Node { node: NodeName::new(host.name.as_str()), action };
-    ui.add_space(space::L);
     ui.label("Nodes");
     let last = running.last().filter(|_| running.len() > 1).copied();
     if let Some(host) = button(ui, (Icon::Minus, "Stop", "The others go on."), last) {

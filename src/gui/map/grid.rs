@@ -1,12 +1,11 @@
-//! Which cell of the map each board and each cable has. It knows no sizes.
+//! Which cell of the map each board has. It knows no sizes.
 //!
-//! The cells are like a chessboard: boards stand on one colour, and the cards of their cables on the other. So a card
-//! touches both of its boards if they are neighbours, and no line has to pass anything.
+//! A board is two columns wide, so a row can be offset by half a board against the one above it.
 //!
 //! ```text
-//! A  ab  B         ra  R  rb
-//! ac  C  bc         A  .  B
-//! a ring           a tree
+//! A  B  C      A  B        R
+//!               C       A  B  C
+//! a chain     a ring    a tree
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -16,139 +15,152 @@ use serde::{Deserialize, Serialize};
 /// The search for a good arrangement gives up after so many steps, and takes the best one so far.
 const MAX_STEPS: u32 = 4_000;
 
-/// What is wrong with an arrangement costs so much: a step more between neighbours, a child that is not below its
-/// parent, a row, and two boards that are not in the order of the scenario.
-const DETOUR: usize = 100;
-const NOT_BELOW: usize = 90;
-const ROW: usize = 30;
-const DISORDER: usize = 1;
+/// What is wrong with an arrangement costs so much: a wire that has to pass a board, a child that is not below its parent,
+/// clients that come after their broker, a row, a column by which a wire leans, and two boards that are not in the order of
+/// the scenario.
+const DETOUR: u32 = 120;
+const NOT_BELOW: u32 = 200;
+const CLIENTS_LAST: u32 = 40;
+const ROW: u32 = 30;
+const LEAN: u32 = 6;
+const DISORDER: u32 = 1;
 
 /// Cells are sorted in reading order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Cell {
-    pub row: usize,
-    pub column: usize,
+    pub row: i16,
+    /// The left one of a board's two columns.
+    pub column: i16,
 }
 
 impl Cell {
-    fn distance(self, other: Self) -> usize {
-        self.row.abs_diff(other.row) + self.column.abs_diff(other.column)
-    }
-
-    fn colour(self) -> usize {
-        (self.row + self.column) % 2
+    fn overlaps(self, other: Self) -> bool {
+        self.row == other.row && self.column.abs_diff(other.column) < 2
     }
 }
 
 /// A cable, by the indexes of the board that connects and of the other one. That may be outside the system.
 pub(super) type Link = (usize, Option<usize>);
 
+/// What an arrangement depends on.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Structure {
+    /// The id and the kind of each board.
+    pub boards: Vec<(String, Kind)>,
+    pub links: Vec<Link>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Broker,
+    Balancer,
+    /// It has only programs.
+    Clients,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Grid {
     /// The name of the system for which the user has made it. A browser has one storage for all systems.
     pub(super) system: String,
-    pub(super) columns: usize,
-    /// By their ids.
+    /// By their ids. The first row and the first column are 0, and no row is empty.
     pub(super) boards: BTreeMap<String, Cell>,
-    /// By their ids. Several may share a cell.
-    pub(super) cables: BTreeMap<String, Cell>,
 }
 
 impl Grid {
-    /// Arranges boards so that neighbours are close, and children are below their parents.
-    pub(super) fn plan(columns: usize, boards: &[&str], links: &[Link]) -> Self {
-        let cells = Search::new(columns, boards.len(), links).run();
-        let boards = boards.iter().map(|id| (*id).to_owned()).zip(cells).collect();
-        Self { columns, boards, ..Self::default() }
+    /// The best arrangement for each of the lowest numbers of rows, with at most `per_row` boards side by side. The one that
+    /// shows the structure best comes first.
+    pub(super) fn plans(structure: &Structure, per_row: usize) -> Vec<Self> {
+        let least = structure.boards.len().div_ceil(per_row.max(1));
+        let searches = (least..=structure.boards.len().min(least + 2))
+            .filter_map(|rows| Search::new(structure, (rows, per_row)).run());
+        let mut all: Vec<_> = searches.collect();
+        all.sort_by_key(|(cost, _)| *cost);
+        let mut all: Vec<_> =
+            all.into_iter().map(|(_, cells)| Self::of(structure, cells)).collect();
+        all.push(Self::dense(structure, per_row));
+        all
     }
 
-    /// Puts a board into every cell, in their order. This is for many boards, whose cables have no cards.
-    pub(super) fn dense(columns: usize, boards: &[&str]) -> Self {
-        let boards = boards.iter().map(|id| (*id).to_owned()).zip(cells(columns)).collect();
-        Self { columns, boards, ..Self::default() }
-    }
-
-    /// The cells that boards can have, in reading order.
-    pub(super) fn board_cells(&self) -> impl Iterator<Item = Cell> + use<> {
-        let colour = self.boards.values().next().map_or(0, |cell| cell.colour());
-        cells(self.columns).filter(move |cell| cell.colour() == colour)
-    }
-
-    /// Gives a new board the first free cell that `has_room` for it.
-    pub(super) fn add_board(&mut self, id: &str, has_room: impl Fn(Cell) -> bool) {
-        let is_free = |cell: &Cell| !self.boards.values().any(|own| own == cell) && has_room(*cell);
-        let cell = self.board_cells().find(is_free);
-        self.boards.extend(cell.map(|cell| (id.to_owned(), cell)));
-    }
-
-    /// How many cells two boards are apart; none unless both have a cell.
-    pub(super) fn distance(&self, [one, other]: [&str; 2]) -> Option<usize> {
-        Some(self.boards.get(one)?.distance(*self.boards.get(other)?))
-    }
-
-    /// Gives a new cable a cell near its boards that `has_room` for it.
-    pub(super) fn add_cable(&mut self, id: &str, ends: [&str; 2], has_room: impl Fn(Cell) -> bool) {
-        let ends =
-            ends.map(|end| self.boards.get(end).copied().unwrap_or(Cell { row: 0, column: 0 }));
-        let last_row = self.boards.values().chain(self.cables.values()).map(|cell| cell.row).max();
-        let last_row = last_row.unwrap_or_default();
-        let free = cells(self.columns).take_while(|cell| cell.row <= last_row + 2);
-        let best = free.filter(|cell| cell.colour() != ends[0].colour() && has_room(*cell));
-        let best = best.min_by_key(|cell| {
-            let sharing = self.cables.values().filter(|own| *own == cell).count();
-            // A cell between many boards is kept for cables that have no other.
-            let around = self.boards.values().filter(|own| own.distance(*cell) == 1).count();
-            (
-                ends[0].distance(*cell) + ends[1].distance(*cell) + sharing,
-                cell.row > last_row,
-                around,
-            )
+    /// Fills one row after the other, in the order of the boards.
+    pub(super) fn dense(structure: &Structure, per_row: usize) -> Self {
+        let cells = (0..).flat_map(|row| {
+            (0..).step_by(2).take(per_row.max(1)).map(move |column| Cell { row, column })
         });
-        self.cables.extend(best.map(|cell| (id.to_owned(), cell)));
+        Self::of(structure, cells)
     }
 
-    /// Moves a board to a cell. A board that is there changes places with it. The cables need new cells then.
-    pub(super) fn move_board(&mut self, id: &str, to: Cell) {
-        let Some(from) = self.boards.get(id).copied() else { return };
-        for cell in self.boards.values_mut() {
-            if *cell == to {
-                *cell = from;
-            } else if *cell == from {
-                *cell = to;
-            }
+    fn of(structure: &Structure, cells: impl IntoIterator<Item = Cell>) -> Self {
+        let boards = structure.boards.iter().map(|(id, _)| id.clone()).zip(cells).collect();
+        Self { boards, ..Self::default() }.normalized()
+    }
+
+    /// The same arrangement for these boards: those that it lacks get a new row.
+    pub(super) fn with_boards(mut self, structure: &Structure) -> Self {
+        self.boards.retain(|id, _| structure.boards.iter().any(|(own, _)| own == id));
+        for (id, _) in &structure.boards {
+            let below = self.boards.values().map(|cell| cell.row + 1).max().unwrap_or(0);
+            self.boards.entry(id.clone()).or_insert(Cell { row: below, column: 0 });
         }
-        self.cables.clear();
+        self.normalized()
     }
-}
 
-fn cells(columns: usize) -> impl Iterator<Item = Cell> {
-    let columns = columns.max(1);
-    (0..usize::MAX).map(move |index| Cell { row: index / columns, column: index % columns })
+    fn normalized(mut self) -> Self {
+        let left = self.boards.values().map(|cell| cell.column).min().unwrap_or(0);
+        let rows: BTreeSet<_> = self.boards.values().map(|cell| cell.row).collect();
+        let rows: BTreeMap<_, _> = rows.into_iter().zip(0..).collect();
+        for cell in self.boards.values_mut() {
+            *cell = Cell { row: rows[&cell.row], column: cell.column - left };
+        }
+        self
+    }
+
+    /// The last row and the last column in which a board begins.
+    pub(super) fn last(&self) -> Cell {
+        let most = |of: fn(&Cell) -> i16| self.boards.values().map(of).max().unwrap_or(0);
+        Cell { row: most(|cell| cell.row), column: most(|cell| cell.column) }
+    }
+
+    /// Whether its rows are at most as wide as so many boards.
+    pub(super) fn fits(&self, per_row: usize) -> bool {
+        usize::from(self.last().column.unsigned_abs()) + 2 <= 2 * per_row
+    }
+
+    /// Moves a board to a cell. A board that is there changes places with it.
+    pub(super) fn with_moved(mut self, id: &str, to: Cell) -> Self {
+        let Some(from) = self.boards.remove(id) else { return self };
+        let other = self.boards.values_mut().find(|cell| cell.overlaps(to));
+        let to = other.map_or(to, |other| std::mem::replace(other, from));
+        self.boards.insert(id.to_owned(), to);
+        self.normalized()
+    }
 }
 
 /// Tries the cells for one board after the other, the cheapest first, and drops what costs more than the best so far.
-struct Search {
-    columns: usize,
+struct Search<'a> {
+    structure: &'a Structure,
+    /// How far two boards may be apart.
+    reach: Cell,
     neighbours: Vec<BTreeSet<usize>>,
     /// The boards in the order in which they are placed: each one after a neighbour.
     order: Vec<usize>,
     /// How far each board is from the root, if the system has one.
     depths: Option<Vec<usize>>,
     placed: Vec<Cell>,
-    best: (usize, Vec<Cell>),
+    best: Option<(u32, Vec<Cell>)>,
     steps: u32,
 }
 
-impl Search {
-    fn new(columns: usize, count: usize, links: &[Link]) -> Self {
+impl<'a> Search<'a> {
+    fn new(structure: &'a Structure, (rows, per_row): (usize, usize)) -> Self {
+        let count = structure.boards.len();
         let mut neighbours = vec![BTreeSet::new(); count];
-        for (from, to) in
-            links.iter().filter_map(|(from, to)| Some((*from, to.filter(|to| to != from)?)))
+        let links = structure.links.iter();
+        for (from, to) in links.filter_map(|(from, to)| Some((*from, to.filter(|to| to != from)?)))
         {
             neighbours[from].insert(to);
             neighbours[to].insert(from);
         }
-        let root = root(&neighbours, links);
+        let root = root(structure, &neighbours);
         let (mut order, mut depths) = (Vec::new(), vec![None; count]);
         for start in root.into_iter().chain(0..count) {
             let mut next = VecDeque::from([(start, 0)]);
@@ -161,69 +173,95 @@ impl Search {
             }
         }
         let depths = root.map(|_| depths.into_iter().flatten().collect());
+        let less_one = |number: usize| i16::try_from(number.min(count).max(1) - 1).unwrap_or(0);
+        let reach = Cell { row: less_one(rows), column: 2 * less_one(per_row) };
         Self {
-            columns,
+            structure,
+            reach,
             neighbours,
             order,
             depths,
             placed: Vec::new(),
-            best: (usize::MAX, Vec::new()),
+            best: None,
             steps: 0,
         }
     }
 
-    /// The cell of each board.
-    fn run(mut self) -> Vec<Cell> {
-        for colour in 0..self.columns.min(2) {
-            self.steps = 0;
-            self.place_next(colour, 0);
-        }
-        let mut cells: Vec<_> = self.order.into_iter().zip(self.best.1).collect();
-        cells.sort_unstable();
-        cells.into_iter().map(|(_, cell)| cell).collect()
+    /// The cost, and the cell of each board.
+    fn run(mut self) -> Option<(u32, Vec<Cell>)> {
+        self.placed.push(Cell { row: 0, column: 0 });
+        self.place_next(0);
+        let (cost, cells) = self.best?;
+        let cells: BTreeMap<_, _> = self.order.into_iter().zip(cells).collect();
+        Some((cost, cells.into_values().collect()))
     }
 
-    fn place_next(&mut self, colour: usize, cost: usize) {
+    fn place_next(&mut self, cost: u32) {
         let Some(&board) = self.order.get(self.placed.len()) else {
-            self.best = (cost, self.placed.clone());
+            self.best = Some((cost, self.placed.clone()));
             return;
         };
-        let rows = self.placed.iter().map(|cell| cell.row + 1).max().unwrap_or_default();
-        let free = cells(self.columns).take_while(|cell| cell.row < rows + 2);
-        let free = free.filter(|cell| cell.colour() == colour && !self.placed.contains(cell));
-        let mut choices: Vec<_> =
-            free.map(|cell| (cost + self.cost(board, cell, rows), cell)).collect();
+        let span = |of: fn(&Cell) -> i16| {
+            self.placed
+                .iter()
+                .map(of)
+                .fold((0, 0), |(low, high), own| (own.min(low), own.max(high)))
+        };
+        let ((top, bottom), (left, right)) = (span(|cell| cell.row), span(|cell| cell.column));
+        let rows = (bottom - self.reach.row).max(top - 1)..=(top + self.reach.row).min(bottom + 1);
+        let columns = right - self.reach.column..=left + self.reach.column;
+        let cells = rows.flat_map(|row| columns.clone().map(move |column| Cell { row, column }));
+        let free = cells.filter(|cell| !self.placed.iter().any(|other| other.overlaps(*cell)));
+        let with_cost = |cell: Cell| {
+            let wider = (left - cell.column).max(cell.column - right).max(0).unsigned_abs();
+            let higher = ROW * u32::from(!(top..=bottom).contains(&cell.row));
+            (cost + higher + u32::from(wider) + self.cost(board, cell), cell)
+        };
+        let mut choices: Vec<_> = free.map(with_cost).collect();
         choices.sort_unstable();
         for (cost, cell) in choices {
             self.steps += 1;
-            if cost >= self.best.0 || self.steps > MAX_STEPS {
+            if self.best.as_ref().is_some_and(|(best, _)| cost >= *best) || self.steps > MAX_STEPS {
                 return;
             }
             self.placed.push(cell);
-            self.place_next(colour, cost);
+            self.place_next(cost);
             self.placed.pop();
         }
     }
 
-    /// What it costs to put `board` into `cell`, when the boards so far have `rows` rows.
-    fn cost(&self, board: usize, cell: Cell, rows: usize) -> usize {
-        let mut cost = (cell.row + 1).saturating_sub(rows) * ROW;
-        for (other, there) in self.order.iter().zip(&self.placed) {
-            cost += DISORDER * usize::from((*other < board) != (*there < cell));
-            if self.neighbours[board].contains(other) {
-                let is_child =
-                    self.depths.as_ref().is_some_and(|depths| depths[*other] < depths[board]);
-                cost += (cell.distance(*there) - 2) * DETOUR;
-                cost += NOT_BELOW * usize::from(is_child && cell.row <= there.row);
+    /// What it costs to put `board` into `cell`, beside the boards so far.
+    fn cost(&self, board: usize, cell: Cell) -> u32 {
+        let is_clients = |board: usize| self.structure.boards[board].1 == Kind::Clients;
+        let mut cost = 0;
+        for (&other, &there) in self.order.iter().zip(&self.placed) {
+            cost += DISORDER * u32::from((other < board) != (there < cell));
+            if !self.neighbours[board].contains(&other) {
+                continue;
+            }
+            let columns = u32::from(cell.column.abs_diff(there.column));
+            cost += match u32::from(cell.row.abs_diff(there.row)) {
+                // A detour below the first row would cross the wires to the second one.
+                0 if columns >= 4 => DETOUR + LEAN * (columns + u32::from(cell.row <= 0)),
+                0 => LEAN * (columns - 2),
+                // Two wires that lean a little look better than one that leans much.
+                rows => LEAN * (columns + 2) + columns * columns + DETOUR * (rows - 1),
+            };
+            if is_clients(board) != is_clients(other) {
+                let (clients, broker) =
+                    if is_clients(board) { (cell, there) } else { (there, cell) };
+                cost += CLIENTS_LAST * u32::from(clients > broker);
+            } else if self.depths.as_ref().is_some_and(|depths| depths[other] < depths[board]) {
+                cost += NOT_BELOW * u32::from(cell.row <= there.row);
             }
         }
         cost
     }
 }
 
-/// The board at the top of a tree: one to which all its neighbours connect, or else one that connects to all of them. A
-/// ring has none, and neither has a system in which each board is a neighbour of all others.
-fn root(neighbours: &[BTreeSet<usize>], links: &[Link]) -> Option<usize> {
+/// The board at the top of a tree: one with a balancer, one to which all its neighbours connect, or else one that connects to
+/// all of them. A ring has none, and neither has a system in which each broker is a neighbour of all others.
+fn root(Structure { boards, links }: &Structure, neighbours: &[BTreeSet<usize>]) -> Option<usize> {
     let inside = || links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
     let connects = |board| inside().any(|(from, _)| from == board);
     let is_connected_to = |board| inside().any(|(_, to)| to == board);
@@ -232,62 +270,74 @@ fn root(neighbours: &[BTreeSet<usize>], links: &[Link]) -> Option<usize> {
         own.iter()
             .any(|one| own.iter().any(|other| one != other && !neighbours[*one].contains(other)))
     };
-    let candidates = (0..neighbours.len()).rev().filter(has_strangers);
+    let candidates = (0..boards.len()).rev().filter(has_strangers);
     let candidates = candidates.filter(|board| {
         !connects(*board) || !is_connected_to(*board) || neighbours[*board].len() > 2
     });
-    candidates.max_by_key(|board| (!connects(*board), neighbours[*board].len()))
+    let balancer = boards.iter().position(|(_, kind)| *kind == Kind::Balancer);
+    balancer.or(candidates.max_by_key(|board| (!connects(*board), neighbours[*board].len())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The map of boards A, B, C … with cables such as "AB", as rows of text.
-    fn draw(columns: usize, count: usize, cables: &[&str]) -> Vec<String> {
-        let boards = &["A", "B", "C", "D", "E"][..count];
-        let index = |id: &str| boards.iter().position(|own| *own == id);
-        let links: Vec<_> = cables
-            .iter()
-            .map(|cable| (index(&cable[..1]).expect("a board"), index(&cable[1..])))
-            .collect();
-        let mut grid = Grid::plan(columns, boards, &links);
-        for cable in cables {
-            grid.add_cable(&cable.to_lowercase(), [&cable[..1], &cable[1..]], |_| true);
-        }
-        let all: Vec<_> = grid.boards.iter().chain(&grid.cables).collect();
-        let rows = all.iter().map(|(_, cell)| cell.row + 1).max().expect("a board");
-        let text =
-            |cell| all.iter().find(|(_, own)| **own == cell).map_or(".", |(id, _)| id.as_str());
-        let texts: Vec<_> = cells(columns).take(rows * columns).map(text).collect();
-        texts.chunks(columns).map(|row| row.join(" ")).collect()
+    /// Each letter is a board: `X` has a balancer, `Y` only clients. A cable is "AB".
+    fn structure(boards: &str, cables: &[&str]) -> Structure {
+        let kind = |id| match id {
+            'X' => Kind::Balancer,
+            'Y' => Kind::Clients,
+            _ => Kind::Broker,
+        };
+        let link =
+            |cable: &&str| (boards.find(&cable[..1]).expect("a board"), boards.find(&cable[1..]));
+        let boards = boards.chars().map(|id| (id.to_string(), kind(id))).collect();
+        Structure { boards, links: cables.iter().map(link).collect() }
+    }
+
+    fn draw(grid: &Grid) -> Vec<String> {
+        let id = |cell| grid.boards.iter().find(|(_, own)| **own == cell).map_or(" ", |(id, _)| id);
+        let row = |row| {
+            (0..=grid.last().column).map(|column| id(Cell { row, column })).collect::<String>()
+        };
+        (0..=grid.last().row).map(|own| row(own).trim_end().to_owned()).collect()
+    }
+
+    fn best(per_row: usize, boards: &str, cables: &[&str]) -> Vec<String> {
+        draw(&Grid::plans(&structure(boards, cables), per_row)[0])
     }
 
     #[test]
     fn a_chain_is_a_row_or_a_column() {
-        assert_eq!(draw(3, 2, &["BA"]), ["A ba B"]);
-        assert_eq!(draw(5, 3, &["AB", "BC"]), ["A ab B bc C"]);
-        assert_eq!(draw(1, 3, &["AB", "BC"]), ["A", "ab", "B", "bc", "C"]);
+        assert_eq!(best(3, "ABC", &["AB", "BC"]), ["A B C"]);
+        assert_eq!(best(1, "ABC", &["AB", "BC"]), ["A", "B", "C"]);
     }
 
     #[test]
     fn a_ring_is_a_ring() {
-        assert_eq!(draw(3, 3, &["AB", "BC", "CA"]), ["A ab B", "ca C bc"]);
-        assert_eq!(draw(5, 5, &["AB", "BC", "CD", "DE", "EA"]), ["A ab B bc C", "ea E de D cd"]);
+        assert_eq!(best(3, "ABC", &["AB", "BC", "CA"]), ["A B", " C"]);
+        assert_eq!(best(4, "ABCD", &["AB", "BC", "CD", "DA"]), ["A B", "D C"]);
+        assert_eq!(best(4, "ABCDE", &["AB", "BC", "CD", "DE", "EA"]), ["A B C", "E  D"]);
     }
 
     #[test]
-    fn a_tree_has_its_root_at_the_top() {
-        assert_eq!(draw(3, 3, &["AC", "BC"]), ["ac C bc", "A . B"]);
-        assert_eq!(draw(3, 4, &["BA", "CA", "DB", "DC"]), ["ba A ca", "B . C", "db D dc"]);
-        assert_eq!(draw(3, 4, &["AB", "AC", "AD"]), ["ab A ac", "B ad C", ". D ."]);
+    fn a_tree_has_its_root_at_the_top_or_else_in_the_middle() {
+        let plans = Grid::plans(&structure("ABC", &["AC", "BC"]), 3);
+        assert_eq!(draw(&plans[0]), [" C", "A B"]);
+        assert!(plans.iter().any(|plan| draw(plan) == ["A C B"]));
+        assert_eq!(best(3, "ABCX", &["AB", "AC", "BC", "XA", "XB", "XC"]), ["  X", "A B C"]);
     }
 
     #[test]
-    fn a_board_changes_places_with_the_one_that_it_is_moved_to() {
-        let mut grid = Grid::plan(3, &["A", "B"], &[(0, Some(1))]);
-        let (first, second) = (grid.boards["A"], grid.boards["B"]);
-        grid.move_board("A", second);
-        assert_eq!((grid.boards["A"], grid.boards["B"]), (second, first));
+    fn clients_come_before_their_brokers() {
+        assert_eq!(best(3, "ABY", &["BA", "YA", "YB"]), [" Y", "A B"]);
+        assert_eq!(best(3, "YABC", &["YA", "AB", "AC"]), ["Y A", " B C"]);
+    }
+
+    #[test]
+    fn a_moved_board_changes_places_or_begins_a_row() {
+        let grid = Grid::dense(&structure("ABC", &[]), 3);
+        assert_eq!(draw(&grid.clone().with_moved("A", Cell { row: 0, column: 4 })), ["C B A"]);
+        assert_eq!(draw(&grid.with_moved("A", Cell { row: -1, column: 3 })), [" A", "B C"]);
     }
 }

@@ -1,21 +1,22 @@
-//! Where the cards of the map are on the screen. The layout is remembered, so that a new board or bridge moves nothing
-//! that is there. It is made again when the size of the window changes.
-
-use std::collections::BTreeMap;
+//! The places and the sizes of all boards on the map, and of the open cards between two boards. They change only when the
+//! system or the room changes.
 
 use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
-use super::Cards;
 use super::board::BoardCard;
-use super::cable::CableCard;
-use super::grid::{Cell, Grid};
+use super::grid::{Cell, Grid, Structure};
 use super::look::{Detail, Look};
+use super::{Cards, Style, wires};
 use crate::gui::widgets::text::{how_many, times};
 use crate::gui::widgets::tokens::{NARROW, Sizes, space};
 
-/// The least and the greatest width of a card, and the least width of a tile; in points.
+/// The least and the greatest width of a card, the greatest width of a board between wires, and the least width of a tile; in
+/// points.
 const WIDTHS: Rangef = Rangef { min: 222.0, max: 620.0 };
+const WIRED_WIDTH: f32 = 360.0;
 const TILE_WIDTH: f32 = 150.0;
+/// The distance between two boards that leaves room for the label of a wire, in points.
+const GUTTER: Rangef = Rangef { min: 112.0, max: 220.0 };
 
 /// The room that the map has.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -30,42 +31,65 @@ pub(crate) struct Room {
 pub(super) struct Conditions {
     pub room: Room,
     pub sizes: Sizes,
-    /// Whether boards may be added, and whether all programs must be shown.
+    /// Whether boards may be added, and whether all lines of the programs must be shown.
     pub can_grow: bool,
     pub needs_programs: bool,
 }
 
+/// Where the columns of the boards are, in points.
+#[derive(Debug, Clone, Copy)]
+struct Columns {
+    left: f32,
+    width: f32,
+    /// From the left edge of a board to that of its neighbour.
+    step: f32,
+}
+
+impl Columns {
+    fn range(self, column: i16) -> Rangef {
+        let left = (self.left + self.step * f32::from(column) / 2.0).floor();
+        Rangef::new(left, left + self.width)
+    }
+}
+
 impl Conditions {
-    /// The distance of the cards from the edge of the map, and between two of them.
-    fn gaps(self) -> (f32, Vec2) {
-        if self.room.width < NARROW {
-            (space::M, vec2(space::L, space::L))
-        } else {
-            (space::L, vec2(2.0 * space::L, space::XL))
+    /// The distance of the cards from the edge of the map, and the least distance between two of them.
+    fn gaps(self, style: Style) -> (Vec2, Vec2) {
+        let is_narrow = self.room.width < NARROW;
+        match style {
+            // Wires pass at the sides.
+            Style::Wires => (vec2(space::XL, space::M), vec2(GUTTER.min, wires::band(self.sizes))),
+            _ if is_narrow => (Vec2::splat(space::M), Vec2::splat(space::L)),
+            _ => (Vec2::splat(space::L), vec2(2.0 * space::L, space::XL)),
         }
     }
 
-    fn max_columns(self, cards: &Cards) -> usize {
+    /// How many cards fit side by side.
+    fn per_row(self, style: Style) -> usize {
         let ((margin, gap), width) =
-            (self.gaps(), if cards.are_tiles { TILE_WIDTH } else { WIDTHS.min });
-        how_many(self.room.width - 2.0 * margin + gap.x, width + gap.x)
+            (self.gaps(style), if style == Style::Tiles { TILE_WIDTH } else { WIDTHS.min });
+        how_many(self.room.width - 2.0 * margin.x + gap.x, width + gap.x)
     }
 
-    /// The left edge of the first column, the width of each, and the distance from one left edge to the next.
-    fn columns(self, count: usize) -> (f32, f32, f32) {
-        let ((margin, gap), count) = (self.gaps(), times(count.max(1)));
-        let width =
-            ((self.room.width - 2.0 * margin + gap.x) / count - gap.x).floor().min(WIDTHS.max);
-        let left = (self.room.width + gap.x - count * (width + gap.x)) / 2.0;
-        (left.floor(), width, width + gap.x)
+    /// For a row that is as wide as `count` cards.
+    fn columns(self, style: Style, count: f32) -> Columns {
+        let (margin, gap) = self.gaps(style);
+        let room = self.room.width - 2.0 * margin.x;
+        let is_wired = style == Style::Wires;
+        let most = if is_wired && count > 1.0 { WIRED_WIDTH } else { WIDTHS.max };
+        let width = ((room + gap.x) / count - gap.x).floor().min(most);
+        let spare = (room - count * width) / (count - 1.0).max(0.5);
+        let step = width + if is_wired { spare.clamp(GUTTER.min, GUTTER.max) } else { gap.x };
+        Columns { left: (self.room.width - width - (count - 1.0) * step) / 2.0, width, step }
     }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Layout {
-    grid: Grid,
-    /// The grid in which the user has moved a board. It is used whenever its columns fit.
+    /// The grid in which the user has moved a board. It is used whenever its rows fit.
     pub custom: Option<Grid>,
+    /// The grids for a structure and a number of boards in a row.
+    plans: ((Structure, usize), Vec<Grid>),
     /// None until the map is arranged.
     state: Option<State>,
 }
@@ -73,11 +97,12 @@ pub(super) struct Layout {
 #[derive(Debug)]
 struct State {
     conditions: Conditions,
+    grid: Grid,
+    style: Style,
+    /// The cards do not show more again when a client from outside has left.
     look: Look,
-    /// Where the rows begin and end. A row stays where it is when the cards above it get smaller.
+    columns: Columns,
     rows: Vec<Rangef>,
-    /// The heights of all cards.
-    heights: Vec<f32>,
 }
 
 /// The places of all cards, counted from the upper left corner of the map.
@@ -85,11 +110,13 @@ struct State {
 pub(super) struct Places {
     pub look: Look,
     pub boards: Vec<Rect>,
+    /// The open card, the label or the mark of each cable. Labels get their places in [`wires`].
     pub cables: Vec<Rect>,
     pub rows: Vec<Rangef>,
     /// The distance between two cards.
     pub gap: Vec2,
     pub height: f32,
+    columns: Columns,
 }
 
 impl Layout {
@@ -100,120 +127,78 @@ impl Layout {
 
     /// The places of the cards.
     pub(super) fn update(&mut self, cards: &Cards, conditions: Conditions) -> Places {
-        let old = self.state.take().filter(|old| {
-            (old.look.detail == Detail::Tile) == cards.are_tiles
-                && old.conditions.max_columns(cards) == conditions.max_columns(cards)
-        });
-        if old.is_none() || cards.are_tiles {
-            self.grid = self.plan(cards, conditions);
+        let (structure, per_row) = (&cards.structure, conditions.per_row(cards.style));
+        if (structure, per_row) != (&self.plans.0.0, self.plans.0.1) {
+            let plans = match cards.style {
+                Style::Wires => Grid::plans(structure, per_row),
+                Style::Open => vec![Grid::dense(structure, 2)],
+                Style::Tiles => vec![Grid::dense(structure, per_row)],
+            };
+            (self.plans, self.state) = (((structure.clone(), per_row), plans), None);
         }
-        let count = cards.boards.len() + cards.cables.len();
-        // After a removal, and with another size, the map fills its room again.
-        let old = old.filter(|old| old.conditions == conditions && old.heights.len() <= count);
-        follow(&mut self.grid, cards, conditions, old.as_ref());
-        let draft = Draft { grid: &self.grid, cards, conditions };
-        let places = match &old {
-            Some(old) if old.heights == draft.heights(old.look) => {
-                draft.places(old.look, &old.rows)
+        let (grid, places) = match self.state.take().filter(|old| old.conditions == conditions) {
+            Some(old) => {
+                let places = Draft { grid: &old.grid, cards, conditions }.best(Some(old.look));
+                (old.grid, places)
             }
-            _ => draft.best(old.as_ref()),
+            None => self.choose(cards, conditions),
         };
-        let (look, rows) = (places.look, places.rows.clone());
-        self.state = Some(State { conditions, look, rows, heights: draft.heights(look) });
+        let (style, look, columns, rows) =
+            (cards.style, places.look, places.columns, places.rows.clone());
+        self.state = Some(State { conditions, grid, style, look, columns, rows });
         places
     }
 
-    /// The free or occupied cell for a board that is nearest to `at`, and its place.
-    pub(super) fn nearest_cell(&self, at: Pos2) -> Option<(Cell, Rect)> {
-        let State { conditions, rows, look, .. } = self.state.as_ref()?;
-        let (left, width, step) = conditions.columns(self.grid.columns);
-        let below = rows.last().map_or(0.0, |row| row.max) + conditions.gaps().1.y;
-        let cells = self.grid.board_cells().take_while(|cell| cell.row <= rows.len()).map(|cell| {
-            let x = left + step * times(cell.column);
-            let y = rows
-                .get(cell.row)
-                .copied()
-                .unwrap_or(Rangef::new(below, below + 3.0 * look.head()));
-            (cell, Rect::from_x_y_ranges(x..=x + width, y))
+    /// The user's grid, or else the first plan that needs no scrolling, or else the lowest one.
+    fn choose(&self, cards: &Cards, conditions: Conditions) -> (Grid, Places) {
+        let custom = self.custom.clone().map(|grid| grid.with_boards(&cards.structure));
+        let custom = custom.filter(|grid| match cards.style {
+            Style::Wires => grid.fits(conditions.per_row(cards.style)),
+            Style::Open => true,
+            Style::Tiles => false,
         });
-        let cells = cells.filter(|_| look.detail != Detail::Tile);
-        cells.min_by(|(_, one), (_, other)| {
-            one.distance_to_pos(at).total_cmp(&other.distance_to_pos(at))
-        })
+        let grids = if custom.is_some() { custom.as_slice() } else { &self.plans.1 };
+        let all = grids.iter().map(|grid| (grid, Draft { grid, cards, conditions }.best(None)));
+        let height = |places: &Places| places.height.max(conditions.room.heights.max);
+        let best = all.min_by(|(_, one), (_, other)| height(one).total_cmp(&height(other)));
+        let (grid, places) = best.expect("there is always a plan");
+        (grid.clone(), places)
     }
 
-    pub(super) fn move_board(&mut self, system: &str, id: &str, to: Cell) {
-        self.grid.move_board(id, to);
-        self.custom = Some(Grid { system: system.to_owned(), ..self.grid.clone() });
-        self.forget();
-    }
-
-    /// The grid with which the cards can show the most; of several, the one with the fewest columns.
-    fn plan(&self, cards: &Cards, conditions: Conditions) -> Grid {
-        let ids: Vec<_> = cards.boards.iter().map(|board| board.id.as_str()).collect();
-        let most = conditions.max_columns(cards);
-        if cards.are_tiles {
-            return Grid::dense(most, &ids);
-        }
-        if let Some(custom) =
-            self.custom.as_ref().filter(|custom| (1..=most).contains(&custom.columns))
-        {
-            return custom.clone();
-        }
-        let is_single = ids.len() + cards.cables.len() == 1 && !conditions.can_grow;
-        let least = if is_single { 1 } else { most.min(3) };
-        let grids = (least..=most.min(2 * ids.len()).max(least)).step_by(2).map(|columns| {
-            let mut grid = Grid::plan(columns, &ids, &cards.links);
-            follow(&mut grid, cards, conditions, None);
-            let Places { look, height, .. } = Draft { grid: &grid, cards, conditions }.best(None);
-            ((-height.max(conditions.room.heights.max), look.detail), grid)
-        });
-        let best = grids.reduce(|best, other| if other.0 > best.0 { other } else { best });
-        best.map(|(_, grid)| grid).unwrap_or_default()
-    }
-}
-
-/// Removes from the grid what the system no longer has, and adds what is new. A new card gets a cell in which it needs no
-/// higher row, or one in the last row or below it.
-fn follow(grid: &mut Grid, cards: &Cards, conditions: Conditions, old: Option<&State>) {
-    if cards.are_tiles {
-        return;
-    }
-    grid.boards.retain(|id, _| cards.boards.iter().any(|board| board.id.as_str() == id));
-    grid.cables.retain(|id, _| cards.cables.iter().any(|cable| cable.id.as_str() == id));
-    let (_, width, _) = conditions.columns(grid.columns);
-    let has_room = |cell: Cell, needed: &dyn Fn(Look) -> f32| {
-        let Some(State { rows, look, .. }) = old else { return true };
-        rows.get(cell.row + 1).is_none_or(|next| {
-            rows[cell.row].min + needed(*look) + conditions.gaps().1.y <= next.min
-        })
-    };
-    for board in &cards.boards {
-        if !grid.boards.contains_key(board.id.as_str()) {
-            grid.add_board(board.id.as_str(), |cell| {
-                has_room(cell, &|look| board.height(look, width))
-            });
-        }
-    }
-    let ends = |cable: &CableCard| {
-        [cable.from, cable.to.unwrap_or(cable.from)].map(|end| cards.boards[end].id.as_str())
-    };
-    // The cell between two neighbours belongs to their own cable, so short cables choose first.
-    let mut cables: Vec<_> = cards.cables.iter().collect();
-    cables.sort_by_key(|cable| grid.distance(ends(cable)));
-    for cable in cables {
-        if !grid.cables.contains_key(cable.id.as_str()) {
-            let taken = grid.cables.clone();
-            let needed = |cell: Cell, look: Look| {
-                let above =
-                    cards.cables.iter().filter(|own| taken.get(own.id.as_str()) == Some(&cell));
-                above.map(|own| own.height(look, width) + space::S).sum::<f32>()
-                    + cable.height(look, width)
-            };
-            grid.add_cable(cable.id.as_str(), ends(cable), |cell| {
-                has_room(cell, &|look| needed(cell, look))
-            });
-        }
+    /// The grid if the user drops a board at `at`, and the place of that board.
+    pub(super) fn dropped(&self, id: &str, at: Pos2) -> Option<(Grid, Rect)> {
+        let State { conditions, grid, style, look, columns, rows } = self.state.as_ref()?;
+        let (last, per_row) = (grid.last(), conditions.per_row(*style));
+        let below = rows.last()?.max + space::S;
+        let rows = rows.iter().copied().chain([Rangef::new(below, below + look.head())]);
+        let places: Vec<_> = match style {
+            Style::Tiles => return None,
+            // The card of the cable is between the boards.
+            Style::Open if per_row >= 3 => {
+                let first = rows.take(1).flat_map(|y| [0, 2].map(|column| (column, y)));
+                first
+                    .map(|(column, y)| (Cell { row: 0, column }, columns.range(2 * column), y))
+                    .collect()
+            }
+            Style::Open => {
+                let all = [0, 2].into_iter().zip(rows.step_by(2));
+                all.map(|(column, y)| (Cell { row: 0, column }, columns.range(0), y)).collect()
+            }
+            Style::Wires => {
+                let cells = (0..).zip(rows).flat_map(|(row, y)| {
+                    (-2..=last.column + 2)
+                        .map(move |column| (Cell { row, column }, columns.range(column), y))
+                });
+                cells.collect()
+            }
+        };
+        let all = places
+            .into_iter()
+            .map(|(cell, x, y)| (grid.clone().with_moved(id, cell), Rect::from_x_y_ranges(x, y)));
+        let distance =
+            |place: &Rect| place.distance_to_pos(at) + 0.1 * (place.center().x - at.x).abs();
+        let fitting = all.filter(|(grid, _)| *style == Style::Open || grid.fits(per_row));
+        fitting.min_by(|(_, one), (_, other)| distance(one).total_cmp(&distance(other)))
     }
 }
 
@@ -225,83 +210,117 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    /// The heights of the boards, and then of the cables.
-    fn heights(&self, look: Look) -> Vec<f32> {
-        let (_, width, _) = self.conditions.columns(self.grid.columns);
-        let boards = self.cards.boards.iter().map(|board| board.height(look, width));
-        boards.chain(self.cards.cables.iter().map(|cable| cable.height(look, width))).collect()
-    }
-
-    /// The places with the largest look that fits. If there is an `old` state, its rows stay, and nothing gets larger.
-    fn best(&self, old: Option<&State>) -> Places {
+    /// The places with the largest look that fits, and is not larger than `old`.
+    fn best(&self, old: Option<Look>) -> Places {
         let Conditions { room, sizes, needs_programs, .. } = self.conditions;
-        if self.cards.are_tiles {
-            return self.places(Look::new(Detail::Tile, 1.0, sizes), &[]);
+        if self.cards.style == Style::Tiles {
+            return self.places(Look::new(Detail::Tile, 1.0, sizes));
         }
-        let (_, width, _) = self.conditions.columns(self.grid.columns);
-        let rows = old.map_or(&[][..], |old| &old.rows);
+        let width = self.columns().width;
         let rank = |look: &Look| (look.detail, look.scale);
         // A row of sensors needs more width than a line of text.
         let least = WIDTHS.min
             * if self.cards.boards.iter().any(BoardCard::has_sensors) { 1.5 } else { 1.0 };
         let looks = Look::all(sizes).into_iter().filter(|look| {
             let has_room = width >= look.scale * least
-                && self.cards.cables.iter().all(|cable| cable.width(*look) <= width);
+                && (self.cards.style == Style::Wires
+                    || self.cards.cables.iter().all(|cable| cable.width(*look) <= width));
             (look.scale <= 1.0 || has_room)
                 && (look.detail != Detail::Least || !needs_programs)
-                && old.is_none_or(|old| rank(look) <= rank(&old.look))
+                && old.is_none_or(|old| rank(look) <= rank(&old))
         });
         let fits = |places: &Places| {
             places.height
                 <= if places.look.scale > 1.0 { room.heights.min } else { room.heights.max }
         };
-        let found = looks.map(|look| self.places(look, rows)).find(fits);
-        // If the map has to scroll anyway, it shows all programs.
-        let scrolling = Look::new(Detail::Compact, 1.0, sizes);
+        // If the map has to scroll anyway, it shows all lines.
+        let scrolling = old.filter(|old| old.detail < Detail::Compact);
+        let found = looks.map(|look| self.places(look)).find(fits);
         found.unwrap_or_else(|| {
-            let look = old.map(|old| old.look).filter(|old| old.detail < Detail::Compact);
-            self.places(look.unwrap_or(scrolling), rows)
+            self.places(scrolling.unwrap_or(Look::new(Detail::Compact, 1.0, sizes)))
         })
     }
 
-    /// The places with this look. No row begins higher than it does in `old_rows`.
-    fn places(&self, look: Look, old_rows: &[Rangef]) -> Places {
-        let (Self { grid, cards, conditions }, heights) = (self, self.heights(look));
-        let ((left, width, step), (margin, gap)) =
-            (conditions.columns(grid.columns), conditions.gaps());
-        let boards = cards.boards.iter().map(|board| grid.boards.get(board.id.as_str()));
-        let cables = cards.cables.iter().map(|cable| grid.cables.get(cable.id.as_str()));
-        // Each card with its cell, and with its distance from the top of that cell.
-        let mut filled: BTreeMap<Cell, f32> = BTreeMap::new();
-        let stacked = boards.chain(cables).zip(&heights).map(|(cell, height)| {
-            let used = filled.entry(*cell?).or_insert(-space::S);
-            let above = *used + space::S;
-            *used = above + height;
-            Some((*cell?, above, *height))
-        });
-        let stacked: Vec<_> = stacked.collect();
+    fn is_side_by_side(&self) -> bool {
+        let Self { cards, conditions, .. } = self;
+        let is_single = cards.boards.len() + cards.cables.len() == 1 && !conditions.can_grow;
+        !is_single && conditions.per_row(Style::Open) >= 3
+    }
+
+    fn columns(&self) -> Columns {
+        let count = match self.cards.style {
+            Style::Open if self.is_side_by_side() => 3.0,
+            Style::Open => 1.0,
+            Style::Wires => f32::from(self.grid.last().column) / 2.0 + 1.0,
+            Style::Tiles => times(self.conditions.per_row(Style::Tiles)),
+        };
+        self.conditions.columns(self.cards.style, count)
+    }
+
+    /// The cell of each board, and that of all open cards.
+    fn cells(&self) -> (Vec<Cell>, Option<Cell>) {
+        let of_board = |board: &BoardCard| self.grid.boards.get(board.id.as_str()).copied();
+        let cells =
+            self.cards.boards.iter().map(|own| of_board(own).unwrap_or(Cell { row: 0, column: 0 }));
+        if self.cards.style != Style::Open {
+            return (cells.collect(), None);
+        }
+        let place = |index: i16| {
+            if self.is_side_by_side() {
+                Cell { row: 0, column: 2 * index }
+            } else {
+                Cell { row: index, column: 0 }
+            }
+        };
+        let first = cells.clone().min();
+        let boards = cells.map(|cell| place(if Some(cell) == first { 0 } else { 2 }));
+        (boards.collect(), Some(place(1)))
+    }
+
+    fn places(&self, look: Look) -> Places {
+        let (Self { cards, conditions, .. }, columns) = (self, self.columns());
+        let ((margin, gap), (cells, between)) = (conditions.gaps(cards.style), self.cells());
+        // Each card with its cell, its distance from the top of that cell, and its height.
+        let boards = cards.boards.iter().zip(&cells);
+        let mut all: Vec<_> =
+            boards.map(|(own, cell)| (*cell, 0.0, own.height(look, columns.width))).collect();
+        let mut above = 0.0;
+        for (cable, cell) in cards.cables.iter().zip(between.into_iter().cycle()) {
+            let height = cable.height(look, columns.width);
+            all.push((cell, above, height));
+            above += height + space::S;
+        }
         let mut rows: Vec<Rangef> = Vec::new();
-        for row in 0..filled.last_key_value().map_or(0, |(cell, _)| cell.row + 1) {
-            let top = rows.last().map_or(margin, |above| above.max + gap.y);
-            let top = old_rows.get(row).map_or(top, |old| old.min.max(top));
-            let own = filled.range(Cell { row, column: 0 }..Cell { row: row + 1, column: 0 });
-            // An empty row keeps room for a cable between the boards above and below it.
-            let height = own.map(|(_, height)| *height).reduce(f32::max);
+        for row in 0..all.iter().map(|(cell, ..)| cell.row + 1).max().unwrap_or(0) {
+            let top = rows.last().map_or(margin.y, |above| above.max + gap.y);
+            let own = all.iter().filter(|(cell, ..)| cell.row == row);
             rows.push(Rangef::new(
                 top,
-                top + height.unwrap_or_else(|| CableCard::usual_height(look)),
+                top + own.map(|(_, above, height)| above + height).fold(0.0, f32::max),
             ));
         }
-        let mut rects = stacked.into_iter().map(|card| {
-            card.map_or(Rect::ZERO, |(cell, above, height)| {
-                let corner = pos2(left + step * times(cell.column), rows[cell.row].min + above);
-                Rect::from_min_size(corner, vec2(width, height))
-            })
+        let mut rects = all.into_iter().map(|(cell, above, height)| {
+            let top = rows[usize::from(cell.row.unsigned_abs())].min + above;
+            Rect::from_min_size(
+                pos2(columns.range(cell.column).min, top),
+                vec2(columns.width, height),
+            )
         });
         let boards: Vec<_> = rects.by_ref().take(cards.boards.len()).collect();
-        let cables = if cards.are_tiles { marks(cards, &boards, look) } else { rects.collect() };
-        let height = rows.last().map_or(0.0, |row| row.max) + margin;
-        Places { look, boards, cables, rows, gap, height }
+        let (cables, below) = match cards.style {
+            Style::Open => (rects.collect(), margin.y),
+            Style::Tiles => (marks(cards, &boards, look), margin.y),
+            Style::Wires => {
+                let has_band = wires::pass_below(cards, &cells);
+                (
+                    vec![Rect::ZERO; cards.cables.len()],
+                    if has_band { gap.y - space::XS } else { margin.y },
+                )
+            }
+        };
+        let height = rows.last().map_or(0.0, |row| row.max) + below;
+        let gap = vec2(columns.step - columns.width, gap.y);
+        Places { look, boards, cables, rows, gap, height, columns }
     }
 }
 
@@ -337,10 +356,14 @@ impl Places {
         self
     }
 
-    /// Where the row begins that has this height.
+    /// The index of the row that has this height.
+    pub(super) fn row_at(&self, y: f32) -> usize {
+        self.rows.partition_point(|row| row.min <= y + 1.0).saturating_sub(1)
+    }
+
+    /// Where that row begins.
     pub(super) fn row_top(&self, y: f32) -> f32 {
-        let above = self.rows.partition_point(|row| row.min <= y + 1.0);
-        self.rows.get(above.saturating_sub(1)).map_or(y, |row| row.min)
+        self.rows.get(self.row_at(y)).map_or(y, |row| row.min)
     }
 
     pub(super) fn cards(&self) -> impl Iterator<Item = Rect> + Clone {

@@ -7,7 +7,7 @@ use crate::gui::widgets::tokens::{Sizes, space};
 pub(super) enum Detail {
     /// A board is a tile with one line about its state. This is for a system of many boards.
     Tile,
-    /// Without the programs that have neither sensors nor counts.
+    /// The count of a program is beside its name. So are its sensors, in a system that is about something else.
     Least,
     /// One line for each part, and for each row of sensors.
     Compact,

@@ -1,12 +1,12 @@
-//! The map of the system: boards with their nodes, and the cables between them. A click selects a part; the tab *Details*
-//! then shows its state and its settings.
+//! The map of the system: boards with their nodes, and the cables between them. A click selects a part; the inspector then
+//! shows its state and its settings.
 //!
 //! ```text
-//! Snapshot ---> Cards (board, node, cable) ---> cells (grid) ---> Places (layout) ---> shown here
+//! Snapshot ---> Cards (board, node, cable) ---> cells (grid) ---> Places (layout) ---> lines and labels (wires)
 //!          ---> packets on their way (traffic) ---> along the Routes
 //! ```
 //!
-//! It owns the selection and the layout, and may use `boards` and `widgets`.
+//! It owns the selection and the layout, and may use `boards`, `parts` and `widgets`.
 
 mod board;
 mod cable;
@@ -16,7 +16,10 @@ mod client;
 mod cluster;
 mod grid;
 mod held;
+mod label;
 mod layout;
+mod line;
+mod link;
 mod look;
 mod new_bridge;
 mod node;
@@ -25,10 +28,11 @@ mod routes;
 mod rule;
 mod scene;
 mod traffic;
+mod wires;
 
 use std::collections::BTreeSet;
 
-use egui::{Rect, Response, ScrollArea, Sense, Stroke, StrokeKind, Ui, vec2};
+use egui::{Pos2, Rect, Response, ScrollArea, Sense, Stroke, StrokeKind, Ui, vec2};
 
 pub(crate) use self::board::shown_hosts;
 use self::board::{BoardCard, Sources};
@@ -36,13 +40,16 @@ use self::cable::CableCard;
 pub(crate) use self::callout::Callout;
 use self::canvas::Canvas;
 pub(crate) use self::grid::Grid;
-use self::grid::Link;
+use self::grid::Structure;
 use self::held::Held;
 pub(crate) use self::layout::Room;
 use self::layout::{Conditions, Layout, Places};
 use self::new_bridge::NewBridge;
 pub(crate) use self::picture::Picture;
+use self::routes::Routes;
 use self::traffic::Traffic;
+use self::wires::Wire;
+use super::parts;
 use super::widgets::outbox::Outbox;
 use super::widgets::rule_switch::Switch;
 use super::widgets::theme;
@@ -60,6 +67,8 @@ use crate::world::Snapshot;
 use crate::world::snapshot::CableState;
 use std::time::Duration;
 
+/// With more boards than this, cables are wires.
+const FEW: usize = 2;
 /// With more boards than this, each is only a tile.
 const MANY: usize = 8;
 /// The room below the cards of a lesson, in which a label always has a place; in points.
@@ -74,12 +83,14 @@ pub(crate) enum Selection {
     Cable(CableName),
     /// A client from outside the system.
     Client(SessionKey),
+    /// The HTTP listener of a board.
+    Http(HostName),
 }
 
 impl Selection {
     pub(crate) fn name(&self) -> &str {
         match self {
-            Self::Host(name) => name.as_str(),
+            Self::Host(name) | Self::Http(name) => name.as_str(),
             Self::Node(name) => name.as_str(),
             Self::Cable(name) => name.as_str(),
             Self::Client(session) => session.client.as_str(),
@@ -140,8 +151,19 @@ pub(crate) struct Map {
 struct Cards {
     boards: Vec<BoardCard>,
     cables: Vec<CableCard>,
-    links: Vec<Link>,
-    are_tiles: bool,
+    structure: Structure,
+    style: Style,
+}
+
+/// How the cables are shown, which depends on the number of boards.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Style {
+    /// As open cards, with their rules.
+    Open,
+    /// As lines with a label.
+    Wires,
+    /// As marks in the tiles of the boards.
+    Tiles,
 }
 
 impl Cards {
@@ -152,7 +174,12 @@ impl Cards {
         can_edit: bool,
     ) -> Self {
         let hosts = shown_hosts(cx);
-        let are_tiles = hosts.len() > MANY;
+        let style = match hosts.len() {
+            ..=FEW => Style::Open,
+            count if count <= MANY => Style::Wires,
+            _ => Style::Tiles,
+        };
+        let are_tiles = style == Style::Tiles;
         let cut = cx.cables.iter().filter(|cable| cable.state != CableState::Whole);
         let sources = Sources {
             cx,
@@ -161,11 +188,18 @@ impl Cards {
             can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
+            folds_sensors: style == Style::Wires && parts::has_any(&cx.system),
+            forwarding: (style == Style::Wires)
+                .then(|| parts::cluster::last_forwarding(cx))
+                .flatten(),
         };
-        let boards = hosts.iter().map(|host| BoardCard::new(&sources, host));
+        let boards: Vec<_> = hosts.iter().map(|host| BoardCard::new(&sources, host)).collect();
         let cables = cable::cables(&sources, &hosts);
-        let links = if are_tiles { Vec::new() } else { cable::possible_links(cx, &hosts, &cables) };
-        Self { boards: boards.collect(), cables, links, are_tiles }
+        let structure = Structure {
+            boards: boards.iter().map(|own| (own.id.to_string(), own.kind)).collect(),
+            links: if are_tiles { Vec::new() } else { cable::possible_links(cx, &hosts, &cables) },
+        };
+        Self { boards, cables, structure, style }
     }
 }
 
@@ -187,7 +221,9 @@ impl Map {
         let is_playing = self.scenes.iter().any(|(_, done)| done.is_some());
         let accuracies = (!is_playing).then(|| cx.accuracies());
         let cards = Cards::new(cx, &self.traffic, accuracies, self.can_build);
-        let beside = cluster::height(ui, cx) + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
+        let buttons = cluster::room(ui, cx, room.width);
+        room.width -= buttons.x;
+        let beside = buttons.y + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
         (room.heights.min, room.heights.max) =
             (room.heights.min - beside, room.heights.max - beside);
         let conditions = Conditions {
@@ -210,7 +246,8 @@ impl Map {
         way: Option<&BTreeSet<CableName>>,
         outbox: &Outbox,
     ) -> Option<Request> {
-        let height = height - cluster::height(ui, cx);
+        let buttons = cluster::room(ui, cx, ui.available_width());
+        let height = height - buttons.y;
         cluster::show(ui, cx, outbox);
         let view = ui.available_size();
         // egui saves the position, and a browser has one storage for all systems.
@@ -221,8 +258,16 @@ impl Map {
             // A lesson gets no more boards, so it can stand in the middle.
             let above =
                 if self.is_of_lesson { ((view.y - height) / 2.0).max(0.0).floor() } else { 0.0 };
-            let places = places.at(all.min + vec2(0.0, above));
-            if ui.interact(all, id, Sense::CLICK).clicked() {
+            let corner = all.min + vec2(buttons.x, above);
+            let mut places = places.at(corner);
+            let wires = match cards.style {
+                Style::Wires => {
+                    wires::lay(ui.painter(), &cards, &mut places, (corner.x..=all.right()).into())
+                }
+                Style::Open | Style::Tiles => Vec::new(),
+            };
+            let routes = routes::routes(&cards, &places, &wires);
+            if ui.interact(all.with_min_x(corner.x), id, Sense::CLICK).clicked() {
                 self.selected = None;
             }
             let before = std::mem::replace(&mut self.shown_boards, cards.boards.len());
@@ -249,8 +294,9 @@ impl Map {
                 taken: Vec::new(),
                 followed: None,
             };
-            self.show_cards(&mut canvas, &cards, &places, all);
-            self.show_traffic(&mut canvas, &cards, &places, way);
+            self.show_lines(&canvas, &cards, &routes, way);
+            let packet = self.show_cards(&mut canvas, (&cards, &places, &wires), &routes, corner);
+            self.show_callouts(&mut canvas, (&cards, &places), packet.as_ref());
             self.new_bridge.finish(&mut canvas, &cards.boards, &places.boards);
             if let Some(program) = &canvas.followed {
                 self.traffic.show_way(ui, cx, program);
@@ -312,6 +358,15 @@ impl Map {
         None
     }
 
+    /// Whether the last frame showed no open cards of cables.
+    pub(crate) fn has_wires(&self) -> bool {
+        self.shown_boards > FEW
+    }
+
+    pub(crate) fn is_slow(&self, cable: &CableName) -> bool {
+        self.held.slow_cables().contains(cable)
+    }
+
     pub(crate) fn has_slow_motion(&self) -> bool {
         !self.held.slow_cables().is_empty()
     }
@@ -321,9 +376,40 @@ impl Map {
         self.traffic.shows_earlier_states()
     }
 
-    /// Shows all cards in reading order, which is the order of the Tab key.
-    fn show_cards(&mut self, canvas: &mut Canvas<'_>, cards: &Cards, places: &Places, all: Rect) {
-        let mut order: Vec<_> = places.boards.iter().chain(&places.cables).enumerate().collect();
+    /// Paints the lines of the cables. `way` has those that are lit.
+    fn show_lines(
+        &self,
+        canvas: &Canvas<'_>,
+        cards: &Cards,
+        routes: &Routes,
+        way: Option<&BTreeSet<CableName>>,
+    ) {
+        let (palette, painter) = (canvas.palette, canvas.ui.painter());
+        for route in way.into_iter().flatten().filter_map(|cable| routes.get(cable)) {
+            route.paint(painter, Stroke::new(7.0, palette.accent.gamma_multiply(0.4)), false);
+        }
+        for (cable, route) in
+            cards.cables.iter().filter_map(|own| Some((own, routes.get(&own.id)?)))
+        {
+            let (stroke, is_dashed) = cable.condition.stroke(palette);
+            route.paint(painter, stroke, is_dashed);
+            if cards.style == Style::Wires && !self.hides_arrows {
+                route.paint_arrows(painter, cable.arrows(), stroke.color);
+            }
+        }
+    }
+
+    /// Shows all cards in reading order, which is the order of the Tab key, and the packets on their lines. Returns the callout
+    /// of a packet. `corner` is that of the map.
+    fn show_cards(
+        &mut self,
+        canvas: &mut Canvas<'_>,
+        (cards, places, wires): (&Cards, &Places, &[Wire]),
+        routes: &Routes,
+        corner: Pos2,
+    ) -> Option<Callout> {
+        let open = places.cables.iter().filter(|_| wires.is_empty());
+        let mut order: Vec<_> = places.boards.iter().chain(open).enumerate().collect();
         order.sort_by(|(_, one), (_, other)| {
             let key = |rect: &Rect| (places.row_top(rect.top()), rect.left());
             key(one).partial_cmp(&key(other)).unwrap_or(std::cmp::Ordering::Equal)
@@ -342,67 +428,53 @@ impl Map {
                 cable.show(canvas, *rect, Some(direction).filter(|_| !self.hides_arrows));
             }
         }
-        if let Some((board, title)) = dragged {
-            self.drag(canvas, board, &title, all);
-        }
-    }
-
-    /// Marks the cell to which the user drags a board, and moves the board there in the end.
-    fn drag(&mut self, canvas: &Canvas<'_>, board: &BoardCard, title: &Response, all: Rect) {
-        let pointer = title.interact_pointer_pos().map(|pointer| pointer - all.min.to_vec2());
-        let Some((cell, place)) = pointer.and_then(|pointer| self.layout.nearest_cell(pointer))
-        else {
-            return;
-        };
-        let stroke = Stroke::new(2.0, canvas.palette.accent);
-        canvas.ui.painter().rect_stroke(
-            place.translate(all.min.to_vec2()),
-            radius::L,
-            stroke,
-            StrokeKind::Outside,
-        );
-        canvas.ui.ctx().set_cursor_icon(egui::CursorIcon::Grabbing);
-        if title.drag_stopped() {
-            self.layout.move_board(&canvas.cx.system.name, board.id.as_str(), cell);
-            canvas.ui.ctx().request_repaint();
-        }
-    }
-
-    /// Paints the lines of the cables, what moves along them, and the callouts.
-    fn show_traffic(
-        &mut self,
-        canvas: &mut Canvas<'_>,
-        cards: &Cards,
-        places: &Places,
-        way: Option<&BTreeSet<CableName>>,
-    ) {
-        let (routes, palette, painter) =
-            (routes::routes(cards, places), canvas.palette, canvas.ui.painter());
-        for (cable, route) in
-            cards.cables.iter().filter_map(|cable| Some((cable, routes.get(&cable.id)?)))
-        {
-            let colour = match (cable.is_cut, cable.works) {
-                (true, _) => palette.bad,
-                (false, true) => palette.accent,
-                (false, false) => palette.field_edge,
-            };
-            route.paint(painter, Stroke::new(2.0, colour), cable.is_cut);
-        }
-        for route in way.into_iter().flatten().filter_map(|cable| routes.get(cable)) {
-            route.paint(painter, Stroke::new(5.0, palette.accent.gamma_multiply(0.5)), false);
-        }
         if self.is_of_lesson && canvas.cx.run_status.as_ref().is_some_and(|run| !run.playing) {
             // A lesson jumps in time.
             self.traffic.hide_new();
         }
-        let packet = self.traffic.show(canvas, &routes).or(self.held.show(canvas, &routes));
+        // Packets pass below the labels.
+        let packet = self.traffic.show(canvas, routes).or(self.held.show(canvas, routes));
+        let moving: Vec<_> = self.scenes.iter().map(|scene| canvas.scene(scene, routes)).collect();
+        for ((cable, wire), place) in cards.cables.iter().zip(wires).zip(&places.cables) {
+            cable.show_label(canvas, *place, &wire.text);
+        }
+        for callout in moving {
+            canvas.scene_callout(callout, (cards, places));
+        }
+        if let Some((board, title)) = dragged {
+            self.drag(canvas, board, &title, corner);
+        }
+        packet
+    }
+
+    /// Marks the place to which the user drags a board, and moves the board there in the end.
+    fn drag(&mut self, canvas: &Canvas<'_>, board: &BoardCard, title: &Response, corner: Pos2) {
+        let pointer = title.interact_pointer_pos().map(|pointer| pointer - corner.to_vec2());
+        let Some((grid, place)) = pointer.and_then(|at| self.layout.dropped(board.id.as_str(), at))
+        else {
+            return;
+        };
+        let (stroke, place) =
+            (Stroke::new(2.0, canvas.palette.accent), place.translate(corner.to_vec2()));
+        canvas.ui.painter().rect_stroke(place, radius::L, stroke, StrokeKind::Outside);
+        canvas.ui.ctx().set_cursor_icon(egui::CursorIcon::Grabbing);
+        if title.drag_stopped() {
+            self.rearrange(Some(Grid { system: canvas.cx.system.name.clone(), ..grid }));
+            canvas.ui.ctx().request_repaint();
+        }
+    }
+
+    fn show_callouts(
+        &mut self,
+        canvas: &mut Canvas<'_>,
+        (cards, places): (&Cards, &Places),
+        packet: Option<&Callout>,
+    ) {
         let is_other = |own: &&Callout| {
-            packet
-                .as_ref()
-                .is_none_or(|packet| packet.place != own.place && own.tone != Tone::Delivered)
+            packet.is_none_or(|packet| packet.place != own.place && own.tone != Tone::Delivered)
         };
         let before = self.unplaced.take().map(|own| own.title);
-        for callout in packet.iter().chain(self.callouts.iter().filter(is_other)) {
+        for callout in packet.into_iter().chain(self.callouts.iter().filter(is_other)) {
             if !canvas.callout(callout, cards, places) && self.unplaced.is_none() {
                 self.unplaced = Some(callout.clone());
             }
@@ -410,9 +482,6 @@ impl Map {
         if before.as_ref() != self.unplaced.as_ref().map(|own| &own.title) {
             // The line at the bottom was painted before the map.
             canvas.ui.ctx().request_repaint();
-        }
-        for scene in &self.scenes {
-            canvas.scene(scene, (cards, places), &routes);
         }
     }
 

@@ -3,16 +3,16 @@
 
 use std::time::Duration;
 
-use egui::{Rect, Role as AccessRole, Sense, WidgetInfo, pos2, vec2};
+use egui::{Rect, Sense, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::Selection;
 use super::board::Sources;
 use super::canvas::{Canvas, take_top};
+use super::line::{self, Line};
 use super::look::{Detail, Look};
-use super::traffic::Received;
-use crate::broker::status::Role;
 use crate::gui::boards::sensor::SensorFace;
+use crate::gui::parts::{self, balancer, cluster, http, standby};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::AppRequest;
@@ -24,7 +24,8 @@ use crate::mqtt::Filter;
 use crate::program::fence::is_internal;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, Command, NodeName};
-use crate::text::counted;
+use crate::text::{counted, shortened};
+use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{BrokerView, HostView, NodeView, ProgramView, RunState};
 
@@ -34,11 +35,11 @@ const MAX_RETAINED: usize = 4;
 #[derive(Debug)]
 pub(super) struct NodeCard {
     pub id: NodeName,
-    part: Selection,
+    pub part: Selection,
     pub icon: Icon,
     /// Its title on the card, and its name everywhere else. They differ for a broker, whose board is around it.
     title: String,
-    name: String,
+    pub name: String,
     /// Beside the title, while all is well: the longest of these that fits.
     pub remarks: Vec<String>,
     pub state: (String, Level),
@@ -49,6 +50,8 @@ pub(super) struct NodeCard {
     holdings: Option<Holdings>,
     /// What a program shows of sensors, its own first.
     pub sensors: Vec<ShownSensor>,
+    /// Whether a crowded map may reduce them to a remark.
+    folds_sensors: bool,
     /// The lines below them.
     pub lines: Vec<Line>,
 }
@@ -76,45 +79,21 @@ struct Holdings {
     queued: usize,
 }
 
-#[derive(Debug)]
-pub(super) enum Line {
-    /// What a program of the user executes, or the flags of a client of the console.
-    Command(String),
-    /// The numbers of a program, in ever fewer words.
-    Numbers(Vec<String>, Level),
-    /// What a program received last. A click shows its way.
-    Received(Option<Received>),
-    /// Its session and its subscriptions, in ever fewer words.
-    Session(Vec<String>),
-}
-
-impl Line {
-    /// Zero if this look does not show it.
-    fn height(&self, look: Look) -> f32 {
-        match self {
-            Self::Received(_) if look.detail >= Detail::Brief && !look.sizes.is_touch() => {
-                look.sizes.target
-            }
-            Self::Numbers(..) | Self::Received(_) => look.sizes.line(),
-            Self::Session(_) | Self::Command(_) if look.detail == Detail::Full => look.sizes.line(),
-            Self::Session(_) | Self::Command(_) => 0.0,
-        }
-    }
-}
-
 impl NodeCard {
     pub(super) fn new(sources: &Sources<'_>, host: &HostView, node: &NodeView) -> Self {
         let id = node.name().clone();
         let mut card = Self::plain(Selection::Node(id.clone()), &id, names::in_words(id.as_str()));
         match node {
-            NodeView::Broker(broker) => card.describe_broker(host, broker),
+            NodeView::Broker(broker) => card.describe_broker(sources, host, broker),
             NodeView::Program(program) => card.describe_program(sources, host, program),
             NodeView::Balancer(balancer) => {
                 let clients = balancer.targets.iter().map(|target| target.clients).sum::<usize>();
                 let port = format!("port {}", balancer.port);
                 card.icon = Icon::Split;
                 card.state.0 = format!("{} forwarded", counted(clients, "connection"));
-                card.remarks = vec![format!("{port}, {}", counted(clients, "client")), port];
+                card.remarks = vec![port];
+                let places = balancer::summary(&balancer::brokers(sources.cx, balancer));
+                card.lines.push(Line::State(places, Level::Normal));
             }
         }
         if let Some((words, level)) = controls::run_state(host.power, node.run()) {
@@ -130,6 +109,38 @@ impl NodeCard {
         card
     }
 
+    /// The card of a board's HTTP listener, if it has one.
+    pub(super) fn of_http(snapshot: &Snapshot, host: &HostView) -> Option<Self> {
+        let (listener, broker) = (http::Listener::of(snapshot, &host.name)?, host.broker()?);
+        let id = NodeName::new(&format!("{}/http", host.name));
+        let mut card = Self::plain(
+            Selection::Http(host.name.clone()),
+            &id,
+            format!("{}'s HTTP port", host.title),
+        );
+        (card.icon, card.title) = (Icon::Globe, "HTTP".to_owned());
+        let port = format!("port {}", listener.port);
+        card.remarks = listener
+            .needs_login
+            .then(|| format!("{port}, with login"))
+            .into_iter()
+            .chain([port])
+            .collect();
+        card.lines.push(match http::requests(snapshot, &host.name).next() {
+            Some(last) => {
+                let ((words, level), code) =
+                    (http::status(last.status), last.status.map(|own| own.to_string()));
+                let line = shortened(&http::line(last), 20);
+                Line::Badges(line, vec![([words.clone(), code.unwrap_or(words)], level)])
+            }
+            None => Line::Badges("No request yet".to_owned(), Vec::new()),
+        });
+        if !broker.run.is_alive() {
+            (card.state, card.runs) = (("Closed".to_owned(), Level::Normal), false);
+        }
+        Some(card)
+    }
+
     pub(super) fn plain(part: Selection, id: &NodeName, name: String) -> Self {
         Self {
             id: id.clone(),
@@ -143,21 +154,35 @@ impl NodeCard {
             action: None,
             holdings: None,
             sensors: Vec::new(),
+            folds_sensors: false,
             lines: Vec::new(),
         }
     }
 
-    fn describe_broker(&mut self, host: &HostView, broker: &BrokerView) {
+    fn describe_broker(&mut self, sources: &Sources<'_>, host: &HostView, broker: &BrokerView) {
         (self.icon, self.title) = (Icon::Database, "Broker".to_owned());
         self.name = format!("{}'s broker", host.title);
         self.remarks = vec![format!("port {}", broker.port)];
-        if let Some(role) = broker.role {
-            let is_well = matches!(
-                role,
-                Role::Primary { is_copied: true } | Role::Standby { can_take_over: true }
-            );
-            self.state = (role.to_string(), if is_well { Level::Good } else { Level::Warn });
-            self.lines.push(Line::Numbers(vec![role.to_string()], self.state.1));
+        let snapshot = sources.cx;
+        if let Some((texts, level)) = standby::role(snapshot, host) {
+            self.state = (texts[0].clone(), level);
+            self.lines.push(Line::State(texts, level));
+        }
+        if !sources.are_tiles
+            && broker.reports_status
+            && cluster::is_node(&snapshot.system, &host.name)
+        {
+            let members = cluster::members(snapshot, host).into_iter().map(|member| {
+                let (state, level) = member.state();
+                let short = member.title.rsplit(' ').next().unwrap_or_default();
+                let text = |name: &str| {
+                    if member.is_up { name.to_owned() } else { format!("{name} {state}") }
+                };
+                ([text(&member.title), text(short)], level)
+            });
+            let members: Vec<_> = members.collect();
+            let lead = if members.is_empty() { "Knows no other node" } else { "Knows" };
+            self.lines.push(Line::Badges(lead.to_owned(), members));
         }
         let topics = broker
             .retained
@@ -185,7 +210,7 @@ impl NodeCard {
                 .unwrap_or_default();
             ShownSensor { state: shown.clone(), old_since: old.flatten(), accuracy }
         });
-        self.sensors = sensors.collect();
+        (self.sensors, self.folds_sensors) = (sensors.collect(), sources.folds_sensors);
         if state.own_sensors.is_empty() && facts.publishes.is_empty() {
             self.icon = Icon::Monitor;
         }
@@ -199,13 +224,30 @@ impl NodeCard {
         if let Some((numbers, level)) = state.shown.summary() {
             let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
             let parts: Vec<_> = numbers.split(" · ").collect();
-            let texts = (1..=parts.len()).rev().map(|count| parts[..count].join(" · "));
+            // What is wrong comes last, and is the last to be left out.
+            let texts = (0..parts.len()).map(|first| parts[first..].join(" · "));
             self.lines.push(Line::Numbers(texts.collect(), level));
+        }
+        let system = &sources.cx.system;
+        if !sources.are_tiles && parts::can_move(system, &program.name) {
+            let place = parts::place_of(sources.cx, program);
+            self.remarks = place
+                .map(|own| format!("at {}", names::board(system, own.as_str())))
+                .into_iter()
+                .collect();
+            if state.shown.number("missing").is_some() {
+                self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
+            }
         }
         let is_own = |filter: &Filter| {
             facts.publishes.iter().any(|(topic, _)| Filter::from(topic) == *filter)
         };
-        if self.sensors.is_empty() && facts.subscribes.iter().any(|(filter, _)| !is_own(filter)) {
+        // The last number that has arrived would contradict a count that follows the work on it.
+        let has_strip = self.lines.iter().any(|line| matches!(line, Line::Strip(_)));
+        if self.sensors.is_empty()
+            && !has_strip
+            && facts.subscribes.iter().any(|(filter, _)| !is_own(filter))
+        {
             let received = sources.traffic.received(&CableName::new(program.name.as_str()));
             self.lines.push(Line::Received(received.cloned()));
         }
@@ -217,9 +259,41 @@ impl NodeCard {
         }
     }
 
-    /// Whether it shows sensors or counts, which are what a system is about.
-    pub(super) fn has_results(&self) -> bool {
-        !self.sensors.is_empty() || self.lines.iter().any(|line| matches!(line, Line::Numbers(..)))
+    fn are_sensors_folded(&self, look: Look) -> bool {
+        self.folds_sensors && look.detail == Detail::Least
+    }
+
+    /// The lines that this look shows. With the least detail, a count stands for the messages.
+    fn shown_lines(&self, look: Look) -> impl Iterator<Item = &Line> {
+        let has_count = look.detail == Detail::Least && self.numbers().is_some();
+        let is_replaced = move |line: &Line| has_count && matches!(line, Line::Received(_));
+        self.lines.iter().filter(move |line| line.height(look) > 0.0 && !is_replaced(line))
+    }
+
+    fn numbers(&self) -> Option<(&[String], Level)> {
+        self.lines.iter().find_map(|line| match line {
+            Line::Numbers(texts, level) => Some((&texts[..], *level)),
+            _ => None,
+        })
+    }
+
+    /// What the title has beside it in place of the lines and sensors that this look leaves out.
+    fn folded(&self, look: Look) -> Option<(Vec<String>, Level)> {
+        if let Some((texts, level)) = self.numbers().filter(|_| look.detail == Detail::Least) {
+            let with_place = self.remarks.iter().map(|remark| format!("{}, {remark}", texts[0]));
+            return Some((with_place.chain(texts.iter().cloned()).collect(), level));
+        }
+        self.sensors.first().filter(|_| self.are_sensors_folded(look))?;
+        let with = |state| self.sensors.iter().filter(move |own| own.state.state == state);
+        let failed: Vec<_> = with(Some(false)).map(|own| own.state.name.title()).collect();
+        Some(match (&failed[..], with(Some(true)).count()) {
+            ([], 0) => (vec!["no states yet".to_owned()], Level::Normal),
+            ([], ok) => (vec![format!("{ok} OK")], Level::Normal),
+            (_, _) => (
+                vec![format!("{} KO", failed.join(", ")), format!("{} KO", failed.len())],
+                Level::Bad,
+            ),
+        })
     }
 
     /// On a small touch screen, the title has no button, and so needs less room.
@@ -239,7 +313,7 @@ impl NodeCard {
         let chips = if self.shows_chips(look) { look.sizes.line() } else { 0.0 };
         let room = Rect::from_min_size(egui::Pos2::ZERO, vec2(width - 2.0 * look.padding(), 0.0));
         let sensors = self.sensor_places(room, look).last().map_or(0.0, Rect::bottom);
-        let lines: f32 = self.lines.iter().map(|line| line.height(look)).sum();
+        let lines: f32 = self.shown_lines(look).map(|line| line.height(look)).sum();
         let below = if lines > 0.0 {
             space::XS + space::XS.min(sensors)
         } else {
@@ -252,6 +326,9 @@ impl NodeCard {
 
     /// The places of the sensors, from the top of `room` down. Its own begin a row, and so do the others.
     fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
+        if self.are_sensors_folded(look) {
+            return Vec::new();
+        }
         let (own, others) =
             self.sensors.split_at(self.sensors.partition_point(|own| own.state.of.is_none()));
         let lines = match look.detail {
@@ -283,10 +360,8 @@ impl NodeCard {
 
     pub(super) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect) {
         let (look, palette) = (canvas.look, canvas.palette);
-        let numbers = self.lines.iter().find_map(|line| match line {
-            Line::Numbers(texts, _) if self.state.1 == Level::Good => texts.first(),
-            _ => None,
-        });
+        let numbers =
+            self.numbers().filter(|_| self.state.1 == Level::Good).map(|(texts, _)| &texts[0]);
         let response = canvas.select(
             &self.part,
             rect,
@@ -311,7 +386,7 @@ impl NodeCard {
         for (sensor, place) in self.sensors.iter().zip(places) {
             self.show_sensor(canvas, sensor, place);
         }
-        for line in self.lines.iter().filter(|line| line.height(look) > 0.0) {
+        for line in self.shown_lines(look) {
             self.show_line(canvas, line, take_top(&mut room, line.height(look)));
         }
     }
@@ -341,7 +416,20 @@ impl NodeCard {
         let rest = canvas.text(room, &[&self.title], font, colour);
         match self.holdings.as_ref().filter(|_| !self.shows_chips(look)) {
             _ if !is_told => {
-                canvas.remark(rest, &[state], event_text::state_colour(palette, *level));
+                let folded = self
+                    .folded(look)
+                    .filter(|_| self.runs)
+                    .map(|(texts, _)| format!("{state}, {}", texts[0]));
+                let texts: Vec<_> = folded.iter().chain([state]).collect();
+                canvas.remark(rest, &texts, event_text::state_colour(palette, *level));
+            }
+            None if let Some((texts, level)) = self.folded(look) => {
+                let colour = if level == Level::Normal {
+                    palette.text
+                } else {
+                    event_text::colour(palette, level)
+                };
+                canvas.remark(rest, &texts, colour);
             }
             Some(holdings) if holdings.queued > 0 => {
                 let queued = format!("{} queued", holdings.queued);
@@ -355,7 +443,7 @@ impl NodeCard {
                 let retained = format!("{} retained", holdings.retained);
                 canvas.remark(
                     rest,
-                    &[format!("{}, {retained}", self.remarks[0]), retained],
+                    &[format!("{}, {retained}", self.remarks[0]), self.remarks[0].clone()],
                     palette.weak,
                 );
             }
@@ -420,54 +508,6 @@ impl NodeCard {
                 .send(Command::Toggle { program: self.id.clone(), sensor: sensor.name.clone() });
         } else {
             canvas.clicked = Some(self.part.clone());
-        }
-    }
-
-    fn show_line(&self, canvas: &mut Canvas<'_>, line: &Line, room: Rect) {
-        let (palette, sizes) = (canvas.palette, canvas.look.sizes);
-        let strong =
-            |level| if self.runs { event_text::colour(palette, level) } else { palette.weak };
-        match line {
-            Line::Numbers(texts, level) => {
-                canvas.text(room, texts, sizes.font(), strong(*level));
-            }
-            Line::Command(words) => {
-                let font = egui::FontId::monospace(sizes.small_font().size);
-                canvas.text(room, &[words], font, palette.weak);
-            }
-            Line::Session(texts) => canvas.remark(room, texts, palette.weak),
-            Line::Received(None) => canvas.remark(room, &["Nothing received yet"], palette.weak),
-            Line::Received(Some(received)) => {
-                let (texts, id) = (received.texts(), canvas.id(&self.part).with("received"));
-                let is_target = room.height() >= sizes.target;
-                let (sense, role) = if is_target {
-                    (Sense::click(), AccessRole::Button)
-                } else {
-                    (Sense::hover(), AccessRole::Label)
-                };
-                let response = canvas.ui.interact(room, id, sense);
-                response.widget_info(|| {
-                    WidgetInfo::labeled(role, true, format!("{} received {}", self.name, texts[0]))
-                });
-                let colour = if is_target && response.hovered() {
-                    palette.accent
-                } else {
-                    strong(Level::Normal)
-                };
-                canvas.text(
-                    canvas.icon(room, Icon::Inbox, palette.weak),
-                    &texts,
-                    sizes.font(),
-                    colour,
-                );
-                if is_target
-                    && response
-                        .on_hover_text(format!("Received {}. Click to see its path.", texts[0]))
-                        .clicked()
-                {
-                    canvas.followed = Some(CableName::new(self.id.as_str()));
-                }
-            }
         }
     }
 }

@@ -3,10 +3,9 @@
 use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
 
 use super::Cards;
-use super::grid::Grid;
+use super::grid::{Cell, Grid};
 use super::traffic::Traffic;
 use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::text::times;
 use crate::gui::widgets::theme;
 use crate::gui::widgets::tokens::space;
 use crate::world::Snapshot;
@@ -22,13 +21,13 @@ impl Picture {
     pub(crate) fn of(snapshot: Snapshot) -> Self {
         let cards =
             Cards::new(&ViewContext::new(snapshot.into()), &Traffic::default(), None, false);
-        let ids: Vec<_> = cards.boards.iter().map(|board| board.id.as_str()).collect();
-        let grid = Grid::plan(3, &ids, &cards.links);
-        let cells = ids.iter().filter_map(|id| grid.boards.get(*id));
-        let rows = times(cells.clone().map(|cell| cell.row + 1).max().unwrap_or(1));
-        let boards = cells
-            .map(|cell| vec2((times(cell.column) + 0.5) / 3.0, (times(cell.row) + 0.5) / rows));
-        let links = cards.links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
+        let (structure, grid) = (&cards.structure, &Grid::plans(&cards.structure, 3)[0]);
+        let (cells, last) = (structure.boards.iter().map(|(id, _)| grid.boards[id]), grid.last());
+        let left = (6.0 - f32::from(last.column)) / 2.0;
+        let boards = cells.map(|Cell { row, column }| {
+            vec2((left + f32::from(column)) / 6.0, (f32::from(row) + 0.5) / f32::from(last.row + 1))
+        });
+        let links = structure.links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
         Self { boards: boards.collect(), links: links.collect() }
     }
 

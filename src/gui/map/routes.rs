@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use egui::{Painter, Pos2, Rect, Shape, Stroke, pos2};
+use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, pos2};
 
-use super::Cards;
 use super::layout::Places;
-use super::look::Detail;
+use super::wires::Wire;
+use super::{Cards, Style};
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::tokens::space;
 use crate::system::CableName;
@@ -14,7 +14,7 @@ use crate::system::CableName;
 /// With more cards than this, only a line between two neighbours is straight. The search for obstacles would be slow.
 const MAX_OBSTACLES: usize = 100;
 
-/// The way through a cable, from the end that connects. The cable's card lies between two legs.
+/// The way through a cable, from the end that connects. An open card lies between two legs.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Route(Vec<Vec<Pos2>>);
 
@@ -45,17 +45,36 @@ impl Route {
         }
     }
 
+    /// Paints an arrowhead at its start, at its end, or at both.
+    pub(super) fn paint_arrows(&self, painter: &Painter, wanted: [bool; 2], colour: Color32) {
+        for (route, _) in
+            [self.reversed(), self.clone()].into_iter().zip(wanted).filter(|(_, is)| *is)
+        {
+            let Some((&tip, others)) = route.0.last().and_then(|leg| leg.split_last()) else {
+                continue;
+            };
+            let Some(before) = others.iter().rfind(|own| own.distance(tip) > 1.0) else { continue };
+            let back = (*before - tip).normalized() * space::S;
+            let side = back.rot90() * 0.6;
+            painter.add(Shape::convex_polygon(
+                vec![tip, tip + back + side, tip + back - side],
+                colour,
+                Stroke::NONE,
+            ));
+        }
+    }
+
     fn reversed(&self) -> Self {
         Self(self.0.iter().rev().map(|leg| leg.iter().rev().copied().collect()).collect())
     }
 }
 
 /// The routes of all cables between boards, and of those from each program to the broker of its own board.
-pub(super) fn routes(cards: &Cards, places: &Places) -> Routes {
+pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
     let mut routes = Routes::new();
     for (index, (cable, card)) in cards.cables.iter().zip(&places.cables).enumerate() {
         let (from, to) = (places.boards[cable.from], cable.to.map(|to| places.boards[to]));
-        let ends = if places.look.detail == Detail::Tile {
+        let ends = if cards.style == Style::Tiles {
             vec![to.map(|to| (from, to))]
         } else {
             vec![Some((from, *card)), to.map(|to| (*card, to))]
@@ -63,7 +82,8 @@ pub(super) fn routes(cards: &Cards, places: &Places) -> Routes {
         // Lines in the same gap run side by side.
         let shift = (times(index % 3) - 1.0) * places.gap.y / 6.0;
         let legs = ends.into_iter().flatten().map(|(from, to)| leg(from, to, places, shift));
-        let route = Route(legs.collect());
+        let route =
+            Route(wires.get(index).map_or_else(|| legs.collect(), |wire| vec![wire.line.clone()]));
         routes.extend(cable.opposite.clone().map(|opposite| (opposite, route.reversed())));
         routes.insert(cable.id.clone(), route);
     }

@@ -48,14 +48,10 @@ impl RuleRow {
         let fits =
             width >= rule_switch::width(look.sizes) + look.sizes.code_width(letters) + space::XS;
         let switches = if fits { Switches::Beside } else { Switches::Below };
-        // A phone needs the room for the displays. Its switches are in the tab *Details*.
+        // A phone needs the room for the displays. Its switches are in the inspector.
         let is_crowded = look.sizes.is_touch() && look.detail < Detail::Brief;
         let has_room = width >= rule_switch::width(look.sizes) && !is_crowded;
         Self { look, switches: (!rules.is_empty() && has_room).then_some(switches) }
-    }
-
-    pub(super) fn usual_height(look: Look) -> f32 {
-        Self { look, switches: None }.height()
     }
 
     pub(super) fn height(self) -> f32 {

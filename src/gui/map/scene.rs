@@ -17,13 +17,9 @@ pub(super) const DOT: f32 = 7.0;
 const REACH: f32 = 16.0;
 
 impl Canvas<'_> {
-    /// `done` is the part of the way that a packet has gone; none for the result of a story, in which nothing moves.
-    pub(super) fn scene(
-        &mut self,
-        (scene, done): &(Scene, Option<f32>),
-        (cards, places): (&Cards, &Places),
-        routes: &Routes,
-    ) {
+    /// Paints its packet, and returns its callout. `done` is the part of the way that the packet has gone; none for the result
+    /// of a story, in which nothing moves.
+    pub(super) fn scene(&self, (scene, done): &(Scene, Option<f32>), routes: &Routes) -> Callout {
         let caption = &scene.caption;
         let (_, colour) = scene_text::tint(self.palette, caption.tone);
         if let Place::Way(cable, direction, _) = &caption.place
@@ -40,8 +36,14 @@ impl Canvas<'_> {
         if let (Tone::Delivered, Some([_, to])) = (caption.tone, scene.ends()) {
             title = format!("Delivered to {to}: {title}");
         }
-        let mut callout =
-            Callout::new(caption.place.id(), caption.tone, title, caption.why.clone());
+        Callout::new(caption.place.id(), caption.tone, title, caption.why.clone())
+    }
+
+    pub(super) fn scene_callout(
+        &mut self,
+        mut callout: Callout,
+        (cards, places): (&Cards, &Places),
+    ) {
         if !self.callout(&callout, cards, places) {
             // The page of the lesson has all of the text.
             callout.text.clear();

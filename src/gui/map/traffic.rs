@@ -1,5 +1,6 @@
-//! Packets on the map: each new one moves along its cable for a moment, and the last ones can be shown again, slowly. It
-//! also knows what each program received last, and how many messages each cable has lost.
+//! Packets on the map: each new one moves along its cable for a moment, and the last ones can be shown again, slowly. Steady
+//! traffic has no dots, which would keep the window busy: its wires are thick. This file also knows what each program received
+//! last, and how many messages each cable has lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,8 +27,9 @@ use crate::program::sensor::Kept;
 use crate::program::{SensorName, SensorState};
 use crate::run::story::Tone;
 use crate::run::story::payload_text;
+use crate::standby;
 use crate::system::{Action, CableName, NodeName, System};
-use crate::trace::{Endpoint, Entry, Event, PacketEvent};
+use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::follower::Follower;
@@ -55,6 +57,10 @@ const PAUSE: f64 = 1.0;
 /// How far apart reports of the same moment can be in the trace, in entries.
 const REORDERED: u64 = 50;
 const SAME_MOMENT: Duration = Duration::from_millis(5);
+/// A cable is in use for so long after a message.
+const IN_USE: Duration = Duration::from_millis(2_500);
+/// The traffic of a cable is steady when it has been in use for so long without a command of the user.
+const STEADY: Duration = Duration::from_secs(2);
 /// More dots than this would only be a blur.
 const MAX_DOTS: usize = 200;
 /// If more packets came since the last frame, only the last ones are looked at.
@@ -69,6 +75,10 @@ pub(crate) struct Traffic {
     received: BTreeMap<CableName, Received>,
     /// How many messages each cable has lost.
     lost: BTreeMap<CableName, u64>,
+    /// Since when each cable is in use, and when its last packet passed; in the time of the world.
+    busy: BTreeMap<CableName, (Duration, Duration)>,
+    /// The same time now, and how many commands the world had done at the last frame.
+    world: (Duration, u64),
     /// The last hop of a message, in words.
     pub last_hop: String,
     /// When a message that is shown again arrives, in egui's time. Before that, the map does not say who got it.
@@ -117,7 +127,7 @@ impl Received {
         })
     }
 
-    /// "garden/door open, live", and the same in fewer words.
+    /// "garden/door: open, live", and the same in fewer words.
     pub(super) fn texts(&self) -> [String; 3] {
         let message = message_text(&self.topic, &self.payload);
         [format!("{message}, {}", self.how), message, self.topic.to_string()]
@@ -130,7 +140,7 @@ fn message_text(topic: &Topic, payload: &[u8]) -> String {
     if payload.chars().count() > LABEL_CHARS {
         topic.to_string()
     } else {
-        format!("{topic} {payload}")
+        format!("{topic}: {payload}")
     }
 }
 
@@ -174,6 +184,11 @@ impl Traffic {
         let now = time - self.paused;
         (self.seen, self.now) = (Some(last), now);
         let is_new = before.is_some();
+        if std::mem::replace(&mut self.world, (cx.clock.now(), cx.commands_done)).1
+            != cx.commands_done
+        {
+            self.busy.values_mut().for_each(|(since, _)| *since = cx.now);
+        }
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
         let (mut last_hop, mut received) = (None, BTreeMap::new());
         for entry in cx.entries.since(since + 1) {
@@ -185,8 +200,9 @@ impl Traffic {
                     } else if event.message().is_some() {
                         *self.lost.entry(event.connection.cable.clone()).or_default() += 1;
                     }
+                    let is_steady = self.note_use(entry.at, event);
                     // What happened before the window opened is over.
-                    if is_new && !slow.contains(&event.connection.cable) {
+                    if is_new && !is_steady && !slow.contains(&event.connection.cable) {
                         self.add(event, now);
                     }
                 }
@@ -200,6 +216,11 @@ impl Traffic {
                 _ => {}
             }
         }
+        self.busy.retain(|_, (_, last)| *last + IN_USE > self.world.0);
+        let next_end = self.busy.values().map(|(_, last)| cx.clock.until(*last + IN_USE)).min();
+        if let Some(left) = next_end.filter(|_| cx.clock.is_real_time()) {
+            ui.ctx().request_repaint_after(left);
+        }
         if let Some((entry, event)) = last_hop {
             let will = if cx.lab.journeys.is_will(entry) { ", will message" } else { "" };
             self.last_hop = hop_text(cx, event) + will;
@@ -207,6 +228,24 @@ impl Traffic {
         self.received.extend(received.into_iter().filter_map(|(program, entry)| {
             Some((CableName::new(program.as_str()), Received::of(cx.follower(), entry)?))
         }));
+    }
+
+    /// Notes a packet on its cable. Returns whether it is part of steady traffic.
+    fn note_use(&mut self, at: Duration, event: &PacketEvent) -> bool {
+        let Connection { cable, client, .. } = &*event.connection;
+        let is_copy = event.publish().is_some() && client.as_ref().is_some_and(standby::is_link);
+        if event.outcome.arrived() && (event.message().is_some() || is_copy) {
+            let (since, last) = self.busy.entry(cable.clone()).or_insert((at, at));
+            *since = if at > *last + IN_USE { at } else { *since };
+            *last = at;
+        }
+        let is_steady = |(since, last): &(Duration, Duration)| *last >= *since + STEADY;
+        event.outcome.arrived() && self.busy.get(cable).is_some_and(is_steady)
+    }
+
+    /// Whether a message has just passed a cable.
+    pub(super) fn is_in_use(&self, cable: &CableName) -> bool {
+        self.busy.contains_key(cable)
     }
 
     /// What a program received last.
@@ -280,6 +319,11 @@ impl Traffic {
         });
         if !is_merged && self.dots.len() < MAX_DOTS {
             dot.start = start;
+            if let Some(((_, cable), other)) =
+                event.connection.balancer.clone().zip(Dot::new(event))
+            {
+                self.dots.push(Dot { cable, start, ..other });
+            }
             self.dots.push(dot);
         }
     }
@@ -468,7 +512,7 @@ fn news_for<'a>(snapshot: &Snapshot, event: &'a PacketEvent) -> Option<&'a NodeN
     program.setup.facts.publishes.iter().all(|(own, _)| Some(own) != event.topic()).then_some(name)
 }
 
-/// "garden/door open, QoS 2"; none if it is no message.
+/// "garden/door: open, QoS 2"; none if it is no message.
 fn hop_label(event: &PacketEvent) -> Option<String> {
     let publish = event.message()?;
     Some(format!("{}, {}", message_text(event.topic()?, &publish.payload), publish.qos))

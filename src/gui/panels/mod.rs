@@ -1,10 +1,7 @@
-//! The tabs beside the map: the state of the selected part, the timeline, topics and packets.
+//! What is beside the map: the inspector for the selected part, and the tabs with the timeline, topics and packets.
 //!
-//! Each owns its filters and its place in a list. They may use `map`, `boards` and `widgets`.
+//! Each owns its filters and its place in a list. They may use `map`, `boards`, `parts` and `widgets`.
 
-pub(super) mod broker_details;
-pub(super) mod cable_details;
-mod client_details;
 pub(super) mod console;
 pub(super) mod inspector;
 pub(super) mod ladder;

@@ -205,7 +205,7 @@ fn all_dialogs_and_menus() {
         &["Add board"],
         &["Add board", "Cloud broker…"],
         &["Save as…"],
-        &["Save as…", "TLS, my certificates"],
+        &["Save as…", "For real machines*", "TLS, my certificates"],
         &["Real machines…"],
         &["What restores the state?"],
         &["Help and keys"],

@@ -1,6 +1,5 @@
 //! What the map shows, and where.
 
-use std::cmp::Ordering::{Equal, Greater, Less};
 use std::collections::BTreeMap;
 
 use egui::Rect;
@@ -26,50 +25,28 @@ fn add_board(app: &mut TestApp, name: &str) {
 }
 
 #[test]
-fn a_ring_is_built_with_the_mouse_and_nothing_moves() {
-    for size in [LAPTOP, DESKTOP] {
-        let mut app = TestApp::playing("dual-board", size);
-        let mut parts = vec!["Board 1", "Board 2", "bridge_to_broker1"];
-        let mut before = corners(&app, &parts);
-        add_board(&mut app, "Garden");
-        assert_eq!(corners(&app, &parts), before, "{size}");
-        parts.push("Garden");
-        for (other, bridge) in [("Board 1", "garden_to_board1"), ("Board 2", "garden_to_board2")] {
-            before = corners(&app, &parts);
-            app.drag(
-                app.place("Bridge from Garden").center(),
-                before[other].left_top() + vec2(30.0, 10.0),
-            );
-            assert_eq!(corners(&app, &parts), before, "{size}");
-            parts.push(bridge);
-        }
-        // The cards stand around the middle, in the order of the ring.
-        let ring = [
-            "Board 1",
-            "bridge_to_broker1",
-            "Board 2",
-            "garden_to_board2",
-            "Garden",
-            "garden_to_board1",
-        ];
-        let all = corners(&app, &ring);
-        let corners = ring.map(|part| all[part].left_top());
-        let steps = (0..6).map(|at| corners[(at + 1) % 6] - corners[at]);
-        let steps: Vec<_> =
-            steps.map(|step| (step.x.total_cmp(&0.0), step.y.total_cmp(&0.0))).collect();
-        let (right, down, left, up) =
-            ((Greater, Equal), (Equal, Greater), (Less, Equal), (Equal, Less));
-        assert_eq!(steps, [right, right, down, left, left, up], "{all:?}");
+fn a_ring_that_is_built_with_the_mouse_looks_like_one() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    add_board(&mut app, "Garden");
+    let boards = ["Board 1", "Board 2", "Garden"];
+    for other in &boards[..2] {
+        let to = corners(&app, &boards)[*other].left_top() + vec2(30.0, 10.0);
+        app.drag(app.place("Bridge from Garden").center(), to);
     }
+    let all = corners(&app, &boards);
+    let [one, two, garden] = boards.map(|board| all[board].left_top());
+    assert!((one.y - two.y).abs() < 1.0 && garden.y > one.y, "{all:?}");
+    assert!(one.x < garden.x && garden.x < two.x, "{all:?}");
+    app.expect(&["Select garden_to_board1: Connected", "Select garden_to_board2: Connected"]);
 }
 
 #[test]
-fn on_a_phone_the_bridge_between_neighbours_has_the_place_between_them() {
+fn on_a_phone_a_chain_is_a_column_with_its_bridges_between_the_boards() {
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
     folder.add_board(Template::Sensors, "Garden").expect("a board");
     folder.add_bridge("board1", "garden", None).expect("a bridge");
     let app = TestApp::playing_files(folder, PHONE, None);
-    let parts = ["Board 1", "bridge_to_broker1", "Board 2", "board1_to_garden", "Garden"];
+    let parts = ["Board 2", "bridge_to_broker1", "Board 1", "board1_to_garden", "Garden"];
     let all = corners(&app, &parts);
     assert!(parts.map(|part| all[part].top()).is_sorted(), "{all:?}");
 }
@@ -182,7 +159,7 @@ fn the_map_shows_which_cables_are_in_use() {
     world.run_until(Duration::from_secs(15));
     app.update(&world.snapshot());
     for cable in ["backup_to_primary", "Sensor"] {
-        assert!(app.shows(&format!("Select {cable}: Not connected")), "{cable}");
+        app.expect(&[&format!("Select {cable}: Down")]);
     }
     assert!(app.shows("Select Worker: Connected"), "to the backup");
 }
@@ -195,8 +172,9 @@ fn the_cluster_gets_more_and_fewer_nodes() {
     let mut app = TestApp::new(&world.snapshot());
     let shows_node = |app: &TestApp| app.shows("Select Node 4: has power");
     assert!(app.shows("3") && !shows_node(&app));
-    // The two bridges between two nodes share a card, and its button cuts both.
-    app.click("Cut cable Node 1 and Node 2");
+    // The two bridges between two nodes share a wire, and one button cuts both.
+    app.select("Node 1 and Node 2");
+    app.click("Cut both directions");
     let cut = |cable| Command::Cable { cable: CableName::new(cable), command: CableCommand::cut() };
     assert_eq!(app.take_commands(), [cut("node1_from_node2"), cut("node2_from_node1")]);
 

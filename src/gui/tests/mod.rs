@@ -9,6 +9,7 @@ mod notices;
 mod opening;
 mod own_clients;
 mod programs;
+mod systems;
 mod time;
 mod truth;
 

@@ -63,15 +63,24 @@ fn the_next_start_offers_unsaved_work_until_it_is_declined() {
     let root = tempfile::tempdir().expect("a folder");
     let draft = root.path().join(crate::folder::DRAFT);
     Folder::builtin("counting").expect("a scenario").keep(&draft).expect("a draft");
-    let start = |storage: &MemoryStorage| {
+    let start_system = |name: &str, storage: &MemoryStorage| {
         let mut app = TestApp::new(&fixtures::dual_board());
         app.harness.state_mut().lab = crate::gui::lab::Lab::load(Some(storage));
+        let files = Folder::builtin(name).expect("a scenario");
+        app.harness.state_mut().edit_rules(crate::gui::Source::new(files, "lab"));
         let read = |path: &str| Folder::read(path.as_ref()).map_err(|why| why.to_string());
         let next =
             app.offer(Scenarios { recent: vec![draft.display().to_string()], read, ..scenarios() });
         (app, next)
     };
+    // This draft does not know its origin, so it belongs to the default system.
+    let start = |storage: &MemoryStorage| start_system("dual-board", storage);
     let mut storage = MemoryStorage::default();
+    assert!(!start_system("gateway", &storage).0.shows_part("Continue your work?"));
+    let (mut app, _) = start(&storage);
+    app.choose("Arrange the map");
+    app.click("Close the confirmation");
+    assert!(!app.shows_part("Continue your work?"), "it does not come back");
     let (mut app, next) = start(&storage);
     app.expect(&["Continue your work?"]);
     app.click("Continue the unsaved work");
@@ -92,7 +101,7 @@ fn reset_returns_to_the_original_system_and_can_be_undone() {
         (app.snapshot().hosts.len(), is_ko, app.place("Select Board 1: *"))
     };
     let original = state(&mut app);
-    app.click_all(&["Click sensor 2*", "Add board", "Sensor board"]);
+    app.click_all(&["Click sensor 2*", "Add board", "Sensor board", "Close the inspector"]);
     app.drag(app.place("Select Board 1: *").center(), app.place("Select Board 2: *").center());
     let changed = state(&mut app);
     assert!(changed.0 == 3 && changed.1 && changed.2 != original.2, "{changed:?}");

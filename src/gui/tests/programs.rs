@@ -284,7 +284,7 @@ fn a_plus_closes_the_other_windows_only_while_they_have_no_room() {
 
 #[test]
 fn where_windows_cannot_be_placed_the_lab_starts_alone_and_says_so() {
-    let (title, note) = ("Board 2 - Global display", "F9 opens them anyway");
+    let (title, note) = ("Board 2 - Global display", "Separate windows anyway");
     let app = TestApp::on(Screen::plain(DESKTOP), &fixtures::dual_board());
     assert!(app.shows(title) && !app.shows_part(note));
     let mut app =

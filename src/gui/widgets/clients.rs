@@ -1,8 +1,9 @@
-//! The user's own clients as the map and *Details* show them: which are from outside the system, and their sessions in words.
+//! The user's own clients as the map and the inspector show them: which are from outside the system, and their sessions in words.
 
 use std::net::IpAddr;
 
 use super::event_text::Level;
+use crate::broker::http;
 use crate::mqtt::{ClientId, Filter};
 use crate::system::{BridgeName, CableName};
 use crate::text::{counted, visible};
@@ -31,7 +32,16 @@ impl<'a> OutsideClient<'a> {
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let Some(broker) = host.broker() else { return Vec::new() };
         let board = Endpoint::Board(host.name.clone());
-        let known = || snapshot.lab.clients.iter().filter(|own| own.session.broker == board);
+        // A standby and its primary have the same sessions. A client is shown at the machine to which it has connected.
+        let is_here = |own: &&Client| match snapshot
+            .hosts
+            .iter()
+            .find(|host| host.name.as_str() == own.cable.as_str())
+        {
+            Some(other) if other.broker().is_some() => other.name == host.name,
+            _ => own.session.broker == board,
+        };
+        let known = || snapshot.lab.clients.iter().filter(is_here);
         let is_cut = |cable: &CableName, client: &ClientId| {
             snapshot
                 .lab
@@ -41,12 +51,14 @@ impl<'a> OutsideClient<'a> {
         };
         let at_broker =
             |id: &ClientId| broker.sessions.iter().find(|own| own.client == id.as_str());
-        let seen =
-            known().filter(|own| own.program.is_none()).map(|own| (own.session.clone(), Some(own)));
+        let seen = known()
+            .filter(|own| own.program.is_none() && !http::is_for_http(&own.connect))
+            .map(|own| (own.session.clone(), Some(own)));
         let stored = broker.sessions.iter().filter(|session| {
             let mut programs = snapshot.programs().map(|(_, own)| &own.setup.facts.session.client_id);
             let is_shown = |own: &Client| own.program.as_ref().is_none_or(|name| snapshot.program(name).is_some());
             programs.all(|id| id.as_str() != session.client)
+                && !http::is_client(&ClientId::new(&session.client))
                 && snapshot.bridge(&BridgeName::new(&session.client)).is_none()
                 && !known().any(|own| own.session.client.as_str() == session.client && is_shown(own))
                 // The broker invents an id for a client that has none.
@@ -75,9 +87,10 @@ impl<'a> OutsideClient<'a> {
     }
 
     pub(crate) fn find(snapshot: &'a Snapshot, session: &SessionKey) -> Option<Self> {
-        let host =
-            snapshot.hosts.iter().find(|host| Some(&host.name) == session.broker.as_board())?;
-        Self::all(snapshot, host).into_iter().find(|own| own.session == *session)
+        let (own, others): (Vec<_>, Vec<_>) =
+            snapshot.hosts.iter().partition(|host| Some(&host.name) == session.broker.as_board());
+        let mut all = own.into_iter().chain(others).flat_map(|host| Self::all(snapshot, host));
+        all.find(|own| own.session == *session)
     }
 
     /// When it has left, if nothing of it is left at the broker.

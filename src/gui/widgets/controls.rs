@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use egui::{
-    Align, Color32, Label, Layout, Rect, Response, RichText, Role, Sense, Stroke, TextEdit, Ui,
-    UiBuilder, WidgetInfo, vec2,
+    Align, Color32, FontId, Label, Layout, Rect, Response, RichText, Role, Sense, Stroke, TextEdit,
+    Ui, UiBuilder, WidgetInfo, vec2,
 };
 use lucide_icons::Icon;
 
 use super::button::Button;
 use super::event_text::{self, Level};
-use super::theme;
 use super::tokens::space;
+use super::{symbol, text, theme};
 use crate::system::Action;
 use crate::world::snapshot::RunState;
 
@@ -66,6 +66,39 @@ pub(crate) fn actions(
         }
     });
     chosen
+}
+
+/// A line that a click opens and closes. Returns whether it is open; the caller then shows what belongs to it.
+pub(crate) fn fold(
+    ui: &mut Ui,
+    id: egui::Id,
+    (title, font, colour): (&str, FontId, Color32),
+    is_open_at_first: bool,
+) -> bool {
+    let (_, rect) = ui.allocate_space(vec2(ui.available_width(), theme::sizes(ui).target));
+    let response =
+        ui.interact(rect, id, Sense::click()).on_hover_cursor(egui::CursorIcon::PointingHand);
+    let is_open =
+        ui.data(|data| data.get_temp(id)).unwrap_or(is_open_at_first) ^ response.clicked();
+    if response.clicked() {
+        ui.data_mut(|data| data.insert_temp(id, is_open));
+    }
+    response.widget_info(|| WidgetInfo::selected(Role::Button, true, is_open, title));
+    if response.gained_focus() {
+        response.scroll_to_me(None);
+    }
+    let (painter, left) = (ui.painter(), rect.left_center());
+    symbol::fold(painter, left + vec2(space::XS, 0.0), is_open, theme::palette(ui).weak);
+    let galley = text::line(painter, title, font, rect.width() - space::L);
+    text::put(painter, left + vec2(space::L, 0.0), egui::Align2::LEFT_CENTER, galley, colour);
+    is_open
+}
+
+/// Begins a section of the inspector, as [`fold`] does. `salt` stays the same when the title changes.
+pub(crate) fn section(ui: &mut Ui, salt: &str, title: &str, is_open_at_first: bool) -> bool {
+    ui.add(egui::Separator::default().spacing(0.0));
+    let look = (title, theme::sizes(ui).bold_font(), theme::palette(ui).text);
+    fold(ui, ui.scope_id().with(("section", salt)), look, is_open_at_first)
 }
 
 /// What the power button of a board does next.

@@ -48,9 +48,17 @@ pub(crate) fn with_code(ui: &Ui, text: &str, colour: Color32) -> LayoutJob {
     job
 }
 
-/// Shows a finding with the button that applies its fix. Returns whether that was clicked.
-pub(crate) fn show_with_fix(ui: &mut Ui, finding: &Finding) -> bool {
-    show_findings(ui, [finding].into_iter());
+/// One line about a finding, which unfolds. Returns whether it is open.
+pub(crate) fn show_folded(ui: &mut Ui, finding: &Finding) -> bool {
+    let id = ui.scope_id().with((finding.id, &finding.file, finding.line));
+    let title =
+        format!("{}: {}", capitalized(&finding.severity.to_string()), finding.id.replace('-', " "));
+    let look = (&*title, theme::sizes(ui).font(), colour(theme::palette(ui), finding.severity));
+    controls::fold(ui, id, look, false)
+}
+
+/// Shows the button that applies the fix of a finding. Returns whether that was clicked.
+pub(crate) fn fix_button(ui: &mut Ui, finding: &Finding) -> bool {
     Button::new("Apply this fix")
         .icon(Icon::Wrench)
         .named(format!("Fix {}", finding.id))

@@ -213,6 +213,12 @@ pub(crate) fn bold(text: impl Into<String>) -> RichText {
     RichText::new(text).family(bold_family())
 }
 
+/// The background for what has come from the broker of the board with this index.
+pub(crate) fn machine_fill(palette: &Palette, board: usize) -> Color32 {
+    let all = super::tokens::MACHINES;
+    palette.card.lerp_to_gamma(all[board % all.len()], 0.35)
+}
+
 /// The fill of a sensor.
 pub(crate) fn state_fill(state: Option<bool>) -> Color32 {
     match state {

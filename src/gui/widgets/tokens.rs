@@ -112,6 +112,9 @@ pub(crate) const OK: Color32 = rgb(0x004C_AF50);
 pub(crate) const KO: Color32 = rgb(0x00F4_5B50);
 /// A sensor whose state is unknown.
 pub(crate) const UNKNOWN: Color32 = rgb(0x00A8_AEB5);
+/// Tell brokers apart, by the index of their board. They are mixed with the background.
+pub(crate) const MACHINES: [Color32; 4] =
+    [rgb(0x0021_7AE0), rgb(0x009C_4DD6), rgb(0x0000_9E96), rgb(0x00C2_5B9B)];
 /// The outline of a tile that differs from its sensor.
 pub(crate) const WRONG: Color32 = rgb(0x00E8_8A00);
 /// Text and symbols on the colours above. White would have a contrast below 4 to 1.

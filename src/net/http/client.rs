@@ -88,10 +88,11 @@ impl RequestClient {
                 _ => {}
             }
         };
-        let is_for_nobody =
-            reason == Reason::NoMatchingSubscribers && http::is_for_bridge(&message.topic);
-        if reason.is_error() || is_for_nobody {
-            return Err(refusal(reason, message));
+        let status =
+            StatusCode::from_u16(http::status(reason, http::is_for_bridge(&message.topic)));
+        let status = status.unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
+        if !status.is_success() {
+            return Err(Error::new(status, refusal(reason, message)));
         }
         self.send(Packet::Disconnect(Notice::default())).await
     }
@@ -136,36 +137,24 @@ async fn answered<T>(work: impl Future<Output = Result<T, Error>>) -> Result<T, 
     })
 }
 
-fn refusal(reason: Reason, message: &Message) -> Error {
+fn refusal(reason: Reason, message: &Message) -> String {
     let topic = &message.topic;
-    let (status, text) = match reason {
-        Reason::NotAuthorized => {
-            (StatusCode::FORBIDDEN, format!("this user may not publish to {topic}: see `acl_file`"))
-        }
-        Reason::PacketTooLarge => (
-            StatusCode::PAYLOAD_TOO_LARGE,
-            "the broker does not accept a message of this size".to_owned(),
-        ),
+    match reason {
+        Reason::NotAuthorized => format!("this user may not publish to {topic}: see `acl_file`"),
+        Reason::PacketTooLarge => "the broker does not accept a message of this size".to_owned(),
         Reason::QosNotSupported | Reason::RetainNotSupported => {
-            (StatusCode::BAD_REQUEST, format!("the broker's settings do not allow this: {reason}"))
+            format!("the broker's settings do not allow this: {reason}")
         }
-        Reason::ImplementationSpecificError => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "the bridge is not connected, and this message cannot be queued for it".to_owned(),
-        ),
-        Reason::NoMatchingSubscribers => {
-            (StatusCode::NOT_FOUND, format!("there is no bridge for {topic}"))
+        Reason::ImplementationSpecificError => {
+            "the bridge is not connected, and this message cannot be queued for it".to_owned()
         }
-        Reason::QuotaExceeded => (
-            StatusCode::SERVICE_UNAVAILABLE,
+        Reason::NoMatchingSubscribers => format!("there is no bridge for {topic}"),
+        Reason::QuotaExceeded => {
             "a queue, the memory or the disk is full, so not all subscribers get the message"
-                .to_owned(),
-        ),
-        reason => {
-            (StatusCode::SERVICE_UNAVAILABLE, format!("the message was not accepted: {reason}"))
+                .to_owned()
         }
-    };
-    Error::new(status, text)
+        reason => format!("the message was not accepted: {reason}"),
+    }
 }
 
 /// The user name and the password of a request. The first of these counts: the header `X-API-Key`, the header

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::body::Bytes;
@@ -50,6 +51,9 @@ const MAX_OTHERS: usize = 50;
 /// How long one of them may take.
 const OTHERS_LIMIT: Duration = Duration::from_secs(4);
 
+/// Learns of each answer: the client's address, the method and the path, and the status. It must not block.
+pub(crate) type AnswerHandler = Arc<dyn Fn(Option<SocketAddr>, String, u16) + Send + Sync>;
+
 /// The HTTP interface of one broker.
 pub(in crate::net) struct Api {
     router: Router,
@@ -61,6 +65,7 @@ pub(in crate::net) struct Api {
     is_full: AtomicBool,
     /// Has a thread of its own, so that no flood of requests delays MQTT clients.
     runtime: Option<Runtime>,
+    pub(in crate::net) on_answer: OnceLock<AnswerHandler>,
 }
 
 impl Api {
@@ -108,6 +113,7 @@ impl Api {
             other_permits: Semaphore::new(MAX_OTHERS),
             is_full: AtomicBool::new(false),
             runtime: Some(runtime),
+            on_answer: OnceLock::new(),
         })
     }
 
@@ -132,8 +138,14 @@ impl Api {
             (&self.router, CONNECTION_LIMIT + REQUEST_LIMIT)
         };
         let info = ClientInfo { is_request: true, ..info };
-        let caller = Arc::new(Caller { info, connector });
-        let service = TowerToHyperService::new(router.clone().layer(Extension(caller)));
+        let address = info.address;
+        let mut router = router.clone().layer(Extension(Arc::new(Caller { info, connector })));
+        if let Some(on_answer) = self.on_answer.get().cloned() {
+            let report =
+                move |request, next| report(request, next, address, Arc::clone(&on_answer));
+            router = router.layer(from_fn(report));
+        }
+        let service = TowerToHyperService::new(router);
         let served = async move {
             let mut served = std::pin::pin!(
                 http1::Builder::new()
@@ -176,6 +188,19 @@ async fn unknown(method: Method, uri: Uri) -> Error {
     } else {
         Error::new(StatusCode::METHOD_NOT_ALLOWED, "")
     }
+}
+
+async fn report(
+    request: Request,
+    next: Next,
+    client: Option<SocketAddr>,
+    on_answer: AnswerHandler,
+) -> Response {
+    // The query can have an API key.
+    let line = format!("{} {}", request.method(), request.uri().path());
+    let answer = next.run(request).await;
+    on_answer(client, line, answer.status().as_u16());
+    answer
 }
 
 async fn limit_time(request: Request, next: Next) -> Response {

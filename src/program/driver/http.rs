@@ -6,7 +6,7 @@ use std::future::pending;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes, to_bytes};
 use axum::http::{Request, StatusCode, header};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -141,15 +141,35 @@ impl HttpTask {
 
 /// Sends `POST /publish`, and waits for the answer.
 async fn post(address: SocketAddr, link: &Link, body: String) -> Result<(), String> {
-    let mut request = Request::post("/publish")
-        .header(header::HOST, address.to_string())
-        .header(header::CONTENT_TYPE, "application/json")
-        .header(header::CONNECTION, "close");
-    if let Some(name) = &link.username {
-        let key = format!("Bearer {name}:{}", link.password.as_deref().unwrap_or_default());
-        request = request.header(header::AUTHORIZATION, key);
+    let password = link.password.as_deref().unwrap_or_default();
+    let login = link.username.as_ref().map(|name| format!("{name}:{password}"));
+    let (status, body) = send(address, ("/publish", Some(body)), login.as_deref()).await?;
+    if status == StatusCode::OK {
+        return Ok(());
     }
-    let request = request.body(Body::from(body)).map_err(|error| error.to_string())?;
+    let body = serde_json::from_slice(&body).unwrap_or(Value::Null);
+    Err(format!("{status}: {}", body["error"].as_str().unwrap_or("no reason is given")))
+}
+
+/// Sends a request for a path: POST if there is a JSON body, and otherwise GET. Returns the answer.
+///
+/// # Errors
+/// With the reason, if there is no answer.
+pub(crate) async fn send(
+    address: SocketAddr,
+    (path, body): (&str, Option<String>),
+    login: Option<&str>,
+) -> Result<(StatusCode, Bytes), String> {
+    let mut request = match body {
+        Some(_) => Request::post(path).header(header::CONTENT_TYPE, "application/json"),
+        None => Request::get(path),
+    };
+    request = request.header(header::HOST, address.to_string()).header(header::CONNECTION, "close");
+    if let Some(login) = login {
+        request = request.header(header::AUTHORIZATION, format!("Bearer {login}"));
+    }
+    let request = request.body(Body::from(body.unwrap_or_default()));
+    let request = request.map_err(|error| error.to_string())?;
     let cannot_send = |error: &dyn std::fmt::Display| format!("the request has failed: {error}");
     let stream = TcpStream::connect(address).await.map_err(|error| cannot_send(&error))?;
     let (mut sender, connection) =
@@ -157,13 +177,8 @@ async fn post(address: SocketAddr, link: &Link, body: String) -> Result<(), Stri
     let answer = async {
         let answer = sender.send_request(request).await.map_err(|error| cannot_send(&error))?;
         let status = answer.status();
-        if status == StatusCode::OK {
-            return Ok(());
-        }
         let body = to_bytes(Body::new(answer.into_body()), MAX_ANSWER_BYTES).await;
-        let body = body.map_err(|error| cannot_send(&error))?;
-        let body = serde_json::from_slice(&body).unwrap_or(Value::Null);
-        Err(format!("{status}: {}", body["error"].as_str().unwrap_or("no reason is given")))
+        Ok((status, body.map_err(|error| cannot_send(&error))?))
     };
     let mut answer = std::pin::pin!(answer);
     tokio::select! {

@@ -11,7 +11,7 @@
 
 mod client;
 mod handle;
-mod http;
+pub(crate) mod http;
 mod outbox;
 mod session_client;
 

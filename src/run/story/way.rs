@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::scene::{Caption, Tone};
+use crate::mqtt::BridgeRule;
 use crate::system::HostName;
 use crate::trace::{Endpoint, names};
 use crate::verdict::journey::{
@@ -130,6 +131,15 @@ impl<'a> Way<'a> {
             hop.entries.last().map(|entry| entry.at).or(journey.visit_of(hop).map(|visit| visit.at))
         });
         let caption = match stop {
+            Some((journey, hop))
+                if hop.state.is_unwanted() && self.has_lost_its_prefix(journey) =>
+            {
+                let place = viewer.map_or(&self.owner.name, |own| &own.name);
+                Caption::at(place, Tone::Lost, ": sent with a prefix that is gone now").because(
+                    "The rules are right again, but nobody sends that message a second time. Publish a new one: for example, \
+                     click the sensor again.",
+                )
+            }
             Some((journey, hop)) if hop.state != HopState::InFlight => {
                 Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system)
             }
@@ -141,6 +151,14 @@ impl<'a> Way<'a> {
             since: since.unwrap_or(last),
             state: stop.map(|(_, hop)| hop.state.clone()),
         }
+    }
+
+    /// Whether a bridge has renamed the message, and no rule would do that any more.
+    fn has_lost_its_prefix(&self, journey: &Journey) -> bool {
+        let bridges =
+            self.snapshot().system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        journey.visits.iter().any(|visit| journey.renamed_from(visit).is_some())
+            && !bridges.flat_map(|bridge| bridge.rules.iter()).any(BridgeRule::has_prefix)
     }
 
     /// Of the hops that have not arrived, the one that is nearest to `viewer`; without a viewer, the worst one.

@@ -124,6 +124,11 @@ impl Clients {
             Arc::new(Lab { own_programs, packet_limits: limits.collect(), without_persistence });
     }
 
+    /// Where a connection comes from, if that was noted.
+    pub(crate) fn address(&self, connection: u64) -> Option<SocketAddr> {
+        self.addresses.get(&connection).copied()
+    }
+
     /// Notes where a connection comes from, or forgets it. A trace has no addresses.
     #[cfg(any(feature = "live", test))]
     pub(crate) fn set_address(&mut self, connection: u64, address: Option<SocketAddr>) {

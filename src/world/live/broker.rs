@@ -149,6 +149,9 @@ impl BrokerNode {
         let hold = TextHold::new(&broker.settings).filter(|_| origins.holds_text_clients);
         let text = (&origins.text_listeners, hold.as_ref());
         let translators = Translator::with_text_listeners(&listeners, text, &broker.settings)?;
+        for translator in translators.iter().flatten() {
+            translator.report_answers(|| self.observers.answer_handler(self.host.as_str()));
+        }
         self.text = Translator::for_text(hold.clone());
         let running = match &broker.engine {
             Engine::Native => RunningBroker::Native(self.open_native(broker, disk, hold, context)?),

@@ -14,12 +14,16 @@ use crate::broker::transport::{BridgeTls, Protocol};
 use crate::engine::free_ports;
 use crate::mqtt::ClientId;
 use crate::net::{
-    self, CableListener, Clock, ConnectionCounter, Observer, Ownership, ProgramRoute, SharedCable,
-    Switchboard, Translator,
+    self, AnswerHandler, CableListener, Clock, ConnectionCounter, Observer, Ownership,
+    ProgramRoute, SharedCable, Switchboard, Translator,
 };
-use crate::system::{CableName, Node, NodeName, System, Target};
+use crate::system::{CableName, HostName, Node, NodeName, System, Target};
+use crate::text::shortened;
 use crate::trace::{CableEnds, Endpoint};
-use crate::world::live::reports::ReportSender;
+use crate::world::live::reports::{ReportSender, WorldReport};
+
+/// The method and the path of a request are shortened to so many characters.
+const MAX_REQUEST_LINE: usize = 60;
 
 pub(crate) struct NamedCable {
     pub cable: SharedCable,
@@ -76,6 +80,17 @@ impl ObserverFactory {
             connection_counter: Arc::clone(&self.connection_counter),
             on_event: Arc::new(move |event| report_sender.send_cable_event(&ends, event)),
         }
+    }
+
+    /// Reports the answers of a board's HTTP listener.
+    pub(crate) fn answer_handler(&self, board: &str) -> AnswerHandler {
+        let (reports, clock, board) =
+            (self.report_sender.clone(), self.clock, HostName::new(board));
+        Arc::new(move |client, line, status| {
+            let (at, board, line) =
+                (clock.now(), board.clone(), shortened(&line, MAX_REQUEST_LINE));
+            reports.send(WorldReport::Answer { at, board, client, line, status });
+        })
     }
 
     /// The switchboard at the public ports of a broker or balancer.
@@ -180,6 +195,9 @@ impl DialledCable {
             let port = socket.local_addr()?.port();
             let translators = Translator::for_listeners(&[(port, &http)], &broker.settings);
             let translator = translators.map_err(io::Error::other)?.remove(0);
+            if let Some(translator) = &translator {
+                translator.report_answers(|| observers.answer_handler(name.as_str()));
+            }
             let (cable, observer) =
                 (self.named.cable.clone(), observers.observer(&self.named.cable_ends));
             *listener =

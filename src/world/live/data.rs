@@ -4,6 +4,8 @@
 //! DATA/<scenario>/state/<board>/broker.db     the state of a native broker
 //! DATA/<scenario>/state/<board>/<engine>/…    the state of another engine, in its own format
 //! DATA/<scenario>/aside/<day and time>/…      a state that a fresh start archived
+//! DATA/<scenario>/edited-by                   the digest of the unsaved system that `state` belongs to
+//! DATA/<scenario>/edited/<digest>/…           the state of such a system, until that is opened again
 //! DATA/<scenario>/in-use                      locked by the process that runs the scenario
 //! ```
 
@@ -11,12 +13,18 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
+use sha2::{Digest, Sha256};
 use thiserror::Error;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+use crate::conf::scenario::SCENARIO_FILE;
+use crate::folder::Folder;
 use crate::system::name::HostName;
 use crate::text::visible;
+
+const EDITED_BY: &str = "edited-by";
+const EDITED: &str = "edited";
 
 /// A folder could not be used.
 #[derive(Debug, Error)]
@@ -153,6 +161,62 @@ impl Data {
         names.iter().try_for_each(|(_, new)| moved(between(new), place(new)))
     }
 
+    /// Notes that the state belongs to these files from now on. They have no folder of their own yet.
+    pub(crate) fn note_edit(&self, files: &Folder) -> Result<(), DataError> {
+        let path = self.folder.join(EDITED_BY);
+        fs::write(&path, digest(files)).map_err(error("cannot write", &path))
+    }
+
+    /// Gives `files` the state that they have made: that of an edited system goes with it to its draft or its new folder, and
+    /// does not stay with the system from which it was edited. Returns whether the state is known to be theirs.
+    pub(crate) fn claim_state(
+        &self,
+        files: &Folder,
+        now: OffsetDateTime,
+    ) -> Result<bool, DataError> {
+        let digest = digest(files);
+        self.put_edited_state_away()?;
+        let has_own_state = self.state().exists() && !files.is_draft();
+        let others = fs::read_dir(self.folder.parent().unwrap_or(&self.folder))
+            .into_iter()
+            .flatten()
+            .flatten();
+        for other in others.map(|entry| Self { folder: entry.path() }).filter(|_| !has_own_state) {
+            // A system that still runs keeps its state.
+            if other.edited_by().as_ref() == Some(&digest)
+                && let Ok(_lock) = other.lock()
+            {
+                other.put_edited_state_away()?;
+            }
+            let from = other.folder.join(EDITED).join(&digest);
+            if from.is_dir() {
+                return self.restore_state(&from, now).map(|()| true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn edited_by(&self) -> Option<String> {
+        let text = fs::read_to_string(self.folder.join(EDITED_BY)).ok()?;
+        (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(text)
+    }
+
+    fn put_edited_state_away(&self) -> Result<(), DataError> {
+        let Some(digest) = self.edited_by() else { return Ok(()) };
+        let (edited, note) = (self.folder.join(EDITED), self.folder.join(EDITED_BY));
+        let to = edited.join(digest);
+        if self.state().exists() {
+            fs::create_dir_all(&edited).map_err(error("cannot make the folder", &edited))?;
+            if to.exists() {
+                // The same edit was made before. Its state is the older one.
+                let older = free_name(&edited, OffsetDateTime::now_utc());
+                fs::rename(&to, &older).map_err(error("cannot move the state to", &older))?;
+            }
+            fs::rename(self.state(), &to).map_err(error("cannot move the state to", &to))?;
+        }
+        fs::remove_file(&note).map_err(error("cannot remove", &note))
+    }
+
     /// Archives the state and returns its new folder; `None` if there was no state.
     ///
     /// # Errors
@@ -194,6 +258,23 @@ impl Data {
     fn state(&self) -> PathBuf {
         self.folder.join("state")
     }
+}
+
+/// Of the files that make a system, whatever its name and its place are.
+fn digest(folder: &Folder) -> String {
+    let is_conf = |name: &str| {
+        Path::new(name).extension().is_some_and(|own| own == "conf") && !name.contains('/')
+    };
+    let mut hasher = Sha256::new();
+    for (name, text) in
+        folder.files.iter().filter(|(name, _)| *name == SCENARIO_FILE || is_conf(name))
+    {
+        hasher.update(format!("{name}\0{text}\0").as_bytes());
+    }
+    format!(
+        "{:016x}",
+        hasher.finalize().iter().take(8).fold(0_u64, |all, byte| all << 8 | u64::from(*byte))
+    )
 }
 
 /// The name of the folder for a scenario or a board.
@@ -274,5 +355,29 @@ mod tests {
     fn the_device_names_of_windows_are_known() {
         assert!(["aux", "CON", "Com1", "lpt9", "nul.x"].into_iter().all(is_device_name));
         assert!(!["aux1", "com", "com10", "board1", ""].into_iter().any(is_device_name));
+    }
+
+    #[test]
+    fn the_state_of_an_edited_system_goes_with_it() {
+        let (root, now) = (tempfile::tempdir().expect("a folder"), OffsetDateTime::UNIX_EPOCH);
+        let data = |name| Data::new(Some(root.path()), name).expect("a root is given");
+        let original = Folder::builtin("dual-board").expect("built in");
+        for opens_original_first in [true, false] {
+            let (built_in, saved) =
+                (data("dual-board"), data(if opens_original_first { "one" } else { "two" }));
+            let mut edited = original.clone();
+            edited.files.insert("third.conf".to_owned(), "listener 1885".to_owned());
+            fs::create_dir_all(built_in.state().join("third")).expect("a state");
+            fs::create_dir_all(saved.folder()).expect("a folder");
+            built_in.note_edit(&edited).expect("a note");
+            if opens_original_first {
+                assert!(
+                    !built_in.claim_state(&original, now).expect("no error")
+                        && !built_in.state().exists()
+                );
+            }
+            assert!(saved.claim_state(&edited, now).expect("no error"));
+            assert!(saved.state().join("third").is_dir() && !built_in.state().exists());
+        }
     }
 }

@@ -40,6 +40,7 @@ use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
+use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
@@ -51,6 +52,7 @@ use self::host_thread::HostThread;
 use self::ports::PublicPorts;
 use self::reports::{ReportSender, WorldReport};
 use super::commands::{execute, start_everything, stop_everything};
+use super::lab_view::HttpAnswer;
 use super::record::WorldRecord;
 use super::request::{Launch, MAX_WAITING_REQUESTS, Request};
 use super::running::RunningWorld;
@@ -235,6 +237,8 @@ struct World {
     network: fn() -> Vec<IpAddr>,
     /// This machine's addresses in its networks, at the start of the world.
     own_addresses: Vec<IpAddr>,
+    /// The answer to the last HTTP request of the user.
+    http_answer: Arc<Mutex<Option<HttpAnswer>>>,
     /// For the snapshots.
     requests: Sender<Request>,
     report_sender: ReportSender,
@@ -286,6 +290,7 @@ impl World {
             open_boards: BTreeSet::new(),
             network: lab.network,
             own_addresses: (lab.network)(),
+            http_answer: Arc::default(),
             requests,
             report_sender,
             reports,
@@ -441,10 +446,14 @@ impl World {
     }
 
     async fn carry_out(&mut self, request: Request) {
-        if let Request::Command(Command::ChangeSystem(_, files)) = &request
-            && let Some(folder) = files.path()
-        {
-            folder.clone_into(&mut self.folder);
+        if let Request::Command(Command::ChangeSystem(_, files)) = &request {
+            if let Some(folder) = files.path() {
+                folder.clone_into(&mut self.folder);
+            } else if files.originals.is_none()
+                && let Err(error) = self.data.note_edit(files)
+            {
+                tracing::warn!(%error, "the state will stay with the original system");
+            }
         }
         execute(self, request).await;
     }

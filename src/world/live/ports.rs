@@ -69,11 +69,17 @@ impl PublicPorts {
 
     /// Where clients from outside connect.
     pub(crate) fn address(&self) -> SocketAddr {
-        let first = self.listen[0];
-        if first.ip().is_unspecified() {
-            return SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), first.port());
-        }
-        first
+        reachable(self.listen[0])
+    }
+
+    /// The same for the listener with this index.
+    pub(crate) fn address_of(&self, listener: usize) -> Option<SocketAddr> {
+        self.listen.get(listener).copied().map(reachable)
+    }
+
+    /// The port of each listener.
+    pub(crate) fn all(&self) -> Vec<u16> {
+        self.listen.iter().map(SocketAddr::port).collect()
     }
 
     /// The second port, if there is one.
@@ -140,6 +146,14 @@ impl PublicPorts {
     pub(crate) fn release(&mut self) {
         self.reserved.clear();
     }
+}
+
+/// The address at which this machine reaches a listener.
+fn reachable(listen: SocketAddr) -> SocketAddr {
+    if listen.ip().is_unspecified() {
+        return SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), listen.port());
+    }
+    listen
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! What brokers, programs and cables report to the live world: events for the trace, and a signal
 //! that something has changed.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -27,10 +28,33 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(15);
 /// `EngineLog` is a line in the log of a broker that is another program.
 #[derive(Debug)]
 pub(crate) enum WorldReport {
-    Broker { at: Duration, board: HostName, event: broker::Event },
-    Program { at: Duration, program: NodeName, event: program::Event },
-    EngineLog { at: Duration, board: HostName, line: String },
-    Cable { ends: Arc<CableEnds>, event: CableEvent },
+    Broker {
+        at: Duration,
+        board: HostName,
+        event: broker::Event,
+    },
+    Program {
+        at: Duration,
+        program: NodeName,
+        event: program::Event,
+    },
+    EngineLog {
+        at: Duration,
+        board: HostName,
+        line: String,
+    },
+    Cable {
+        ends: Arc<CableEnds>,
+        event: CableEvent,
+    },
+    /// An HTTP listener has answered the request `line` of a client.
+    Answer {
+        at: Duration,
+        board: HostName,
+        client: Option<SocketAddr>,
+        line: String,
+        status: u16,
+    },
 }
 
 /// The sending end of the channel.

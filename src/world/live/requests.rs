@@ -1,16 +1,25 @@
-//! Carries out what only a person at a window can ask for: to execute commands, to cut one client from outside, and to
-//! open a board to the network.
+//! Carries out what only a person at a window can ask for: to execute commands, to cut one client from outside, to
+//! open a board to the network, and to send an HTTP request.
 
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
 
 use super::World;
 use super::host::Node;
+use crate::broker::transport::Protocol;
 use crate::cable::CableCommand;
+use crate::program::driver::http;
 use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
-use crate::world::request::{Launch, LiveRequest};
+use crate::world::request::{HttpCall, Launch, LiveRequest};
+
+/// A listener answers each request sooner, unless a cable is silent.
+const HTTP_LIMIT: Duration = Duration::from_secs(35);
 
 impl World {
     pub(super) async fn carry_out_live(&mut self, request: LiveRequest) -> Result<(), String> {
@@ -32,7 +41,35 @@ impl World {
                 self.open_boards.extend(is_open.then(|| board.clone()));
                 self.update_network(&board).await?;
             }
+            LiveRequest::SendHttp(board, call) => self.send_http(&board, call)?,
         }
+        Ok(())
+    }
+
+    /// The request goes to the public port of one of this world's brokers, like that of any other client. Its answer comes
+    /// with a later snapshot.
+    fn send_http(&mut self, board: &HostName, call: HttpCall) -> Result<(), String> {
+        let index = self.system.node_index(&NodeName::new(board.as_str()))?;
+        let settings = self.system.node(index).as_broker();
+        let is_http = settings.and_then(|own| own.transports.get(call.listener));
+        let is_http =
+            is_http.is_some_and(|own| own.protocol == Protocol::Http && own.tls.is_none());
+        let address = self.node_mut(index).ports().and_then(|own| own.address_of(call.listener));
+        let address = address.filter(|_| is_http).ok_or("this is no listener for plain HTTP")?;
+        // An answer to an earlier request goes to the old place.
+        self.http_answer = Arc::default();
+        let (place, reports) = (Arc::clone(&self.http_answer), self.report_sender.clone());
+        tokio::spawn(async move {
+            let login = Some(call.login.as_str()).filter(|login| !login.is_empty());
+            let answer =
+                timeout(HTTP_LIMIT, http::send(address, (call.path, call.body), login)).await;
+            let answer = answer.unwrap_or_else(|_| Err("the listener does not answer".to_owned()));
+            *place.lock() =
+                Some(answer.map(|(status, body)| {
+                    (status.as_u16(), String::from_utf8_lossy(&body).into())
+                }));
+            reports.touch();
+        });
         Ok(())
     }
 

@@ -45,6 +45,9 @@ impl World {
                 self.add(at, Event::EngineSays { board, line });
             }
             WorldReport::Cable { ends, event } => self.record_cable_event(&ends, event),
+            WorldReport::Answer { at, board, client, line, status } => {
+                self.record.history.requests_mut().answered(at, (board, client), (line, status));
+            }
         }
     }
 
@@ -119,7 +122,13 @@ impl World {
             (count > 0)
                 .then(|| (named.cable_ends.cable.clone(), Attempts { count, most_per_second }))
         });
+        let ports = self.system.brokers().filter_map(|(index, host, _)| {
+            let Node::Broker(broker) = self.node(index) else { return None };
+            Some((host.name.clone(), broker.ports.all()))
+        });
         LiveView {
+            ports: ports.collect(),
+            http_answer: self.http_answer.lock().clone(),
             attempts: attempts.collect(),
             requests: self.requests.clone(),
             programs: programs.collect(),

@@ -6,7 +6,8 @@ use egui::{
 };
 
 use super::fence::without_fence;
-use crate::gui::widgets::event_text::EventText;
+use super::http::Arrow;
+use crate::gui::widgets::event_text::{self, EventText, Level};
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::theme::packet_colour;
 use crate::gui::widgets::tokens::{NARROW, Palette, space};
@@ -24,7 +25,7 @@ pub(crate) const HEADER_HEIGHT: f32 = 18.0;
 /// The width of the times, which do not scroll sideways; in points.
 const TIME_WIDTH: f32 = 96.0;
 /// The least distance between two columns, in points.
-const MIN_GAP: f32 = 112.0;
+const MIN_GAP: f32 = 124.0;
 
 /// The columns and their places.
 #[derive(Debug)]
@@ -104,24 +105,26 @@ impl<'a> Diagram<'a> {
         ui: &Ui,
         system: &System,
         (rect, left, fill): (Rect, f32, Color32),
-        (time, entry): (&str, &Entry),
+        (time, entry, http): (&str, &Entry, Option<&Arrow>),
         is_will: bool,
     ) {
         let (painter, palette, small) = (ui.painter(), theme::palette(ui), theme::sizes(ui).small);
         let will = if is_will { " (will message)" } else { "" };
         let marked = |text: &str| without_fence(&entry.event, visible(text)) + will;
+        let colour = match http.map(|own| own.level) {
+            None => colour(palette, entry),
+            Some(Level::Normal) => palette.accent,
+            Some(level) => event_text::state_colour(palette, level),
+        };
         if self.list_width.is_some() {
-            return draw_text_row(
-                ui,
-                rect,
-                time,
-                &(super::text(system, &entry.event) + will),
-                colour(palette, entry),
+            let text = http.map_or_else(
+                || super::text(system, &entry.event) + will,
+                |own| own.describe(system),
             );
+            return draw_text_row(ui, rect, time, &text, colour);
         }
         let place = pos2(rect.left() + 4.0, rect.center().y);
         painter.text(place, Align2::LEFT_CENTER, time, FontId::monospace(small), palette.weak);
-        let Some(row) = Row::of(self.columns, entry, entry.at) else { return };
         let clip = without_time(rect).intersect(painter.clip_rect());
         let canvas = Canvas {
             painter: &painter.with_clip_rect(clip),
@@ -130,10 +133,20 @@ impl<'a> Diagram<'a> {
             font: FontId::proportional(small),
         };
         let whole = Rangef::new(left + TIME_WIDTH, left + self.width());
+        if let Some(arrow) = http {
+            if let [Some(from), Some(to)] =
+                arrow.way().map(|end| self.columns.iter().position(|own| own == end))
+            {
+                let ends = (self.x(left, from), self.x(left, to));
+                canvas.arrow(ends, true, colour);
+                canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &arrow.text, colour);
+            }
+            return;
+        }
+        let Some(row) = Row::of(self.columns, entry, entry.at) else { return };
         match &row.what {
             RowContent::Arrow { from, to, text, remark, passage } => {
                 let ends = (self.x(left, *from), self.x(left, *to));
-                let colour = colour(palette, entry);
                 let text = if remark.is_empty() { text } else { &format!("{remark}: {text}") };
                 canvas.arrow(ends, passage.arrived(), colour);
                 canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &marked(text), colour);

@@ -6,6 +6,7 @@ use crate::trace::{Event, PacketEvent};
 
 /// What the user wants to see.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a switch of its own")]
 pub(crate) struct RowFilter {
     words: Vec<Word>,
     /// Whether PUBACK, PUBREC, PUBREL and PUBCOMP are shown.
@@ -14,11 +15,19 @@ pub(crate) struct RowFilter {
     pub pings: bool,
     /// Whether the commits of brokers are marked.
     pub commits: bool,
+    /// Whether an HTTP request is shown as the MQTT packets that carry it.
+    pub mqtt_of_http: bool,
 }
 
 impl Default for RowFilter {
     fn default() -> Self {
-        Self { words: Vec::new(), acknowledgements: true, pings: false, commits: true }
+        Self {
+            words: Vec::new(),
+            acknowledgements: true,
+            pings: false,
+            commits: true,
+            mqtt_of_http: false,
+        }
     }
 }
 
@@ -34,7 +43,7 @@ struct Word {
 impl RowFilter {
     /// A filter that hides nothing that can have a row.
     pub(crate) fn all() -> Self {
-        Self { pings: true, ..Self::default() }
+        Self { pings: true, mqtt_of_http: true, ..Self::default() }
     }
 
     /// Sets the words that a row must have. A word with a minus sign before it must be absent.
@@ -64,7 +73,11 @@ impl RowFilter {
             Event::Broker { event, .. } => !is_visible_in_packets(event),
             _ => true,
         };
-        is_shown && self.words.iter().all(|word| word.is_in(event) != word.is_excluded)
+        is_shown && self.has_words(event)
+    }
+
+    pub(crate) fn has_words(&self, event: &Event) -> bool {
+        self.words.iter().all(|word| word.is_in(event) != word.is_excluded)
     }
 
     fn shows_kind(&self, packet: &PacketEvent) -> bool {

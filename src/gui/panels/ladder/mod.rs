@@ -13,6 +13,7 @@ mod draw;
 mod fence;
 mod fields;
 mod filter;
+mod http;
 pub(crate) mod message;
 mod rows;
 #[cfg(test)]
@@ -32,6 +33,7 @@ use self::fence::without_fence;
 use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
+use crate::gui::parts::http::Listener;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::EventText;
@@ -93,7 +95,7 @@ impl LadderView {
     pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext) {
         let palette = theme::palette(ui);
         self.row_height = theme::sizes(ui).target + space::XS;
-        self.show_controls(ui);
+        self.show_controls(ui, cx);
         self.update(cx);
         if let Some(entry) = self.selected().and_then(|number| cx.entries.get(number)) {
             let (panel, margin) = if ui.available_width() >= WIDE {
@@ -150,7 +152,7 @@ impl LadderView {
         self.scrolls_to_selected = true;
     }
 
-    fn show_controls(&mut self, ui: &mut Ui) {
+    fn show_controls(&mut self, ui: &mut Ui, snapshot: &Snapshot) {
         ui.horizontal_wrapped(|ui| {
             let hint = "Stop scrolling. Otherwise, the diagram scrolls to each new row.\n\
                         Scrolling up also stops it, and scrolling to the end resumes it.";
@@ -166,6 +168,12 @@ impl LadderView {
                 (pings, "Pings", "Show PINGREQ and PINGRESP"),
             ] {
                 *shown ^= Button::choice(text, *shown).hint(hint).clicked(ui);
+            }
+            if snapshot.hosts.iter().any(|host| Listener::of(snapshot, &host.name).is_some()) {
+                let button = Button::choice("HTTP as MQTT", self.filter.mqtt_of_http);
+                self.filter.mqtt_of_http ^= button
+                    .hint("Show the packets into which a broker translates a request")
+                    .clicked(ui);
             }
             if controls::filter(ui, &mut self.words, "packets").on_hover_text(FILTER_HINT).changed()
             {
@@ -267,12 +275,21 @@ impl LadderView {
             columns.add_ends(cable.dialer.as_ref(), &cable.target);
         }
         for entry in visible {
-            columns.add_entry(entry);
+            match self.http_arrow(snapshot, entry) {
+                Some(http::Arrow { ends: [caller, board], .. }) => {
+                    columns.add_ends(Some(&caller), &board)
+                }
+                None => columns.add_entry(entry),
+            };
         }
         let columns = columns.list();
         if columns.iter().any(|endpoint| !self.columns.contains(endpoint)) {
             self.columns = columns;
         }
+    }
+
+    fn http_arrow(&self, snapshot: &Snapshot, entry: &Entry) -> Option<http::Arrow> {
+        http::Arrow::of(snapshot, entry, *self.rows.http.get(&entry.number)?)
     }
 
     /// Draws the visible rows. Returns the entry that the user selects.
@@ -295,8 +312,12 @@ impl LadderView {
             let response = ui.interact(rect, row_id(entry.number), Sense::click());
             let time = cx.clock.hms_milli(entry.at);
             let is_selected = self.selected == Some(entry.number);
+            let arrow = self.http_arrow(cx, entry);
             response.widget_info(|| {
-                let text = format!("{time} {}", text(&cx.system, &entry.event));
+                let text = arrow
+                    .as_ref()
+                    .map_or_else(|| text(&cx.system, &entry.event), |own| own.describe(&cx.system));
+                let text = format!("{time} {text}");
                 WidgetInfo::selected(Role::Button, true, is_selected, text)
             });
             let is_related =
@@ -324,7 +345,7 @@ impl LadderView {
                 ui,
                 &cx.system,
                 (rect, left, fill),
-                (&time, entry),
+                (&time, entry, arrow.as_ref()),
                 cx.lab.journeys.is_will(entry),
             );
             if response.clicked() {

@@ -1,10 +1,11 @@
 //! The rows of the ladder: the numbers of all entries that the filter lets through. A frame reads
 //! only entries that are new.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::fence::Fences;
 use super::filter::RowFilter;
+use super::http::{Connections, Part};
 use crate::broker;
 use crate::trace::{EntryLog, Event};
 
@@ -15,6 +16,9 @@ const MAX_COMMITS: usize = 20;
 pub(crate) struct RowList {
     filter: RowFilter,
     fences: Fences,
+    connections: Connections,
+    /// The rows that are HTTP requests and answers, by the numbers of their entries.
+    pub http: BTreeMap<u64, Part>,
     /// The numbers of the entries, oldest first.
     numbers: VecDeque<u64>,
     /// The numbers of the commits, which are marks between the rows.
@@ -41,15 +45,23 @@ impl RowList {
             numbers.truncate(numbers.partition_point(|number| *number <= shared));
             numbers.drain(..numbers.partition_point(|number| *number < first));
         }
+        self.http.split_off(&(shared + 1));
+        self.http = self.http.split_off(&first);
         for entry in log.since(shared + 1) {
             #[cfg(test)]
             {
                 self.compared += 1;
             }
-            if self.fences.contains(&entry.event) {
+            let http = self.connections.part_of(&entry.event).filter(|_| !filter.mqtt_of_http);
+            if self.fences.contains(&entry.event) || http == Some(Part::Inner) {
                 continue;
             }
-            if filter.matches(&entry.event) {
+            if let Some(part) = http {
+                if filter.has_words(&entry.event) {
+                    self.http.insert(entry.number, part);
+                    self.numbers.push_back(entry.number);
+                }
+            } else if filter.matches(&entry.event) {
                 self.numbers.push_back(entry.number);
             } else if filter.commits
                 && matches!(

@@ -2,18 +2,21 @@
 
 use std::time::Duration;
 
-use egui::{Align2, Color32, Painter, Rangef, Rect, Shape, Stroke, StrokeKind, Ui, pos2, vec2};
+use egui::{Align2, Color32, Painter, Rangef, Rect, Shape, Stroke, StrokeKind, Ui, pos2};
 
+use super::condition::role_report;
 use super::lanes::{Span, SpanKind};
 use crate::gui::widgets::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
 use crate::gui::widgets::{event_text, text, theme};
-use crate::program::Shown;
 use crate::world::history::{Change, What};
 
 /// The distances between two times on the axis, in seconds.
 const TICKS: [u64; 14] = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 10_800, 43_200, 86_400];
 /// The height of a bar and the radius of its corners, in points.
 const BAR: (f32, f32) = (18.0, 3.0);
+
+/// Even a moment can be seen; in points.
+const MIN_WIDTH: f32 = 3.0;
 
 /// The times that are shown, and where.
 #[derive(Debug, Clone, Copy)]
@@ -74,7 +77,8 @@ impl<'a> Canvas<'a> {
     }
 
     fn rect(&self, span: &Span) -> Rect {
-        Rect::from_x_y_ranges(self.axis.x(span.from)..=self.axis.x(span.to), self.bar)
+        let (left, right) = (self.axis.x(span.from), self.axis.x(span.to));
+        Rect::from_x_y_ranges(left..=right.max(left + MIN_WIDTH), self.bar)
     }
 
     /// The states of a sensor at its own program are strong, and all others pale.
@@ -89,27 +93,33 @@ impl<'a> Canvas<'a> {
             _ => None,
         });
         let numbers: Vec<_> = numbers.collect();
-        for span in shown() {
-            let is_strong = is_truth && numbers.is_empty();
-            let colour = self.bar(span, is_strong);
-            let is_wrong = |own: &Span| {
-                own.kind == SpanKind::Wrong && own.from < span.to && own.to > span.from
-            };
-            // The words of a difference take the place of the state.
-            let end = if span.kind == SpanKind::Wrong {
-                None
-            } else {
-                all.iter()
-                    .rev()
-                    .take_while(|own| own.kind == SpanKind::Wrong)
-                    .filter(|own| is_wrong(own))
-                    .last()
-            };
+        let is_strong = is_truth && numbers.is_empty();
+        let bars: Vec<_> = shown().map(|span| (span, self.bar(span, is_strong))).collect();
+        let differences = || all.iter().rev().take_while(|own| own.kind == SpanKind::Wrong);
+        for (index, (span, colour)) in bars.iter().enumerate() {
             let rect = self.rect(span);
-            let room =
-                end.map_or(rect.right(), |own| self.axis.x(own.from)) - rect.left() - space::M;
-            if room > self.sizes.small && (numbers.is_empty() || span.kind == SpanKind::Wrong) {
-                self.label(rect.left_center() + vec2(space::S, 0.0), &span.text, room, colour);
+            if !numbers.is_empty() && span.kind != SpanKind::Wrong {
+                continue;
+            }
+            // The words of a difference take the place of the state.
+            let covers = |own: &&Span| {
+                span.kind != SpanKind::Wrong && own.from < span.to && own.to > span.from
+            };
+            let end = differences()
+                .filter(covers)
+                .last()
+                .map_or(rect.right(), |own| self.axis.x(own.from));
+            let inside = Rangef::new(rect.left(), end);
+            let may_be_outside = !matches!(span.kind, SpanKind::State(..) | SpanKind::Wrong);
+            let next = bars
+                .get(index + 1)
+                .map_or(self.painter.clip_rect().right(), |(own, _)| self.axis.x(own.from));
+            let outside =
+                Rangef::new(rect.right(), if may_be_outside { next } else { rect.right() });
+            if !self.label(inside, &span.text, *colour)
+                && !self.label(outside, &span.text, self.palette.text)
+            {
+                self.label(inside, span.text.split([':', ',']).next().unwrap_or_default(), *colour);
             }
         }
         self.chart(&numbers, shown().rfind(|span| matches!(span.kind, SpanKind::State(..))));
@@ -128,6 +138,10 @@ impl<'a> Canvas<'a> {
             SpanKind::Connected => {
                 (palette.card.lerp_to_gamma(palette.accent, 0.25), palette.text, None)
             }
+            SpanKind::Machine(board) => (theme::machine_fill(palette, board), palette.text, None),
+            SpanKind::Failed => (palette.bad, palette.card, None),
+            SpanKind::Doubtful => (palette.warn, palette.card, None),
+            SpanKind::Spare => (Color32::TRANSPARENT, palette.weak, None),
             SpanKind::Impaired => (palette.warn_fill, palette.warn, None),
             SpanKind::Down => (palette.card, palette.bad, Some(Stroke::new(1.0, palette.bad))),
         };
@@ -141,11 +155,16 @@ impl<'a> Canvas<'a> {
         colour
     }
 
-    fn label(&self, at: egui::Pos2, words: &str, room: f32, colour: Color32) {
-        if let Some(galley) = text::fitting(self.painter, &[words], &self.sizes.small_font(), room)
-        {
-            text::put(self.painter, at, Align2::LEFT_CENTER, galley, colour);
-        }
+    /// Returns whether the words fit into `room`.
+    fn label(&self, room: Rangef, words: &str, colour: Color32) -> bool {
+        let width = room.span() - space::M;
+        let galley = (width > 0.0)
+            .then(|| text::fitting(self.painter, &[words], &self.sizes.small_font(), width));
+        let at = pos2(room.min + space::S, self.bar.center());
+        galley
+            .flatten()
+            .map(|galley| text::put(self.painter, at, Align2::LEFT_CENTER, galley, colour))
+            .is_some()
     }
 
     /// The values of a sensor as a line, with the last one in words after it if there is room.
@@ -160,37 +179,33 @@ impl<'a> Canvas<'a> {
             .iter()
             .flat_map(|(range, number)| [range.min, range.max].map(|x| pos2(x, y(*number))));
         self.painter.line(points.collect(), Stroke::new(1.5, self.palette.text));
-        self.after(self.rect(last).right(), &last.text);
-    }
-
-    /// The numbers that a program has received, each as a dot, and then their count.
-    pub(super) fn numbers(&self, program: &Shown, now: Duration) {
-        let shown = || program.points.iter().filter(|(at, _)| self.axis.contains(*at));
-        let (Some(low), Some(high)) =
-            (shown().map(|own| own.1).min(), shown().map(|own| own.1).max())
-        else {
-            return;
-        };
-        let mut last = f32::MIN;
-        for (at, number) in shown() {
-            let x = self.axis.x(*at);
-            if x >= last + 1.0 {
-                #[expect(clippy::cast_precision_loss, reason = "a place on the screen")]
-                let part = (number - low) as f32 / (high - low).max(1) as f32;
-                self.painter.circle_filled(pos2(x, self.height(part)), 1.5, self.palette.accent);
-                last = x;
-            }
-        }
-        self.after(self.axis.x(now), &program.number("received").unwrap_or_default().to_string());
+        let after = Rangef::new(self.rect(last).right(), self.painter.clip_rect().right());
+        self.label(after, &last.text, self.palette.text);
     }
 
     fn height(&self, part: f32) -> f32 {
         self.bar.max - 2.0 - part * (self.bar.span() - 4.0)
     }
 
-    fn after(&self, x: f32, words: &str) {
-        let room = self.painter.clip_rect().right() - x - space::M;
-        self.label(pos2(x + space::S, self.bar.center()), words, room, self.palette.text);
+    /// The words of a problem, beside its pin, if they end before `next`.
+    pub(super) fn mark_label(&self, at: Duration, words: &str, next: Option<Duration>) {
+        let (left, font) = (self.axis.x(at) + space::S, self.sizes.small_font());
+        let right = next.map_or(self.painter.clip_rect().right(), |next| self.axis.x(next));
+        if let Some(galley) = text::fitting(self.painter, &[words], &font, right - left - space::M)
+        {
+            let place = Rect::from_x_y_ranges(
+                left - space::XS..=left + galley.size().x + space::XS,
+                self.bar,
+            );
+            self.painter.rect_filled(place, BAR.1, self.palette.bad_fill);
+            text::put(
+                self.painter,
+                place.center(),
+                Align2::CENTER_CENTER,
+                galley,
+                self.palette.bad,
+            );
+        }
     }
 
     /// A pin for a command or a problem. The changes of a sensor can be seen without one, unless they are `is_chosen`.
@@ -201,8 +216,9 @@ impl<'a> Canvas<'a> {
                 .event
                 .action_text()
                 .map_or(self.palette.text, |own| event_text::colour(self.palette, own.level)),
+            What::Problem(_) if role_report(change).is_some() => self.palette.text,
             What::Problem(_) => self.palette.bad,
-            What::Value(..) | What::Connected | What::Disconnected => return,
+            What::Value(..) | What::Connected(_) | What::Disconnected => return,
         };
         let (x, top) = (self.axis.x(change.at), self.bar.min - 3.0);
         self.painter.vline(

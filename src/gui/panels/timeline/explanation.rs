@@ -115,7 +115,12 @@ impl Explanation {
         area.show(ui, |ui| {
             ui.spacing_mut().item_spacing.y = space::XS;
             ui.add(
-                Label::new(theme::bold(format!("{} {}", cx.clock.hms(at), self.title(cx)))).wrap(),
+                Label::new(theme::bold(format!(
+                    "{} {}",
+                    cx.clock.hms(at),
+                    title(cx, &self.lane, &self.change)
+                )))
+                .wrap(),
             );
             if let Some(meaning) = self.change.command().and_then(|event| meaning(cx, event)) {
                 ui.add(Label::new(meaning).wrap());
@@ -130,25 +135,29 @@ impl Explanation {
         });
         choice
     }
+}
 
-    fn title(&self, snapshot: &Snapshot) -> String {
-        let lane = &self.lane;
-        match &self.change.what {
-            What::Command(entry) => {
-                let EventText { subject, text, .. } = EventText::of(snapshot, &entry.event);
-                format!("{subject}: {text}")
-            }
-            What::Value(state, text) => {
-                let sensor =
-                    SensorState { state: *state, text: text.clone(), ..SensorState::default() };
-                format!("{lane} becomes {}", sensor.words())
-            }
-            What::Problem(Problem::LostPacket(name)) => format!("{lane}: lost a {name}"),
-            What::Problem(Problem::Reported(entry)) => {
-                format!("{lane}: {}", brief(EventText::of(snapshot, &entry.event).text))
-            }
-            What::Connected | What::Disconnected => lane.clone(),
+/// What has happened at a mark of the lane with this name.
+pub(super) fn title(snapshot: &Snapshot, lane: &str, change: &Change) -> String {
+    match &change.what {
+        What::Command(entry) => {
+            let EventText { subject, text, .. } = EventText::of(snapshot, &entry.event);
+            format!("{subject}: {text}")
         }
+        What::Value(state, text) => {
+            let sensor =
+                SensorState { state: *state, text: text.clone(), ..SensorState::default() };
+            format!("{lane} becomes {}", sensor.words())
+        }
+        What::Problem(problem) => format!("{lane}: {}", problem_text(snapshot, problem)),
+        What::Connected(_) | What::Disconnected => lane.to_owned(),
+    }
+}
+
+pub(super) fn problem_text(snapshot: &Snapshot, problem: &Problem) -> String {
+    match problem {
+        Problem::LostPacket(name) => format!("lost a {name}"),
+        Problem::Reported(entry) => brief(EventText::of(snapshot, &entry.event).text),
     }
 }
 

@@ -3,20 +3,25 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::cable::{CableCommand, FaultKind};
+use super::condition::{changes, conditions};
+use super::ideas;
+use crate::gui::parts::{self, http::Listener};
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::{names, text};
 use crate::program::{SensorName, SensorState};
 use crate::run::story::Subject;
-use crate::system::{Action, HostName, NodeName};
+use crate::system::{Action, BridgeName};
 use crate::text::counted;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::history::{Change, MAX_CHANGES, What};
+use crate::world::history::{Change, What};
 use crate::world::snapshot::{HostView, NodeView, ProgramView};
 
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
+
+/// The lanes of more programs that count would push those of the brokers out of view.
+const FEW_TALLIES: usize = 2;
 
 /// What a lane shows.
 #[derive(Clone, Copy)]
@@ -29,6 +34,10 @@ pub(super) enum Source<'a> {
     Bridge(&'a str),
     /// The numbers that a program has received.
     Numbers(&'a ProgramView),
+    /// How many nodes of a cluster run.
+    Members,
+    /// The requests to the HTTP listener of a board.
+    Requests(&'a HostView),
 }
 
 /// A time in which a lane has one state.
@@ -48,13 +57,22 @@ pub(super) enum SpanKind {
     Wrong,
     Runs,
     Connected,
+    /// Connected to, or delivered by, the board with this index.
+    Machine(usize),
+    /// Numbers that never arrived, or requests that failed.
+    Failed,
+    /// Numbers that came again, or requests without an answer.
+    Doubtful,
     /// Not connected, or with a fault that lets some packets pass.
     Impaired,
     /// Cut, stopped or without power.
     Down,
+    /// It is not part of the system until the user starts it.
+    Spare,
 }
 
-/// All lanes, from the top down: the sensor in `focus`, the bridges and brokers, the other sensors, and the programs.
+/// All lanes, from the top down: the sensor in `focus`, what the system is about, the bridges and brokers, the other sensors,
+/// the programs, and the links between peers.
 pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<'a>> {
     let (tiles, mut sensors) = (cx.tiles(), Vec::new());
     let owned: BTreeSet<_> =
@@ -76,20 +94,40 @@ pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<S
             .filter(|own| !owned.contains(&(&program.name, &own.name)));
         sensors.extend(others.map(|own| vec![Source::Shown(program, &own.name, None)]));
     }
-    let numbers = cx.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
+    let tallies = cx.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
+    let mut numbers: Vec<_> = tallies.map(|(_, own)| Source::Numbers(own)).collect();
     let bridges = cx.brokers().flat_map(|(_, broker)| &broker.bridges);
+    let (peers, bridges): (Vec<_>, Vec<_>) =
+        bridges.partition(|own| cx.system.opposite_bridge(&own.name).is_some());
     let nodes = cx.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
     // The clients of the console come and go.
     let nodes = nodes.filter(|(_, node)| !node.is_of_console());
-    let (programs, brokers): (Vec<_>, Vec<_>) =
+    let (programs, mut brokers): (Vec<_>, Vec<_>) =
         nodes.partition(|(_, node)| matches!(node, NodeView::Program(_)));
+    brokers.sort_by_key(|(_, node)| matches!(node, NodeView::Balancer(_)));
+    let (moving, programs): (Vec<_>, Vec<_>) =
+        programs.into_iter().partition(|(_, node)| parts::can_move(&cx.system, node.name()));
+    let lanes = |nodes: Vec<_>| nodes.into_iter().map(|(host, node)| Source::Node(host, node));
     let mut sensors = sensors.into_iter();
-    let mut all = sensors.next().unwrap_or_default();
-    all.extend(numbers.map(|(_, own)| Source::Numbers(own)));
-    all.extend(bridges.map(|bridge| Source::Bridge(bridge.name.as_str())));
-    all.extend(brokers.into_iter().map(|(host, node)| Source::Node(host, node)));
-    all.extend(sensors.flatten());
-    all.extend(programs.into_iter().map(|(host, node)| Source::Node(host, node)));
+    let begins_with_sensor =
+        matches!(focus, Some(Subject::Sensor(..))) || !parts::has_any(&cx.system);
+    let mut all = if begins_with_sensor { sensors.next().unwrap_or_default() } else { Vec::new() };
+    all.extend(
+        cx.hosts
+            .iter()
+            .any(|own| parts::cluster::is_node(&cx.system, &own.name))
+            .then_some(Source::Members),
+    );
+    all.extend(
+        cx.hosts.iter().filter(|own| Listener::of(cx, &own.name).is_some()).map(Source::Requests),
+    );
+    if numbers.len() <= FEW_TALLIES {
+        all.append(&mut numbers);
+    }
+    all.extend(lanes(moving));
+    all.extend(bridges.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
+    all.extend(lanes(brokers).chain(numbers).chain(sensors.flatten()).chain(lanes(programs)));
+    all.extend(peers.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
     all
 }
 
@@ -105,8 +143,13 @@ impl<'a> Source<'a> {
             Self::Node(_, node) => {
                 (names::part(&snapshot.system, node.name().as_str()), String::new())
             }
-            Self::Bridge(bridge) => ("Bridge".to_owned(), bridge.to_owned()),
-            Self::Numbers(program) => ("Numbers".to_owned(), name(program)),
+            Self::Bridge(bridge) => {
+                let is_peer = snapshot.system.opposite_bridge(&BridgeName::new(bridge)).is_some();
+                ((if is_peer { "Link" } else { "Bridge" }).to_owned(), bridge.to_owned())
+            }
+            Self::Members => ("Nodes that run".to_owned(), String::new()),
+            Self::Requests(host) => ("Requests".to_owned(), format!("to {}", host.title)),
+            Self::Numbers(program) => ("Numbers".to_owned(), format!("at {}", name(program))),
         }
     }
 
@@ -126,7 +169,7 @@ impl<'a> Source<'a> {
             }
             Self::Node(host, node) => changes(snapshot, node.name().as_str(), Some(&host.name)),
             Self::Bridge(name) => changes(snapshot, name, None),
-            Self::Numbers(_) => Vec::new(),
+            Self::Numbers(_) | Self::Members | Self::Requests(_) => Vec::new(),
         };
         all.retain(|change| matches!(change.what, What::Command(_) | What::Problem(_)));
         all
@@ -146,13 +189,14 @@ impl<'a> Source<'a> {
             Self::Node(host, node) => {
                 let mut spans = conditions(snapshot, node.name().as_str(), Some(&host.name), now);
                 let last = spans.last_mut().filter(|last| {
-                    last.kind == SpanKind::Runs && matches!(node, NodeView::Broker(_))
+                    last.kind == SpanKind::Runs
+                        && matches!(node, NodeView::Broker(own) if own.role.is_none())
                 });
                 if let Some((last, table)) = last.zip(snapshot.lab.topics.get(&host.name)) {
                     let (retained, sessions) = (table.from_disk.retained, table.from_disk.sessions);
                     if retained + sessions > 0 {
                         last.text = format!(
-                            "restored {} and {} from its disk",
+                            "running, restored {} and {} from its disk",
                             counted(retained, "retained message"),
                             counted(sessions, "session")
                         );
@@ -161,121 +205,11 @@ impl<'a> Source<'a> {
                 spans
             }
             Self::Bridge(name) => conditions(snapshot, name, None, now),
-            Self::Numbers(_) => Vec::new(),
+            Self::Numbers(program) => ideas::numbers(snapshot, &program.name),
+            Self::Members => ideas::members(snapshot, now),
+            Self::Requests(host) => ideas::requests(snapshot, &host.name),
         }
     }
-}
-
-/// The changes of a part, with those of the power of its board.
-fn changes<'a>(snapshot: &'a Snapshot, part: &str, board: Option<&HostName>) -> Vec<&'a Change> {
-    let history = &snapshot.lab.history;
-    let others = board
-        .filter(|board| board.as_str() != part)
-        .into_iter()
-        .flat_map(|board| history.part(board.as_str()));
-    let power = others.filter(|change| matches!(change.command(), Some(Event::Power { .. })));
-    let mut all: Vec<_> = history.part(part).iter().chain(power).collect();
-    all.sort_by_key(|change| change.number);
-    all
-}
-
-/// What is known of a part after some changes.
-#[derive(Default)]
-struct Condition {
-    down: Option<&'static str>,
-    /// The fault of its cable, and whether that lets nothing pass.
-    fault: Option<(String, bool)>,
-    /// None for a part that makes no connection.
-    is_connected: Option<bool>,
-}
-
-impl Condition {
-    /// Returns whether the part has started.
-    fn follow(&mut self, change: &Change) -> bool {
-        match (&change.what, change.command()) {
-            (What::Connected, _) => self.is_connected = Some(true),
-            (What::Disconnected, _) => self.is_connected = Some(false),
-            (_, Some(Event::Power { on, .. })) => {
-                self.down = (!on).then_some("no power");
-                return *on;
-            }
-            (_, Some(Event::Node { action, .. } | Event::Bridge { action, .. })) => {
-                self.down = match action {
-                    Action::Stop => Some("stopped"),
-                    Action::Kill => Some("killed"),
-                    Action::Freeze => Some("frozen"),
-                    Action::Start | Action::Restart | Action::Thaw => None,
-                };
-                return matches!(action, Action::Start | Action::Restart);
-            }
-            (_, Some(Event::Cable { command: CableCommand::Set(fault), .. }))
-                if fault.kind.lasts() =>
-            {
-                self.fault = Some(match fault.kind {
-                    FaultKind::Cut(_) => ("cut".to_owned(), true),
-                    FaultKind::Silent(_) => ("cut silently".to_owned(), true),
-                    FaultKind::Hold(_) => ("holds packets".to_owned(), false),
-                    _ => (fault.to_string(), false),
-                });
-            }
-            (
-                _,
-                Some(Event::Cable { command: CableCommand::Mend | CableCommand::Clear(_), .. }),
-            ) => self.fault = None,
-            _ => {}
-        }
-        false
-    }
-
-    fn look(&self) -> (SpanKind, &str) {
-        match (self.down, &self.fault, self.is_connected) {
-            (Some(words), ..) => (SpanKind::Down, words),
-            // The cable with the name of a broker is that of its other clients.
-            (None, _, None) => (SpanKind::Runs, ""),
-            (None, Some((words, is_cut)), _) => {
-                (if *is_cut { SpanKind::Down } else { SpanKind::Impaired }, words)
-            }
-            (None, None, Some(false)) => (SpanKind::Impaired, "not connected"),
-            (None, None, Some(true)) => (SpanKind::Connected, "connected"),
-        }
-    }
-}
-
-/// When a bridge or a node ran, was connected or was down.
-fn conditions(
-    snapshot: &Snapshot,
-    part: &str,
-    board: Option<&HostName>,
-    now: Duration,
-) -> Vec<Span> {
-    let (history, system) = (&snapshot.lab.history, &snapshot.system);
-    let lane = history.part(part);
-    let is_spare = system.is_spare(&NodeName::new(part));
-    let connects = board.is_none()
-        || board.is_some_and(|own| own.as_str() != part)
-            && lane.iter().any(|own| matches!(own.what, What::Connected));
-    let mut condition = Condition {
-        down: is_spare.then_some("spare"),
-        is_connected: connects.then_some(false),
-        fault: None,
-    };
-    let forgotten = lane.front().filter(|_| lane.len() == MAX_CHANGES).map(|first| first.at);
-    let start = forgotten.or(history.start.map(|(_, at)| at)).unwrap_or(now);
-    let (kind, words) = condition.look();
-    let mut spans = vec![Span { from: start, to: now, kind, text: words.to_owned() }];
-    for change in changes(snapshot, part, board) {
-        let has_started = condition.follow(change);
-        condition.is_connected = condition.is_connected.filter(|_| connects);
-        let (kind, words) = condition.look();
-        if let Some(last) =
-            spans.last_mut().filter(|last| has_started || (last.kind, &*last.text) != (kind, words))
-        {
-            last.to = change.at.max(last.from);
-            let from = last.to;
-            spans.push(Span { from, to: now, kind, text: words.to_owned() });
-        }
-    }
-    spans
 }
 
 /// What a program has shown of a sensor, while it ran.

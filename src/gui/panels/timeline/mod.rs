@@ -1,8 +1,10 @@
-//! The timeline: a lane for each sensor, tile, bridge, broker and program. A click on a mark explains it. In simulated
+//! The timeline: a lane for each sensor, tile, bridge, broker and program, and for what a system is about. A click on a mark explains it. In simulated
 //! time, a click anywhere else goes to that moment.
 
+mod condition;
 mod draw;
 mod explanation;
+mod ideas;
 mod lanes;
 
 use std::time::Duration;
@@ -25,7 +27,7 @@ use crate::run::story::Subject;
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
-use crate::world::history::Change;
+use crate::world::history::{Change, What};
 
 /// How much time the timeline shows. Without a length, that is all of the run.
 const LENGTHS: [(Option<Duration>, &str); 3] = [
@@ -120,9 +122,11 @@ impl Timeline {
     fn axis(&mut self, snapshot: &Snapshot, now: Duration, range: Rangef) -> Axis {
         let start = snapshot.lab.history.start.map_or(now, |(_, at)| at);
         let known = snapshot.run_status.as_ref().map_or(now, |run| run.known_until.max(now));
+        // The time so far fills the axis, until it is longer than the chosen length.
+        let all = known.saturating_sub(start);
         let length = LENGTHS[self.length]
             .0
-            .unwrap_or(known.saturating_sub(start))
+            .map_or(all, |chosen| chosen.min(all))
             .max(Duration::from_secs(1));
         let is_visible = (self.end.saturating_sub(length)..=self.end).contains(&now);
         self.end = match (now < known, is_visible) {
@@ -144,9 +148,8 @@ impl Timeline {
         let (all, sizes, now) = (ui.available_rect_before_wrap(), theme::sizes(ui), cx.clock.now());
         // On a phone, the title of a lane is above it.
         let titles = if all.width() < NARROW { 0.0 } else { TITLES };
-        let has_charts = cx.programs().any(|(_, own)| {
-            !own.state.shown.points.is_empty() || own.state.sensors().any(|own| own.text.is_some())
-        });
+        let has_charts =
+            cx.programs().any(|(_, own)| own.state.sensors().any(|own| own.text.is_some()));
         let range = Rangef::new(
             all.left() + titles,
             all.right() - if has_charts { LAST_VALUE } else { space::M },
@@ -196,15 +199,18 @@ impl Timeline {
         }
         let (canvas, spans) = (Canvas::new(ui, axis, lane), source.spans(snapshot, now));
         canvas.spans(&spans, matches!(source, Source::Truth(..)));
-        if let Source::Numbers(program) = source {
-            canvas.numbers(&program.state.shown, now);
-        }
         let mut marks = source.marks(snapshot);
         marks.retain(|mark| axis.contains(mark.at));
         let chosen =
             self.explanation.as_ref().filter(|own| own.is_of(&name)).map(|own| own.change.number);
-        for mark in &marks {
+        for (index, mark) in marks.iter().enumerate() {
             canvas.mark(mark, chosen == Some(mark.number));
+            // A command begins a span, which has its words.
+            if let (What::Problem(problem), None) = (&mark.what, condition::role_report(mark)) {
+                let next = spans.iter().map(|span| span.from).find(|from| *from > mark.at);
+                let next = marks.get(index + 1).map(|own| own.at).into_iter().chain(next).min();
+                canvas.mark_label(mark.at, &explanation::problem_text(snapshot, problem), next);
+            }
         }
         if snapshot.run_status.is_some() {
             ui.painter().vline(axis.x(now), lane.y_range(), Stroke::new(1.5, palette.accent));
@@ -228,8 +234,9 @@ impl Timeline {
                 .filter(|own| distance(own) <= REACH)
                 .min_by(|one, other| distance(one).total_cmp(&distance(other)))
         };
-        if response.hover_pos().is_some_and(|at| near(at.x).is_some()) {
+        if let Some(mark) = response.hover_pos().and_then(|at| near(at.x)) {
             ui.ctx().set_cursor_icon(CursorIcon::PointingHand);
+            response.clone().on_hover_text_at_pointer(explanation::title(snapshot, &name, mark));
         }
         if !response.clicked() {
             return;

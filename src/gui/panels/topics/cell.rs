@@ -1,12 +1,12 @@
 //! One topic at one broker: its last value, where and when that came from, and a chart of numbers.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use egui::text::LayoutJob;
 use egui::{Color32, FontId, Galley, Painter, Rect, Shape, Stroke, TextFormat, Ui, pos2, vec2};
 use serde_json::Value;
 
+use super::payload::json;
 use super::tree::{Place, Tree};
 use crate::broker::status::WaitingMessage;
 use crate::broker::topics::TopicState;
@@ -151,8 +151,8 @@ fn origin_text(cx: &ViewContext, (board, topic): &Place, state: &TopicState) -> 
 
 /// The payload in one short line. A JSON object has no braces, and its keys have no quotes.
 fn value_text(payload: &[u8]) -> String {
-    let text = match serde_json::from_slice::<BTreeMap<String, Value>>(payload) {
-        Ok(object) if !object.is_empty() => object
+    let text = match json(payload) {
+        Some(Value::Object(object)) if !object.is_empty() => object
             .iter()
             .map(|(key, value)| format!("{key}:\u{a0}{value}"))
             .collect::<Vec<_>>()
@@ -165,7 +165,7 @@ fn value_text(payload: &[u8]) -> String {
 
 /// The payload as a number, or the first number in a JSON object.
 fn number(payload: &[u8]) -> Option<f64> {
-    match serde_json::from_slice(payload).ok()? {
+    match json(payload)? {
         Value::Object(object) => object.values().find_map(Value::as_f64),
         value => value.as_f64(),
     }

@@ -7,6 +7,7 @@
 //! Only visible cells are laid out, and a large tree is made again only from time to time.
 
 mod cell;
+mod payload;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -21,6 +22,7 @@ use egui::{
 };
 
 use self::cell::Cell;
+use self::payload::Payload;
 use self::tree::{Choice, Place, Row, Tree};
 use super::ladder;
 use crate::broker::topics::{MAX_TOPICS, TopicTable};
@@ -32,7 +34,7 @@ use crate::gui::widgets::tokens::NARROW;
 use crate::gui::widgets::{controls, names, symbol, text, theme};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Command, HostName};
-use crate::text::counted;
+use crate::text::{counted, visible};
 use crate::trace::{Endpoint, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, HostView, RunState};
@@ -43,6 +45,7 @@ const NAME_WIDTH: f32 = 170.0;
 const MIN_CELL_WIDTH: f32 = 160.0;
 const LINE: f32 = 20.0;
 const INDENT: f32 = 12.0;
+const SELECTED_WIDTH: f32 = 380.0;
 /// The time between two trees, for each topic at each broker: a second for 10,000 at two.
 const TIME_PER_TOPIC: Duration = Duration::from_micros(50);
 
@@ -62,6 +65,7 @@ pub(crate) struct Topics {
     heights: Vec<f32>,
     /// The selected place, and the way of the message that it had then.
     selected: Option<(Place, String)>,
+    payload: Payload,
 }
 
 /// The columns of one frame.
@@ -119,8 +123,8 @@ impl Topics {
         outbox: &Outbox,
     ) -> Option<Vec<PacketEvent>> {
         self.update(ui, cx);
-        self.show_controls(ui, cx);
         self.show_selected(ui, cx, outbox);
+        self.show_controls(ui, cx);
         let rows = self.rows.take().filter(|(choice, _)| *choice == self.choice);
         let rows = rows.unwrap_or_else(|| (self.choice.clone(), self.tree.rows(&self.choice)));
         let place = self.show_table(ui, cx, &rows.1);
@@ -192,22 +196,47 @@ impl Topics {
         });
     }
 
-    /// The way of the selected message, and the button that deletes a retained one.
+    /// The topic, the payload and the way of the selected message, and the button that deletes a retained one.
     fn show_selected(&mut self, ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
         let Some((place, way)) = self.selected.clone() else { return };
-        let panel = Panel::bottom("selected topic")
-            .frame(Frame::new().inner_margin(Margin { top: 4, ..Margin::ZERO }));
-        panel.show_separator_line(false).resizable(false).show(ui, |ui| {
-            ui.horizontal_wrapped(|ui| {
-                if Button::symbol(Icon::X, "Close the topic").clicked(ui) {
-                    self.selected = None;
-                }
-                if cell::state(snapshot, &place).is_some_and(|state| state.retained.is_some()) {
-                    delete_button(ui, snapshot, &place, outbox);
-                }
-                ui.label(way);
+        let (panel, margin) = if ui.available_width() >= 2.0 * SELECTED_WIDTH {
+            (
+                Panel::right("topic beside").exact_size(SELECTED_WIDTH),
+                Margin { left: 12, ..Margin::ZERO },
+            )
+        } else {
+            (
+                Panel::bottom("topic below").exact_size(ui.available_height() / 2.0),
+                Margin { top: 4, ..Margin::ZERO },
+            )
+        };
+        let state = cell::state(snapshot, &place);
+        panel
+            .frame(Frame::new().inner_margin(margin))
+            .show_separator_line(false)
+            .resizable(false)
+            .show(ui, |ui| {
+                ui.horizontal(|ui| {
+                    if Button::symbol(Icon::X, "Close the topic").clicked(ui) {
+                        self.selected = None;
+                    }
+                    if state.is_some_and(|state| state.retained.is_some()) {
+                        delete_button(ui, snapshot, &place, outbox);
+                    }
+                    ui.add(Label::new(theme::bold(visible(&place.1))).truncate());
+                });
+                ScrollArea::vertical()
+                    .id_salt(&place)
+                    .auto_shrink(false)
+                    .min_scrolled_height(0.0)
+                    .show(ui, |ui| {
+                        if let Some(state) = state {
+                            self.payload.update(&state.last.payload);
+                            ui.scope(|ui| self.payload.show(ui));
+                        }
+                        controls::remark(ui, way);
+                    });
             });
-        });
     }
 
     /// Returns the place that was clicked.
@@ -294,7 +323,12 @@ impl Topics {
                 (format!("{path}  {topics} topics{more}"), indent + INDENT, line.width(), colour)
             }
         };
-        let galley = ui.painter().layout(text, theme::sizes(ui).font(), colour, width - indent);
+        let font = if matches!(row, Row::Topic { .. }) {
+            theme::sizes(ui).bold_font()
+        } else {
+            theme::sizes(ui).font()
+        };
+        let galley = ui.painter().layout(text, font, colour, width - indent - INDENT);
         let least = if matches!(row, Row::Branch { .. }) { line.height() } else { 0.0 };
         let height = (galley.size().y + 8.0).max(least);
         ui.painter().galley(
@@ -353,7 +387,10 @@ impl Topics {
                 );
             }
             let Some(state) = cell::state(cx, &place) else { continue };
-            let hint = format!("{}\nClick to see its way.", ladder::payload(&state.last.payload));
+            let hint = format!(
+                "{}\nClick to see all of it, and its way.",
+                ladder::payload(&state.last.payload)
+            );
             if response.on_hover_text(hint).clicked() {
                 clicked = Some(place);
             }

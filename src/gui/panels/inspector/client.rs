@@ -1,6 +1,6 @@
 //! The details of the user's own clients: what their packets show, their mistakes, and the output of a program.
 
-use egui::{CollapsingHeader, Label, RichText, ScrollArea, Ui};
+use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
 
 use crate::gui::widgets::button::Button;
@@ -35,7 +35,7 @@ pub(super) fn show_outside(
     outbox: &Outbox,
 ) {
     let name = client.name();
-    ui.add(Label::new(RichText::new(&name).heading()).wrap());
+    super::heading(ui, &name);
     let (command, (state, level)) = (client.cut_or_mend(snapshot), client.state());
     let button = if client.is_cut {
         Button::primary("Mend").icon(Icon::Plug).hint("Let this client connect again")
@@ -144,17 +144,17 @@ fn session(ui: &mut Ui, client: &Client) {
 
 /// Its last messages, newest first.
 pub(super) fn messages(ui: &mut Ui, clock: Clock, client: &Client) {
-    ui.label(theme::bold(format!(
-        "{} published, {} received",
-        counted(client.published, "message"),
-        client.received
-    )));
+    let title =
+        format!("{} published, {} received", counted(client.published, "message"), client.received);
+    if !controls::section(ui, "messages", &title, true) {
+        return;
+    }
     for seen in client.messages.iter() {
         let verb = if seen.is_published { "published" } else { "received" };
         controls::remark(
             ui,
             visible(format!(
-                "{} {} {} {}",
+                "{} {} {}: {}",
                 clock.hms(seen.at),
                 capitalized(verb),
                 seen.topic,
@@ -166,16 +166,17 @@ pub(super) fn messages(ui: &mut Ui, clock: Clock, client: &Client) {
 
 /// The end of what a program has printed.
 pub(super) fn output(ui: &mut Ui, view: &CommandView) {
-    CollapsingHeader::new("Output").default_open(true).show(ui, |ui| {
-        let lines = view.last_lines(MAX_OUTPUT_LINES);
-        if lines.is_empty() {
-            controls::remark(ui, "It has printed nothing yet.");
-            return;
-        }
-        let area = ScrollArea::vertical().max_height(OUTPUT_HEIGHT).auto_shrink([false, true]);
-        area.stick_to_bottom(true)
-            .show(ui, |ui| ui.add(Label::new(RichText::new(lines.join("\n")).monospace()).wrap()));
-    });
+    if !controls::section(ui, "output", "Output", true) {
+        return;
+    }
+    let lines = view.last_lines(MAX_OUTPUT_LINES);
+    if lines.is_empty() {
+        controls::remark(ui, "It has printed nothing yet.");
+        return;
+    }
+    let area = ScrollArea::vertical().max_height(OUTPUT_HEIGHT).auto_shrink([false, true]);
+    area.stick_to_bottom(true)
+        .show(ui, |ui| ui.add(Label::new(RichText::new(lines.join("\n")).monospace()).wrap()));
 }
 
 /// The switch that lets devices on the network connect to a board, with the address that they need.

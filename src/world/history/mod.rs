@@ -1,17 +1,25 @@
 //! How each sensor and each part of a system changed over time, for the timeline. It lasts longer than the entries of the
 //! trace, because it has no single messages. Each lane forgets its oldest changes, so its memory is bounded.
 
+mod numbers;
+pub(crate) mod requests;
+
 use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use self::numbers::Numbers;
+use self::requests::Requests;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
 use crate::cable::CableCommand;
-use crate::mqtt::Packet;
+use crate::mqtt::{Packet, QoS};
+use crate::program::count::CountMessage;
 use crate::program::fence::{is_fence, is_internal};
 use crate::program::{Event as ProgramEvent, SensorName, SensorState};
-use crate::system::name::NodeName;
+use crate::standby;
+use crate::system::name::{CableName, HostName, NodeName};
 use crate::text::shortened;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 
@@ -39,7 +47,8 @@ pub(crate) struct Change {
 pub(crate) enum What {
     /// The new state of a sensor, and its value if that is more than OK or KO.
     Value(Option<bool>, Option<Arc<str>>),
-    Connected,
+    /// To the broker of this board, if that is part of the system.
+    Connected(Option<HostName>),
     Disconnected,
     /// A command that breaks or repairs the part.
     Command(Arc<Entry>),
@@ -83,6 +92,10 @@ pub(crate) struct History {
     parts: Arc<BTreeMap<Arc<str>, Arc<Lane>>>,
     /// The number of the open connection of each program and bridge.
     connections: Arc<BTreeMap<Arc<str>, u64>>,
+    numbers: Arc<BTreeMap<NodeName, Arc<Numbers>>>,
+    pub requests: Arc<Requests>,
+    /// When a primary last answered the alive check of its standby, by the cable between them.
+    alive_checks: Arc<BTreeMap<CableName, Duration>>,
 }
 
 impl History {
@@ -93,6 +106,19 @@ impl History {
 
     pub(crate) fn part(&self, name: &str) -> &Lane {
         self.parts.get(name).map_or(&EMPTY, Arc::as_ref)
+    }
+
+    /// The counted messages that have arrived at a program.
+    pub(crate) fn numbers(&self, program: &NodeName) -> Option<&Numbers> {
+        self.numbers.get(program).map(Arc::as_ref)
+    }
+
+    pub(crate) fn last_alive_check(&self, cable: &str) -> Option<Duration> {
+        self.alive_checks.get(&CableName::new(cable)).copied()
+    }
+
+    pub(super) fn requests_mut(&mut self) -> &mut Requests {
+        Arc::make_mut(&mut self.requests)
     }
 
     /// The commands to all parts, oldest first.
@@ -107,13 +133,19 @@ impl History {
         commands
     }
 
-    pub(super) fn record(&mut self, entry: &Arc<Entry>) {
+    /// `peer` gives the address from which a connection comes.
+    pub(super) fn record(&mut self, entry: &Arc<Entry>, peer: impl Fn(u64) -> Option<SocketAddr>) {
         if matches!(entry.event, Event::Fresh) {
             *self = Self::default();
         }
         self.start.get_or_insert((entry.number, entry.at));
         match &entry.event {
-            Event::Packet(packet) => self.record_packet(entry, packet),
+            Event::Packet(packet) => {
+                if self.requests.concerns(packet) {
+                    self.requests_mut().record(entry, packet, peer(packet.connection.number));
+                }
+                self.record_packet(entry, packet);
+            }
             Event::Program { program, event: ProgramEvent::Sensor { sensor, state, value } } => {
                 let text = value.as_deref().map(|text| shortened(text, MAX_CHARS).into());
                 let lane =
@@ -122,6 +154,9 @@ impl History {
             }
             Event::ConnectionEnded { connection, .. } => {
                 let cable = connection.cable.as_str();
+                if self.requests.is_open(connection.number) {
+                    self.requests_mut().close(connection.number);
+                }
                 if self.connections.get(cable) == Some(&connection.number) {
                     Arc::make_mut(&mut self.connections).remove(cable);
                     self.add(cable, entry, What::Disconnected);
@@ -150,7 +185,7 @@ impl History {
     }
 
     fn record_packet(&mut self, entry: &Entry, packet: &PacketEvent) {
-        let Connection { cable, number, dialer, .. } = &*packet.connection;
+        let Connection { cable, number, dialer, target, client, .. } = &*packet.connection;
         match packet.packet() {
             Some(own) if !packet.outcome.arrived() && !own.kind().is_ping() => {
                 self.add_problem(cable.as_str(), entry, Problem::LostPacket(own.name()));
@@ -161,14 +196,36 @@ impl History {
                     && packet.topic().is_some_and(|topic| is_fence(topic.as_str()));
                 self.fences += u64::from(is_own);
                 self.has_messages |= packet.message().is_some();
+                if let (Endpoint::Program(program), Some(topic)) =
+                    (packet.receiver(), packet.topic())
+                    && publish.payload.starts_with(b"{\"n\"")
+                    && !publish.retain
+                    && let Ok(message) = CountMessage::parse(&publish.payload)
+                {
+                    let numbers =
+                        Arc::make_mut(&mut self.numbers).entry(program.clone()).or_default();
+                    let is_resent = publish.dup && publish.qos == QoS::ExactlyOnce;
+                    Arc::make_mut(numbers).add(
+                        entry.at,
+                        (topic, message),
+                        target.as_board(),
+                        is_resent,
+                    );
+                }
+            }
+            Some(Packet::PingResp)
+                if packet.outcome.arrived() && client.as_ref().is_some_and(standby::is_link) =>
+            {
+                Arc::make_mut(&mut self.alive_checks).insert(cable.clone(), entry.at);
             }
             Some(Packet::ConnAck(answer))
                 if packet.outcome.arrived()
+                    && !self.requests.has_one_request(*number)
                     && !answer.reason.is_error()
                     && matches!(dialer, Endpoint::Board(_) | Endpoint::Program(_)) =>
             {
                 Arc::make_mut(&mut self.connections).insert(cable.as_str().into(), *number);
-                self.add(cable.as_str(), entry, What::Connected);
+                self.add(cable.as_str(), entry, What::Connected(target.as_board().cloned()));
             }
             _ => {}
         }
@@ -233,11 +290,10 @@ mod tests {
                 Event::Node { node: program.clone(), action: Action::Restart },
                 Event::Cable { cable: CableName::new("bridge"), command: CableCommand::Mend },
             ] {
-                history.record(&Arc::new(Entry {
-                    number,
-                    at: Duration::from_secs(10 * number),
-                    event,
-                }));
+                history.record(
+                    &Arc::new(Entry { number, at: Duration::from_secs(10 * number), event }),
+                    |_| None,
+                );
             }
             if number == 9 {
                 copy = history.clone();

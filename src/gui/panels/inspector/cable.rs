@@ -7,6 +7,8 @@ use lucide_icons::Icon;
 
 use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
+use crate::gui::boards::keys::cut_or_mend;
+use crate::gui::parts::{self, standby::Replication};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::context::ViewContext;
@@ -36,9 +38,24 @@ const KINDS: [PacketKind; 5] = [
     PacketKind::PUBCOMP,
 ];
 
-/// Shows the name of a cable, the buttons of its bridge, and its faults.
+/// Two peers have a bridge in each direction. One button cuts or mends both.
+pub(super) fn show_pair(ui: &mut Ui, cx: &ViewContext, cables: [&CableName; 2], outbox: &Outbox) {
+    let bridges = cables.into_iter().filter_map(|cable| cx.bridge_of(cable));
+    let name = bridges.clone().map(|(host, _)| &*host.title).collect::<Vec<_>>().join(" and ");
+    super::heading(ui, &name);
+    let button = if bridges.into_iter().all(|(_, own)| own.cable == CableState::Whole) {
+        Button::new("Cut both directions").icon(Icon::Scissors)
+    } else {
+        Button::primary("Mend both directions").icon(Icon::Plug)
+    };
+    if button.clicked(ui) {
+        cut_or_mend(cx, cables[0], outbox);
+    }
+}
+
+/// Shows the name of a cable, its faults, and what uses it.
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
-    ui.add(Label::new(RichText::new(cx.name_of(name.as_str())).heading()).wrap());
+    super::heading(ui, cx.name_of(name.as_str()));
     if let Some((host, bridge)) = cx.bridge_of(name) {
         let run = if bridge.state == BridgeState::Stopped {
             RunState::Stopped
@@ -52,10 +69,17 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Out
         }
     }
     faults(ui, cx, name, outbox);
+    ui.scope(|ui| show_bridge(ui, cx, name, outbox));
+    if let Some(behind) = parts::balancer::behind(cx, name) {
+        super::balancer::show_broker(ui, &behind);
+    }
+    if let Some(replication) = Replication::of(cx, name) {
+        super::standby::show_link(ui, cx, name.as_str(), replication);
+    }
 }
 
 /// Shows the connection, the rules and the counts of a cable's bridge, if it has one.
-pub(super) fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
+fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
     let Some((host, bridge)) = cx.bridge_of(name) else { return };
     ui.spacing_mut().item_spacing.y = space::XS;
     let palette = theme::palette(ui);
@@ -92,7 +116,7 @@ fn sentence(rule: &BridgeRule, ends: [&str; 2]) -> String {
 }
 
 /// The faults of a cable, with the buttons that set and remove them.
-pub(crate) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
+pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
     let palette = theme::palette(ui);
     let cable = cx.cables.iter().find(|cable| cable.name == *name);
     let bridge = cx.bridge_of(name).map(|(_, bridge)| bridge.cable);

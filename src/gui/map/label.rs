@@ -1,0 +1,102 @@
+//! The label of a wire: its name, and below it what is special about it now. A click on it selects the cable.
+
+use egui::{Align2, Painter, Rect, Sense, Stroke, StrokeKind, Vec2, vec2};
+use lucide_icons::Icon;
+
+use super::Selection;
+use super::cable::CableCard;
+use super::canvas::Canvas;
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::text;
+use crate::gui::widgets::tokens::{Sizes, radius, space};
+
+/// All that a label could say.
+#[derive(Debug, Clone)]
+pub(super) struct Label {
+    pub name: String,
+    /// In ever fewer words.
+    pub notes: Vec<String>,
+    pub level: Level,
+    /// Whether the note is news, which matters more than the name.
+    pub is_special: bool,
+    /// Shown if there is no room for any text.
+    pub icon: Icon,
+}
+
+/// The lines for which a label has room: none, one or two.
+#[derive(Debug, Clone, Default)]
+pub(super) struct LabelText(Vec<String>);
+
+pub(super) fn height(sizes: Sizes, has_two_lines: bool) -> f32 {
+    sizes.target.max(if has_two_lines { 2.0 * line_height(sizes) + space::S } else { 0.0 })
+}
+
+fn line_height(sizes: Sizes) -> f32 {
+    (sizes.small * 1.2).ceil()
+}
+
+impl Label {
+    /// What it shows in ever less room.
+    pub(super) fn texts(&self) -> impl Iterator<Item = LabelText> {
+        let name = &self.name;
+        let both = self.notes.iter().map(|note| vec![name.clone(), note.clone()]);
+        let notes = self.notes.iter().filter(|_| self.is_special).map(|note| vec![note.clone()]);
+        both.chain(notes).chain([vec![name.clone()]]).map(LabelText)
+    }
+}
+
+impl LabelText {
+    pub(super) fn size(&self, painter: &Painter, sizes: Sizes) -> Vec2 {
+        let widths = self
+            .0
+            .iter()
+            .map(|line| text::line(painter, line, sizes.small_font(), f32::INFINITY).size().x);
+        let width = (widths.fold(0.0, f32::max) + space::M).ceil();
+        vec2(width.max(sizes.target), height(sizes, self.0.len() > 1))
+    }
+}
+
+impl CableCard {
+    /// Shows its label in `rect`.
+    pub(super) fn show_label(
+        &self,
+        canvas: &mut Canvas<'_>,
+        rect: Rect,
+        LabelText(lines): &LabelText,
+    ) {
+        if !rect.is_positive() {
+            return;
+        }
+        let (palette, sizes, part) =
+            (canvas.palette, canvas.look.sizes, Selection::Cable(self.id.clone()));
+        let response = canvas.select(&part, rect, Sense::click(), (&self.name, &self.state.0[0]));
+        let (fill, colour) = match self.label.level {
+            Level::Normal => (palette.card, palette.weak),
+            Level::Good => (palette.accent_fill, palette.accent),
+            level => event_text::tint(palette, level),
+        };
+        let edge = if canvas.selected.as_ref() == Some(&part) {
+            Stroke::new(2.0, palette.accent)
+        } else {
+            Stroke::new(
+                1.0,
+                if self.label.level == Level::Normal { palette.field_edge } else { colour },
+            )
+        };
+        let painter = canvas.ui.painter();
+        painter.rect(rect, radius::M, fill, edge, StrokeKind::Inside);
+        if lines.is_empty() {
+            text::icon(painter, rect.center(), self.label.icon, sizes.icon_font(), colour);
+        }
+        let first =
+            rect.center() - vec2(0.0, line_height(sizes) * (text::times(lines.len()) - 1.0) / 2.0);
+        for (index, line) in lines.iter().enumerate() {
+            let galley = text::line(painter, line, sizes.small_font(), f32::INFINITY);
+            let colour = if *line == self.label.name { palette.text } else { colour };
+            let at = first + vec2(0.0, line_height(sizes) * text::times(index));
+            text::put(painter, at, Align2::CENTER_CENTER, galley, colour);
+        }
+        let note = self.label.notes.first().unwrap_or(&self.state.0[0]);
+        response.on_hover_text(format!("{}: {note}. Click to cut or mend it.", self.name));
+    }
+}

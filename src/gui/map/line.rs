@@ -1,0 +1,213 @@
+//! The lines of a node's card, below its title and its sensors.
+
+use egui::{Align2, Rect, Role as AccessRole, Sense, WidgetInfo, vec2};
+use lucide_icons::Icon;
+
+use super::canvas::Canvas;
+use super::look::{Detail, Look};
+use super::node::NodeCard;
+use super::traffic::Received;
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::tokens::space;
+use crate::gui::widgets::{text, theme};
+use crate::run::take_away::is_start;
+use crate::system::{CableName, HostName, NodeName};
+use crate::world::Snapshot;
+
+#[derive(Debug)]
+pub(super) enum Line {
+    /// What a program of the user executes, or the flags of a client of the console.
+    Command(String),
+    /// The numbers of a program, in ever fewer words.
+    Numbers(Vec<String>, Level),
+    /// What a broker or a balancer does now, in ever fewer words.
+    State(Vec<String>, Level),
+    /// A few words, and small tinted labels, each with a long and a short text.
+    Badges(String, Vec<([String; 2], Level)>),
+    /// The numbers that have arrived.
+    Strip(Vec<StripPart>),
+    /// What a program received last. A click shows its way.
+    Received(Option<Received>),
+    /// Its session and its subscriptions, in ever fewer words.
+    Session(Vec<String>),
+}
+
+impl Line {
+    /// Zero if this look does not show it.
+    pub(super) fn height(&self, look: Look) -> f32 {
+        match self {
+            Self::Received(_) if look.detail >= Detail::Brief && !look.sizes.is_touch() => {
+                look.sizes.target
+            }
+            Self::Numbers(..) if look.detail == Detail::Least => 0.0,
+            Self::Numbers(..)
+            | Self::Received(_)
+            | Self::State(..)
+            | Self::Badges(..)
+            | Self::Strip(_) => look.sizes.line(),
+            Self::Session(_) | Self::Command(_) if look.detail == Detail::Full => look.sizes.line(),
+            Self::Session(_) | Self::Command(_) => 0.0,
+        }
+    }
+}
+
+/// Numbers that follow each other.
+#[derive(Debug)]
+pub(super) struct StripPart {
+    count: u64,
+    kind: StripKind,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum StripKind {
+    /// The index and the title of the board that has delivered them.
+    From(usize, String),
+    Repeated,
+    Missing,
+}
+
+/// The numbers since the program's last start, as it counts them.
+pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
+    let history = &snapshot.lab.history;
+    let Some(numbers) = history.numbers(program) else { return Vec::new() };
+    let start =
+        history.part(program.as_str()).iter().rfind(|own| own.command().is_some_and(is_start));
+    let board = |name: Option<&HostName>| {
+        let found = snapshot.hosts.iter().enumerate().find(|(_, host)| Some(&host.name) == name);
+        found.map_or(StripKind::From(0, String::new()), |(index, host)| {
+            StripKind::From(index, host.title.clone())
+        })
+    };
+    let mut parts: Vec<StripPart> = Vec::new();
+    for batch in numbers.0.iter().filter(|own| start.is_none_or(|start| own.to >= start.at)) {
+        let gap = numbers.gap_before(batch).map(|(count, _)| (count, StripKind::Missing));
+        let kind = if batch.is_repeat { StripKind::Repeated } else { board(batch.broker.as_ref()) };
+        for (count, kind) in gap.into_iter().chain([(batch.last - batch.first + 1, kind)]) {
+            match parts.last_mut().filter(|last| last.kind == kind) {
+                Some(last) => last.count += count,
+                None => parts.push(StripPart { count, kind }),
+            }
+        }
+    }
+    parts
+}
+
+fn show_strip(canvas: &Canvas<'_>, room: Rect, parts: &[StripPart]) {
+    let (painter, palette) = (canvas.ui.painter(), canvas.palette);
+    let weight = |part: &StripPart| text::times(usize::try_from(part.count).unwrap_or(usize::MAX));
+    // Even a single number can be seen.
+    let least = 2.0_f32.min(room.width() / text::times(parts.len().max(1)));
+    let scale =
+        (room.width() - least * text::times(parts.len())) / parts.iter().map(weight).sum::<f32>();
+    let mut left = room.left();
+    if parts.is_empty() {
+        canvas.remark(room, &["No numbers yet"], palette.weak);
+    }
+    for part in parts {
+        let rect = Rect::from_x_y_ranges(
+            left..=left + least + scale * weight(part),
+            room.y_range().shrink(1.0),
+        );
+        let (fill, colour, texts) = match &part.kind {
+            StripKind::From(board, title) => (
+                theme::machine_fill(palette, *board),
+                palette.text,
+                vec![format!("from {title}"), title.clone()],
+            ),
+            StripKind::Repeated => {
+                (palette.warn, palette.card, vec![format!("{} again", part.count)])
+            }
+            StripKind::Missing => {
+                (palette.bad, palette.card, vec![format!("{} missing", part.count)])
+            }
+        };
+        painter.rect_filled(rect, 0.0, fill);
+        canvas.remark(rect.shrink2(vec2(space::XS, 0.0)), &texts, colour);
+        left = rect.right();
+    }
+}
+
+fn show_badges(canvas: &Canvas<'_>, room: Rect, lead: &str, badges: &[([String; 2], Level)]) {
+    let (painter, font) = (canvas.ui.painter(), canvas.look.sizes.small_font());
+    let mut room = canvas.text(room, &[lead], font.clone(), canvas.palette.weak);
+    let galleys = |length: usize| badges.iter().map(move |(texts, _)| &texts[length]);
+    let width = |words: &String| {
+        text::line(painter, words, font.clone(), f32::INFINITY).size().x + space::S
+    };
+    let is_short = galleys(0).map(|words| width(words) + 2.0).sum::<f32>() > room.width();
+    for (words, (_, level)) in galleys(usize::from(is_short)).zip(badges) {
+        let place = room.with_max_x(room.left() + width(words)).shrink2(vec2(0.0, 1.0));
+        if place.right() > room.right() {
+            return;
+        }
+        let (fill, colour) = event_text::tint(canvas.palette, *level);
+        painter.rect_filled(place, space::XS, fill);
+        let galley = text::line(painter, words, font.clone(), f32::INFINITY);
+        text::put(painter, place.center(), Align2::CENTER_CENTER, galley, colour);
+        room.min.x = place.right() + 2.0;
+    }
+}
+
+impl NodeCard {
+    pub(super) fn show_line(&self, canvas: &mut Canvas<'_>, line: &Line, room: Rect) {
+        let (palette, sizes) = (canvas.palette, canvas.look.sizes);
+        let strong =
+            |level| if self.runs { event_text::colour(palette, level) } else { palette.weak };
+        match line {
+            Line::Numbers(texts, level) => {
+                canvas.text(room, texts, sizes.font(), strong(*level));
+            }
+            Line::State(texts, level) => {
+                canvas.text(
+                    room,
+                    texts,
+                    sizes.font(),
+                    if self.runs {
+                        event_text::state_colour(palette, *level)
+                    } else {
+                        palette.weak
+                    },
+                );
+            }
+            Line::Badges(lead, badges) => show_badges(canvas, room, lead, badges),
+            Line::Strip(parts) => show_strip(canvas, room, parts),
+            Line::Command(words) => {
+                let font = egui::FontId::monospace(sizes.small_font().size);
+                canvas.text(room, &[words], font, palette.weak);
+            }
+            Line::Session(texts) => canvas.remark(room, texts, palette.weak),
+            Line::Received(None) => canvas.remark(room, &["Nothing received yet"], palette.weak),
+            Line::Received(Some(received)) => {
+                let (texts, id) = (received.texts(), canvas.id(&self.part).with("received"));
+                let is_target = room.height() >= sizes.target;
+                let (sense, role) = if is_target {
+                    (Sense::click(), AccessRole::Button)
+                } else {
+                    (Sense::hover(), AccessRole::Label)
+                };
+                let response = canvas.ui.interact(room, id, sense);
+                response.widget_info(|| {
+                    WidgetInfo::labeled(role, true, format!("{} received {}", self.name, texts[0]))
+                });
+                let colour = if is_target && response.hovered() {
+                    palette.accent
+                } else {
+                    strong(Level::Normal)
+                };
+                canvas.text(
+                    canvas.icon(room, Icon::Inbox, palette.weak),
+                    &texts,
+                    sizes.font(),
+                    colour,
+                );
+                if is_target
+                    && response
+                        .on_hover_text(format!("Received {}. Click to see its path.", texts[0]))
+                        .clicked()
+                {
+                    canvas.followed = Some(CableName::new(self.id.as_str()));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! The condition of a cable between two boards, which decides the look of its line, and the words of its label.
+
+use egui::Stroke;
+use lucide_icons::Icon;
+
+use super::board::Sources;
+use super::label::Label;
+use crate::gui::parts::standby::Replication;
+use crate::gui::parts::{balancer, cluster};
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::tokens::Palette;
+use crate::gui::widgets::{names, part_text};
+use crate::mqtt::BridgeRule;
+use crate::system::{NodeName, Role};
+use crate::text::counted;
+use crate::trace::Endpoint;
+use crate::world::Snapshot;
+use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView};
+
+/// From the worst to the best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Condition {
+    Cut,
+    /// A part at one of its ends does not run.
+    Down,
+    NotConnected,
+    Idle,
+    InUse,
+}
+
+impl Condition {
+    pub(super) fn of(
+        sources: &Sources<'_>,
+        cable: &CableView,
+        bridge: Option<&BridgeView>,
+    ) -> Self {
+        let snapshot = &**sources.cx;
+        let is_down = |end: &Endpoint| {
+            let node = snapshot.node(&NodeName::new(end.name()));
+            node.is_some_and(|(_, node)| !node.run().is_alive())
+        };
+        let behind = matches!(cable.dialer, Some(Endpoint::Balancer(_)))
+            .then(|| balancer::behind(snapshot, &cable.name));
+        if cable.state != CableState::Whole {
+            Self::Cut
+        } else if cable.dialer.iter().chain([&cable.target]).any(is_down) {
+            Self::Down
+        } else if let Some(behind) = behind.flatten() {
+            match behind.health {
+                balancer::Health::FailsChecks => Self::NotConnected,
+                _ if behind.clients.is_empty() => Self::Idle,
+                _ => Self::InUse,
+            }
+        } else if !is_connected(snapshot, cable, bridge) {
+            Self::NotConnected
+        } else if sources.traffic.is_in_use(&cable.name) {
+            Self::InUse
+        } else {
+            Self::Idle
+        }
+    }
+
+    /// The condition of two cables that share a line.
+    pub(super) fn with(self, other: Self) -> Self {
+        if self.works() && other.works() { self.max(other) } else { self.min(other) }
+    }
+
+    /// Whether packets can pass.
+    pub(super) fn works(self) -> bool {
+        self >= Self::Idle
+    }
+
+    /// Its line, and whether that is dashed.
+    pub(super) fn stroke(self, palette: &Palette) -> (Stroke, bool) {
+        match self {
+            Self::Cut | Self::Down => (Stroke::new(2.0, palette.bad), true),
+            Self::NotConnected => (Stroke::new(1.5, palette.warn), true),
+            Self::Idle => (Stroke::new(1.5, palette.field_edge), false),
+            Self::InUse => (Stroke::new(3.5, palette.accent), false),
+        }
+    }
+}
+
+fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeView>) -> bool {
+    if let Some(bridge) = bridge {
+        return matches!(bridge.state, BridgeState::Connected { .. });
+    }
+    if let Some((_, program)) = snapshot.program(&NodeName::new(cable.name.as_str())) {
+        return program.is_online();
+    }
+    Replication::of(snapshot, &cable.name).is_none_or(|own| own == Replication::InSync)
+}
+
+/// `bridges` are those on the wire: two between peers. `rules` are those of an ordinary bridge.
+pub(super) fn label(
+    sources: &Sources<'_>,
+    (cable, condition): (&CableView, Condition),
+    bridges: &[&BridgeView],
+    rules: &[BridgeRule],
+) -> Label {
+    let (mut label, has_own_state) = usual_label(sources, cable, bridges, rules);
+    let (fault, level) = match condition {
+        Condition::Cut if cable.state == CableState::Silent => (Some("cut silently"), Level::Bad),
+        Condition::Cut => (Some("cut"), Level::Bad),
+        Condition::Down => (Some("down").filter(|_| !has_own_state), Level::Bad),
+        Condition::NotConnected => (Some("not connected").filter(|_| !has_own_state), Level::Warn),
+        _ if cable.is_holding() => (Some("holds packets"), Level::Warn),
+        _ if !cable.faults.is_empty() => (Some("has a fault"), Level::Warn),
+        Condition::Idle => (None, Level::Normal),
+        Condition::InUse => (None, Level::Good),
+    };
+    (label.level, label.is_special) =
+        (level, label.is_special || fault.is_some() || !condition.works());
+    if let Some(fault) = fault {
+        let waiting = bridges
+            .iter()
+            .map(|own| (own, sources.cx.waiting_at(own)))
+            .filter(|(_, count)| *count > 0);
+        let queued = waiting.flat_map(|(bridge, count)| {
+            let reader = sources.cx.bridge(&bridge.name).filter(|_| bridges.len() > 1);
+            let long =
+                reader.map(|(host, _)| format!("{fault}, {count} queued for {}", host.title));
+            long.into_iter().chain([format!("{fault}, {count} queued")])
+        });
+        label.notes = queued.chain([fault.to_owned()]).collect();
+        label.icon = if condition == Condition::Cut { Icon::Scissors } else { Icon::Unplug };
+    }
+    label
+}
+
+/// The label of a wire without faults. Also returns whether its notes tell by themselves when an end is down.
+fn usual_label(
+    sources: &Sources<'_>,
+    cable: &CableView,
+    bridges: &[&BridgeView],
+    rules: &[BridgeRule],
+) -> (Label, bool) {
+    let cx = sources.cx;
+    let label = |name: &str, notes| Label {
+        name: name.to_owned(),
+        notes,
+        level: Level::Normal,
+        is_special: false,
+        icon: Icon::Cable,
+    };
+    let ends = [cable.dialer.as_ref().and_then(Endpoint::as_board), cable.target.as_board()];
+    if let Some(behind) = balancer::behind(cx, &cable.name) {
+        let notes = vec![behind.state_text(), behind.health.words().0.to_owned()];
+        (label(&behind.rank_text(), notes), true)
+    } else if let Some(replication) =
+        bridges.is_empty().then(|| Replication::of(cx, &cable.name)).flatten()
+    {
+        (
+            label("replication", replication.texts().iter().map(|own| (*own).to_owned()).collect()),
+            true,
+        )
+    } else if bridges.len() > 1 && ends[0].is_some_and(|board| cluster::is_node(&cx.system, board))
+    {
+        let last = sources.forwarding.iter().filter(|own| ends.contains(&Some(&own.origin)));
+        let mut outcomes = last.flat_map(|last| last.outcomes.iter().map(move |own| (last, own)));
+        let found = outcomes.find(|(_, (node, _))| ends.contains(&Some(node)));
+        let told = found.map(|(last, (node, outcome))| {
+            let title = names::board(&cx.system, node.as_str());
+            Label { is_special: true, ..label(last.topic.as_str(), outcome.texts(&title)) }
+        });
+        (told.unwrap_or(label("link", Vec::new())), false)
+    } else if bridges.len() > 1 {
+        (label("peers", Vec::new()), false)
+    } else if bridges.is_empty() {
+        let node = cx.system.find(&NodeName::new(cable.name.as_str()));
+        let is_http =
+            matches!(node.map(|node| &node.role), Some(Role::Program(own)) if own.link.http);
+        let protocol = is_http.then_some("HTTP");
+        (
+            label(
+                cx.name_of(cable.name.as_str()),
+                protocol.into_iter().map(str::to_owned).collect(),
+            ),
+            false,
+        )
+    } else {
+        let topics: Vec<_> = rules.iter().map(|rule| part_text::topics(rule)[0]).collect();
+        let notes = vec![topics.join(", "), counted(rules.len(), "rule")];
+        (label(cable.name.as_str(), notes), false)
+    }
+}

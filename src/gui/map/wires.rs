@@ -1,0 +1,247 @@
+//! The lines of the wires between more than two boards, and the places of their labels. A wire runs only through the gutters
+//! between the boards of a row, and through the bands between the rows.
+
+use egui::{Painter, Pos2, Rangef, Rect, Vec2, pos2, vec2};
+
+use super::Cards;
+use super::cable::CableCard;
+use super::grid::Cell;
+use super::label::{self, LabelText};
+use super::layout::Places;
+use crate::gui::widgets::text::times;
+use crate::gui::widgets::tokens::{Sizes, space};
+
+/// Where a label is tried on its part of the line; 0 is the start, 1 the end.
+const ALONG: [f32; 9] = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
+
+/// The height of the room between two rows, in points.
+pub(super) fn band(sizes: Sizes) -> f32 {
+    label::height(sizes, true) + space::L
+}
+
+/// Whether a wire needs a band below the last row. `cells` are those of the boards.
+pub(super) fn pass_below(cards: &Cards, cells: &[Cell]) -> bool {
+    let last = cells.iter().map(|cell| cell.row).max();
+    cards.cables.iter().any(|cable| {
+        let (from, to) = (cells[cable.from], cable.to.map(|to| cells[to]));
+        let is_between =
+            |to: Cell| cells.iter().any(|own| from.min(to) < *own && *own < from.max(to));
+        Some(from.row) == last
+            && to.is_none_or(|to| to == from || to.row == from.row && is_between(to))
+    })
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Wire {
+    /// From the board that connects to the other one.
+    pub line: Vec<Pos2>,
+    /// The part of the line on which its label may be.
+    track: [Pos2; 2],
+    pub text: LabelText,
+}
+
+/// The end of a wire at the upper or the lower edge of a board.
+#[derive(Debug, Clone, Copy)]
+struct End {
+    cable: usize,
+    board: usize,
+    is_top: bool,
+    /// The ends at one edge are sorted by this, so that their wires do not cross there.
+    towards: f32,
+}
+
+/// Finds the wire of each cable, and puts the place of its label into `places`. `view` is the width of the map.
+pub(super) fn lay(
+    painter: &Painter,
+    cards: &Cards,
+    places: &mut Places,
+    view: Rangef,
+) -> Vec<Wire> {
+    let router = Router::new(cards, places);
+    let mut wires: Vec<_> = (0..cards.cables.len()).map(|index| router.wire(index)).collect();
+    let sizes = places.look.sizes;
+    // Each label gets its least room first. Then they grow, those with most to say first.
+    for (index, wire) in wires.iter().enumerate() {
+        let size = Vec2::splat(sizes.target);
+        places.cables[index] = free_place(places, index, wire, size, view)
+            .or_else(|| place_nearby(places, index, wire, size, view))
+            .unwrap_or(Rect::ZERO);
+    }
+    let mut order: Vec<_> = (0..wires.len()).collect();
+    order.sort_by_key(|index| !cards.cables[*index].label.is_special);
+    for index in order {
+        let grown = cards.cables[index].label.texts().find_map(|text| {
+            Some((free_place(places, index, &wires[index], text.size(painter, sizes), view)?, text))
+        });
+        if let Some((place, text)) = grown {
+            (places.cables[index], wires[index].text) = (place, text);
+        }
+    }
+    wires
+}
+
+fn is_free(places: &Places, index: usize, place: Rect, view: Rangef) -> bool {
+    let labels = places.cables.iter().enumerate().filter(|(other, _)| *other != index);
+    let mut others =
+        places.boards.iter().chain(labels.map(|(_, own)| own)).filter(|own| own.is_positive());
+    view.contains(place.left())
+        && view.contains(place.right())
+        && !others.any(|other| other.intersects(place.expand(2.0)))
+}
+
+/// A place on the wire's line.
+fn free_place(
+    places: &Places,
+    index: usize,
+    wire: &Wire,
+    size: Vec2,
+    view: Rangef,
+) -> Option<Rect> {
+    let aside = (size.x / 2.0 - space::S).max(0.0);
+    let centres = [0.0, -aside / 2.0, aside / 2.0, -aside, aside].into_iter().flat_map(|aside| {
+        ALONG.map(|part| wire.track[0].lerp(wire.track[1], part) + vec2(aside, 0.0))
+    });
+    let mut all = centres.map(|centre| Rect::from_min_size((centre - size / 2.0).round(), size));
+    all.find(|place| is_free(places, index, *place, view))
+}
+
+/// A place beside the line, for a crowded band.
+fn place_nearby(
+    places: &Places,
+    index: usize,
+    wire: &Wire,
+    size: Vec2,
+    view: Rangef,
+) -> Option<Rect> {
+    let middle = wire.track[0].lerp(wire.track[1], 0.5);
+    let steps = (1..80).flat_map(|step| [-1.0, 1.0].map(|side| side * space::S * times(step)));
+    let mut all = steps.map(|aside| Rect::from_center_size(middle + vec2(aside, 0.0), size));
+    all.find(|place| is_free(places, index, *place, view))
+}
+
+struct Router<'a> {
+    cables: &'a [CableCard],
+    places: &'a Places,
+    ends: Vec<End>,
+}
+
+impl<'a> Router<'a> {
+    fn new(cards: &'a Cards, places: &'a Places) -> Self {
+        let mut router = Self { cables: &cards.cables, places, ends: Vec::new() };
+        let middle = |board: usize| places.boards[board].center().x;
+        for (cable, own) in cards.cables.iter().enumerate() {
+            let Some(to) = own.to.filter(|to| *to != own.from) else {
+                let (board, towards) = (own.from, middle(own.from));
+                router.ends.push(End { cable, board, is_top: false, towards });
+                continue;
+            };
+            if router.are_neighbours(own.from, to) {
+                continue;
+            }
+            for (board, other) in [(own.from, to), (to, own.from)] {
+                let is_top = router.row(other) < router.row(board);
+                // A wire to a row further away leaves at the left, where it passes the boards between.
+                let is_far = router.row(other).abs_diff(router.row(board)) > 1;
+                let towards = middle(other) - if is_far { 1.0 } else { 0.0 };
+                router.ends.push(End { cable, board, is_top, towards });
+            }
+        }
+        router.ends.sort_by(|one, other| one.towards.total_cmp(&other.towards));
+        router
+    }
+
+    fn row(&self, board: usize) -> usize {
+        self.places.row_at(self.places.boards[board].top())
+    }
+
+    /// Whether two boards are in one row, with no other one between them.
+    fn are_neighbours(&self, one: usize, other: usize) -> bool {
+        let boards = &self.places.boards;
+        let between =
+            Rangef::new(boards[one].left(), boards[other].left()).as_positive().shrink(1.0);
+        let is_between =
+            |own: usize| self.row(own) == self.row(one) && between.contains(boards[own].left());
+        self.row(one) == self.row(other) && !(0..boards.len()).any(is_between)
+    }
+
+    /// Where a wire meets the upper or the lower edge of a board.
+    fn port(&self, cable: usize, board: usize) -> Pos2 {
+        let is_own = |end: &&End| (end.cable, end.board) == (cable, board);
+        let is_top = self.ends.iter().find(is_own).is_some_and(|end| end.is_top);
+        let edge: Vec<_> =
+            self.ends.iter().filter(|end| (end.board, end.is_top) == (board, is_top)).collect();
+        let (index, rect) = (edge.iter().position(is_own).unwrap_or(0), self.places.boards[board]);
+        let x = rect.left() + rect.width() * (times(index) + 0.5) / times(edge.len().max(1));
+        pos2(x.round(), if is_top { rect.top() } else { rect.bottom() })
+    }
+
+    /// The middle of the band below a row.
+    fn band_below(&self, row: usize) -> f32 {
+        self.places.rows[row].max + self.places.gap.y / 2.0
+    }
+
+    fn wire(&self, index: usize) -> Wire {
+        let (from, to) = (self.cables[index].from, self.cables[index].to);
+        let (line, track) = match to.filter(|to| *to != from) {
+            None => {
+                let start = self.port(index, from);
+                let end = pos2(start.x, self.band_below(self.row(from)));
+                (vec![start, end], [end; 2])
+            }
+            Some(to) if self.are_neighbours(from, to) => self.across(index, from, to),
+            Some(to) if self.row(from) <= self.row(to) => self.downwards(index, from, to),
+            Some(to) => {
+                let (mut line, track) = self.downwards(index, to, from);
+                line.reverse();
+                (line, track)
+            }
+        };
+        Wire { line, track, text: LabelText::default() }
+    }
+
+    /// Through the gutter between two neighbours. Several such wires are one below the other.
+    fn across(&self, index: usize, from: usize, to: usize) -> (Vec<Pos2>, [Pos2; 2]) {
+        let is_parallel =
+            |own: &&CableCard| [(from, Some(to)), (to, Some(from))].contains(&(own.from, own.to));
+        let earlier = self.cables[..index].iter().filter(is_parallel).count();
+        let (look, one, other) =
+            (self.places.look, self.places.boards[from], self.places.boards[to]);
+        let y = one.top()
+            + 1.5 * look.head()
+            + times(earlier) * (label::height(look.sizes, true) + space::S);
+        let end = |own: Rect, x: f32| pos2(x, y.min(own.bottom() - space::M));
+        let ends = if one.left() < other.left() {
+            [end(one, one.right()), end(other, other.left())]
+        } else {
+            [end(one, one.left()), end(other, other.right())]
+        };
+        (ends.to_vec(), ends)
+    }
+
+    /// From the lower edge of a board to another one in the same row or further down.
+    fn downwards(&self, index: usize, upper: usize, lower: usize) -> (Vec<Pos2>, [Pos2; 2]) {
+        let (start, end) = (self.port(index, upper), self.port(index, lower));
+        let (first, last) = (self.row(upper), self.row(lower));
+        if last == first + 1 {
+            let corner = pos2(start.x, self.places.rows[first].max);
+            return (vec![start, corner, end], [corner, end]);
+        }
+        // Wires in the same band or gutter run side by side.
+        let shift = (times(index % 4) - 1.5) * space::XS;
+        let y = self.band_below(first) + shift;
+        if last == first {
+            let track = [pos2(start.x, y), pos2(end.x, y)];
+            return (vec![start, track[0], track[1], end], track);
+        }
+        let between =
+            (0..self.places.boards.len()).filter(|own| (first + 1..last).contains(&self.row(*own)));
+        let between: Vec<_> = between.map(|own| self.places.boards[own].x_range()).collect();
+        let beside = between.iter().flat_map(|own| [own.min - space::M, own.max + space::M]);
+        let free = beside.filter(|x| !between.iter().any(|own| own.contains(*x)));
+        let way = |x: &f32| (x - start.x).abs() + (x - end.x).abs();
+        let lane =
+            free.min_by(|one, other| way(one).total_cmp(&way(other))).unwrap_or(start.x) + shift;
+        let (track, low) = ([pos2(start.x, y), pos2(lane, y)], self.band_below(last - 1) + shift);
+        (vec![start, track[0], track[1], pos2(lane, low), pos2(end.x, low), end], track)
+    }
+}

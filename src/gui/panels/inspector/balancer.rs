@@ -1,0 +1,50 @@
+//! A balancer: the rank and the health of each broker behind it, and the clients at each.
+
+use egui::Ui;
+use lucide_icons::Icon;
+
+use crate::gui::parts::balancer::{self, Behind};
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::controls;
+use crate::system::Role;
+use crate::text::{joined, visible};
+use crate::world::Snapshot;
+use crate::world::snapshot::{BalancerView, HostView};
+
+pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &BalancerView) {
+    controls::part_state(ui, board.power, &view.run);
+    controls::remark(ui, format!("Port {} on 127.0.0.1", view.port));
+    if let Some(http) = view.http.filter(|_| snapshot.run_status.is_none())
+        && Button::new("Status page")
+            .icon(Icon::ExternalLink)
+            .hint(format!("Port {http}"))
+            .clicked(ui)
+    {
+        ui.ctx().open_url(egui::OpenUrl::new_tab(format!("http://127.0.0.1:{http}/status")));
+    }
+    super::subheading(ui, "Brokers behind it");
+    for broker in balancer::brokers(snapshot, view) {
+        show_broker(ui, &broker);
+    }
+    if let Some(Role::Balancer(own)) = snapshot.system.find(&view.name).map(|node| &node.role) {
+        let choice = if own.round_robin {
+            "the healthy brokers in turn"
+        } else {
+            "the first healthy broker"
+        };
+        let every = own.check_every.as_secs_f32();
+        controls::remark(
+            ui,
+            format!(
+                "It checks each broker every {every} s. New clients go to {choice}, and stay there until their connection ends."
+            ),
+        );
+    }
+}
+
+pub(super) fn show_broker(ui: &mut Ui, broker: &Behind) {
+    super::row(ui, &format!("{}, {}", broker.title, broker.rank_text()), broker.health.words());
+    if !broker.clients.is_empty() {
+        controls::remark(ui, visible(format!("Clients: {}", joined(&broker.clients, "and"))));
+    }
+}

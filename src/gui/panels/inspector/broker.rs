@@ -1,0 +1,217 @@
+//! A broker's state, its sessions, its conf file and the last lines of its log. Its messages are in `topics`.
+
+use std::sync::Arc;
+
+use egui::{Grid, Label, RichText, ScrollArea, Ui};
+
+use crate::broker::transport::Protocol;
+use crate::conf::mosquitto::without_passwords;
+use crate::conf::reach::{COLUMNS, Reach};
+use crate::gui::parts;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::event_text::{self, Level};
+use crate::gui::widgets::outbox::{AppRequest, Outbox};
+use crate::gui::widgets::part_text::queued_text;
+use crate::gui::widgets::{controls, dialog, names};
+use crate::mqtt::ClientId;
+use crate::program::fence::is_fence;
+use crate::system::Command;
+use crate::text::counted;
+use crate::trace::{Entry, Event};
+use crate::world::Snapshot;
+use crate::world::snapshot::{BrokerView, HostView, SessionView};
+use lucide_icons::Icon;
+
+/// How many lines of the log are shown.
+const MAX_LOG: usize = 50;
+
+pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, broker: &BrokerView) {
+    controls::part_state(ui, board.power, &broker.run);
+    controls::remark(
+        ui,
+        format!("Port {} on 127.0.0.1, broker software: {}", broker.port, broker.engine),
+    );
+    let transports =
+        parts::broker(&snapshot.system, &board.name).into_iter().flat_map(|own| &own.transports);
+    for (index, transport) in transports.enumerate().skip(1) {
+        let protocol = match transport.protocol {
+            Protocol::Mqtt => "MQTT",
+            Protocol::WebSockets => "WebSockets",
+            Protocol::Http => "HTTP",
+        };
+        if let Some(port) = parts::http::port(snapshot, &board.name, index) {
+            controls::remark(ui, format!("Port {port} for {protocol}"));
+        }
+    }
+    if let Some(text) = holdings_text(board.power, broker) {
+        controls::remark(ui, text);
+    }
+    if !broker.persistent {
+        controls::status(ui, Level::Warn, "Memory only").on_hover_text(
+            "This broker loses its data when it stops. To keep the data, set `persistence true` in its config file.",
+        );
+    }
+    if broker.counts.refused > 0 {
+        dialog::error(ui, &format!("Refused because a queue was full: {}", broker.counts.refused));
+    }
+    if let Some(trouble) = &broker.store_trouble {
+        dialog::error(ui, trouble);
+    }
+}
+
+/// What the broker holds, or what it had on disk when it last ran.
+fn holdings_text(power: bool, broker: &BrokerView) -> Option<String> {
+    if !broker.reports_status {
+        return None;
+    }
+    let counts = broker.counts;
+    let text = format!(
+        "{} retained · {} · {} queued",
+        counts.retained,
+        counted(counts.sessions, "session"),
+        counts.queued
+    );
+    let known = counts.retained + counts.sessions + counts.queued > 0;
+    let alive = broker.run.is_alive();
+    match (power && alive, broker.persistent) {
+        (true, _) => Some(text),
+        (false, true) if known => Some(format!("On disk: {text}")),
+        (false, _) => None,
+    }
+}
+
+pub(super) fn show_sections(
+    ui: &mut Ui,
+    cx: &ViewContext,
+    host: &HostView,
+    broker: &BrokerView,
+    outbox: &Outbox,
+) {
+    let runs = host.power && broker.run.is_alive();
+    let title = format!("Clients' sessions: {}", broker.sessions.len());
+    if runs && controls::section(ui, "sessions", &title, !parts::has_any(&cx.system)) {
+        sessions(ui, cx, host, broker, outbox);
+    }
+    let Some(conf) = parts::broker(&cx.system, &host.name).map(|own| &own.conf) else { return };
+    let ports = &conf.origins.reach;
+    let is_unusual = ports.iter().any(|port| port.from_network || !port.from_machine);
+    if controls::section(ui, "reach", "Who can reach it", is_unusual) {
+        reach(ui, ports);
+    }
+    if controls::section(ui, "log", "Log", false) {
+        log(ui, cx, host);
+    }
+    let title = format!("Config file {}", conf.file_name());
+    if !conf.text.is_empty() && controls::section(ui, "conf", &title, false) {
+        ScrollArea::horizontal().id_salt("conf").show(ui, |ui| {
+            ui.add(Label::new(RichText::new(without_passwords(&conf.text)).monospace()).extend());
+        });
+    }
+}
+
+/// Who can reach each port of the real broker.
+fn reach(ui: &mut Ui, ports: &[Reach]) {
+    ScrollArea::horizontal().id_salt("reach").show(ui, |ui| {
+        Grid::new("reach").striped(true).show(ui, |ui| {
+            for row in
+                [COLUMNS.map(str::to_owned)].into_iter().chain(ports.iter().map(Reach::cells))
+            {
+                for cell in row {
+                    ui.add(Label::new(cell).extend());
+                }
+                ui.end_row();
+            }
+        });
+    });
+}
+
+fn sessions(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    host: &HostView,
+    broker: &BrokerView,
+    outbox: &Outbox,
+) {
+    for session in &broker.sessions {
+        self::session(ui, snapshot, session);
+        if session.connected || !broker.reports_status {
+            continue;
+        }
+        let hint = "Remove the session of this client, with its queued messages";
+        if Button::new("Remove").of(&format!("session {}", session.client)).hint(hint).clicked(ui) {
+            let (board, client) = (host.name.clone(), ClientId::new(&session.client));
+            outbox.send(Command::EndSession { board, client });
+        }
+    }
+    // A simulated run cannot record a new client.
+    let hint = "Add a client to the scenario that subscribes to everything";
+    let add = Button::new("Add client").icon(Icon::Plus).of(&host.title).hint(hint);
+    if snapshot.run_status.is_none() && add.clicked(ui) {
+        outbox.request(AppRequest::AddClient(host.name.clone()));
+    }
+}
+
+fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
+    let state = if session.connected { "connected" } else { "not connected" };
+    let level = if session.connected { Level::Good } else { Level::Warn };
+    let waits_for = session.waits_for.iter();
+    let waits_for =
+        waits_for.map(|subscriber| format!(", paused until the queue of {subscriber} has room"));
+    let queued = queued_text(session.queued);
+    let text = format!(
+        "{}: {state}{queued}{}",
+        names::client(&snapshot.system, &session.client),
+        waits_for.collect::<String>()
+    );
+    controls::status(ui, level, &text);
+    let subscriptions =
+        session.subscriptions.iter().filter(|(filter, _)| !is_fence(filter.as_str()));
+    let subscriptions: Vec<_> =
+        subscriptions.map(|(filter, qos)| format!("{filter} ({qos})")).collect();
+    if !subscriptions.is_empty() {
+        let text = RichText::new(format!("Subscribes to {}", subscriptions.join(", ")));
+        ui.indent("line", |ui| ui.add(Label::new(text.weak()).wrap()));
+    }
+}
+
+fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
+    let is_own = |entry: &&Arc<Entry>| match &entry.event {
+        Event::Broker { board, .. }
+        | Event::EngineSays { board, .. }
+        | Event::EngineDrops { board, .. } => {
+            *board == host.name && !event_text::is_internal(&entry.event)
+        }
+        _ => false,
+    };
+    let last: Vec<_> = cx.trace.iter().rev().filter(is_own).take(MAX_LOG).collect();
+    for entry in last.into_iter().rev() {
+        ui.horizontal_wrapped(|ui| event_text::show(ui, cx, entry));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gui::fixtures;
+    use crate::world::snapshot::{BrokerCounts, RunState};
+
+    #[test]
+    fn counts_are_shown_for_a_running_broker_or_from_disk() {
+        let check = |power, run: RunState, persistent, counts, expected: Option<&str>| {
+            let mut broker = fixtures::dual_board().hosts[0].broker().expect("a broker").clone();
+            (broker.run, broker.persistent, broker.counts) = (run, persistent, counts);
+            assert_eq!(holdings_text(power, &broker).as_deref(), expected);
+        };
+        let some = BrokerCounts { retained: 3, sessions: 2, queued: 4, refused: 0 };
+        let live = "3 retained · 2 sessions · 4 queued";
+        let on_disk = "On disk: 3 retained · 2 sessions · 4 queued";
+        check(true, RunState::Running, true, some, Some(live));
+        check(true, RunState::Running, false, some, Some(live));
+        check(true, RunState::Frozen, false, some, Some(live));
+        check(true, RunState::Stopped, true, some, Some(on_disk));
+        check(false, RunState::Running, true, some, Some(on_disk));
+        check(true, RunState::Stopped, false, some, None);
+        check(true, RunState::Stopped, true, BrokerCounts::default(), None);
+    }
+}

@@ -1,0 +1,63 @@
+//! A node of a cluster: the members that it knows, their subscriptions, and where a message would go.
+
+use egui::{Label, Ui};
+
+use crate::gui::parts::cluster::{self, Member};
+use crate::gui::widgets::{controls, dialog};
+use crate::mqtt::Topic;
+use crate::text::{joined, visible};
+use crate::world::Snapshot;
+use crate::world::snapshot::HostView;
+
+/// Shows nothing for any other broker, or while the node does not run.
+pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView) {
+    let runs = host.broker().is_some_and(|own| own.run.is_alive());
+    if !runs || !cluster::is_node(&snapshot.system, &host.name) {
+        return;
+    }
+    let members = cluster::members(snapshot, host);
+    super::subheading(ui, "Members that it knows, and their subscriptions");
+    if members.is_empty() {
+        controls::remark(ui, "It knows no other node.");
+        return;
+    }
+    for member in &members {
+        let filters: Vec<_> = member.filters.iter().map(visible).collect();
+        super::row(ui, &member.title, member.state());
+        controls::remark(
+            ui,
+            if filters.is_empty() { "no subscribers".to_owned() } else { filters.join(", ") },
+        );
+    }
+    super::subheading(ui, "Where a message goes from here");
+    let id = egui::Id::unique("topic in a cluster");
+    let last = || cluster::last_forwarding(snapshot).map(|own| own.topic.to_string());
+    let typed = ui.data(|data| data.get_temp::<String>(id));
+    let mut text = typed.or_else(last).unwrap_or_default();
+    if controls::field(ui, &mut text, f32::INFINITY, "A topic", "Topic of a message").changed() {
+        ui.data_mut(|data| data.insert_temp(id, text.clone()));
+    }
+    match Topic::parse(&text) {
+        _ if text.is_empty() => {}
+        Ok(topic) => drop(ui.add(Label::new(visible(destinations(&members, &topic))).wrap())),
+        Err(error) => dialog::error(ui, &format!("Not a valid topic: {error}")),
+    }
+}
+
+/// Which members get a message on this topic, and why.
+fn destinations(members: &[Member], topic: &Topic) -> String {
+    let wanted = members.iter().filter_map(|member| {
+        let when = if member.is_up { "" } else { " when it is back" };
+        Some(format!("To {}{when}, which wants {}. ", member.title, member.wants(topic)?))
+    });
+    let others: Vec<_> =
+        members.iter().filter(|own| own.wants(topic).is_none()).map(|own| &own.title).collect();
+    let mut text: String = wanted.collect();
+    if !others.is_empty() {
+        text += &format!(
+            "Not to {}: no subscriber there. A retained message goes to all nodes.",
+            joined(others, "or")
+        );
+    }
+    text.trim_end().to_owned()
+}

@@ -1,0 +1,53 @@
+//! A broker with a standby: the role of each machine, and the link between them.
+
+use std::time::Duration;
+
+use egui::Ui;
+
+use crate::gui::parts::standby::Replication;
+use crate::gui::parts::{self, standby};
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::controls;
+use crate::gui::widgets::event_text::Level;
+use crate::system::CableName;
+use crate::world::snapshot::HostView;
+
+/// Shows nothing for a broker that has no standby and is none.
+pub(super) fn show(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
+    let options =
+        parts::broker(&cx.system, &host.name).and_then(|own| own.settings.standby.as_ref());
+    let Some(cable) = options.map(|own| &own.cable) else { return };
+    if let Some(replication) = Replication::of(cx, &CableName::new(cable)) {
+        show_link(ui, cx, cable, replication);
+    }
+}
+
+pub(super) fn show_link(ui: &mut Ui, cx: &ViewContext, cable: &str, replication: Replication) {
+    super::subheading(ui, "Primary and standby");
+    let mut limit = None;
+    for host in &cx.hosts {
+        let options =
+            parts::broker(&cx.system, &host.name).and_then(|own| own.settings.standby.as_ref());
+        let options = options.filter(|own| own.cable == cable);
+        if let Some((options, (texts, level))) = options.zip(standby::role(cx, host)) {
+            super::row(ui, &host.title, (texts.last().map_or("", |text| text), level));
+            limit = Some(options.takeover_after_s);
+        }
+    }
+    let level = if replication == Replication::InSync { Level::Good } else { Level::Bad };
+    super::row(ui, "Replication", (replication.texts()[1], level));
+    if let Some(at) = cx.lab.history.last_alive_check(cable) {
+        controls::remark(ui, format!("The last alive check was answered at {}.", cx.clock.hms(at)));
+        if replication == Replication::InSync && cx.clock.is_real_time() {
+            ui.ctx().request_repaint_after(Duration::from_secs(1));
+        }
+    }
+    if let Some(limit) = limit {
+        controls::remark(
+            ui,
+            format!(
+                "The standby gets a copy of each change before a client gets its acknowledgement. It takes over when the primary has been silent for {limit} s."
+            ),
+        );
+    }
+}

@@ -1,0 +1,106 @@
+//! The brokers behind a balancer: their ranks, their health, and the clients at each.
+
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::names;
+use crate::system::{CableName, Role};
+use crate::text::counted;
+use crate::world::Snapshot;
+use crate::world::snapshot::{BalancerView, CableState, HostView, RunState};
+
+/// One broker behind a balancer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Behind {
+    pub cable: CableName,
+    pub title: String,
+    /// From 1; none if the brokers take turns.
+    pub rank: Option<usize>,
+    pub health: Health,
+    /// The names of the clients that are connected to it through the balancer.
+    pub clients: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Health {
+    Healthy,
+    /// It is down or cut off, and the balancer has not seen enough failed checks yet.
+    NotNoticed,
+    FailsChecks,
+    /// The balancer does not run.
+    NotChecked,
+}
+
+impl Health {
+    pub(crate) fn words(self) -> (&'static str, Level) {
+        match self {
+            Self::Healthy => ("healthy", Level::Good),
+            Self::NotNoticed => ("does not answer", Level::Warn),
+            Self::FailsChecks => ("health checks fail", Level::Bad),
+            Self::NotChecked => ("not checked", Level::Normal),
+        }
+    }
+}
+
+impl Behind {
+    /// "1st choice".
+    pub(crate) fn rank_text(&self) -> String {
+        match self.rank {
+            None => "in turn".to_owned(),
+            Some(rank @ 1..=3) => format!("{rank}{} choice", ["st", "nd", "rd"][rank - 1]),
+            Some(rank) => format!("choice {rank}"),
+        }
+    }
+
+    /// "healthy, 2 clients".
+    pub(crate) fn state_text(&self) -> String {
+        let (health, _) = self.health.words();
+        match self.clients.len() {
+            0 => health.to_owned(),
+            count => format!("{health}, {}", counted(count, "client")),
+        }
+    }
+}
+
+/// In the order in which the balancer tries them.
+pub(crate) fn brokers(snapshot: &Snapshot, balancer: &BalancerView) -> Vec<Behind> {
+    let role = snapshot.system.find(&balancer.name).map(|node| &node.role);
+    let takes_turns = matches!(role, Some(Role::Balancer(own)) if own.round_robin);
+    let all = (1..).zip(&balancer.targets).map(|(rank, target)| {
+        let is_reachable =
+            target.state == CableState::Whole && !super::is_down(snapshot, &target.host);
+        let forwarded = snapshot.lab.forwarded.iter();
+        let clients = forwarded
+            .filter(|own| own.balancer.as_ref().is_some_and(|(_, cable)| *cable == target.cable));
+        Behind {
+            cable: target.cable.clone(),
+            title: names::board(&snapshot.system, target.host.as_str()),
+            rank: (!takes_turns).then_some(rank),
+            health: match (balancer.run == RunState::Running, target.is_well, is_reachable) {
+                (false, ..) => Health::NotChecked,
+                (true, false, _) => Health::FailsChecks,
+                (true, true, false) => Health::NotNoticed,
+                (true, true, true) => Health::Healthy,
+            },
+            clients: clients.map(|own| names::endpoint(&snapshot.system, &own.dialer)).collect(),
+        }
+    });
+    all.collect()
+}
+
+/// The broker to which a balancer's cable leads.
+pub(crate) fn behind(snapshot: &Snapshot, cable: &CableName) -> Option<Behind> {
+    let mut balancers = snapshot.hosts.iter().flat_map(HostView::balancers);
+    let balancer = balancers.find(|own| own.targets.iter().any(|target| target.cable == *cable))?;
+    brokers(snapshot, balancer).into_iter().find(|own| own.cable == *cable)
+}
+
+/// Where its clients are, in ever fewer words.
+pub(crate) fn summary(brokers: &[Behind]) -> Vec<String> {
+    let used = || brokers.iter().filter(|own| !own.clients.is_empty());
+    let places =
+        used().map(|own| format!("{} at {}", counted(own.clients.len(), "client"), own.title));
+    let all = counted(used().map(|own| own.clients.len()).sum::<usize>(), "client");
+    if used().next().is_none() {
+        return vec!["No clients".to_owned()];
+    }
+    vec![places.collect::<Vec<_>>().join(", "), all]
+}

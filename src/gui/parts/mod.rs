@@ -1,0 +1,58 @@
+//! What a balancer, a cluster, a standby and an HTTP listener are doing, read from a snapshot. The map, the inspector and the
+//! timeline all show it from here, so they agree. It draws nothing, and may use `widgets`.
+
+pub(super) mod balancer;
+pub(super) mod cluster;
+pub(super) mod http;
+pub(super) mod standby;
+
+use crate::system::{Broker, HostName, NodeName, Role, System, Target};
+use crate::world::Snapshot;
+use crate::world::history::What;
+use crate::world::snapshot::{ProgramView, RunState};
+
+/// The settings of a board's broker.
+pub(crate) fn broker<'a>(system: &'a System, board: &HostName) -> Option<&'a Broker> {
+    system.hosts.iter().find(|host| host.name == *board)?.broker()
+}
+
+/// Whether a board's broker has ended, or has not started.
+pub(crate) fn is_down(snapshot: &Snapshot, board: &HostName) -> bool {
+    let broker =
+        snapshot.hosts.iter().find(|host| host.name == *board).and_then(|host| host.broker());
+    broker.is_some_and(|broker| !matches!(broker.run, RunState::Running | RunState::Frozen))
+}
+
+/// Whether the system has one of the parts of this folder.
+pub(crate) fn has_any(system: &System) -> bool {
+    system.hosts.iter().flat_map(|host| &host.nodes).any(|node| match &node.role {
+        Role::Balancer(_) => true,
+        Role::Broker(own) => {
+            own.settings.cluster.is_some()
+                || own.settings.standby.is_some()
+                || http::listener_index(own).is_some()
+        }
+        Role::Program(_) => false,
+    })
+}
+
+/// Whether a program can get from one broker to another: by a second address, or by a balancer.
+pub(crate) fn can_move(system: &System, program: &NodeName) -> bool {
+    let Some(Role::Program(program)) = system.find(program).map(|node| &node.role) else {
+        return false;
+    };
+    let is_balancer =
+        |name| system.find(name).is_some_and(|own| matches!(own.role, Role::Balancer(_)));
+    program.second_target.is_some()
+        || matches!(&program.target, Target::Node(name) if is_balancer(name))
+}
+
+/// The board to whose broker a program is connected now.
+pub(crate) fn place_of<'a>(snapshot: &'a Snapshot, program: &ProgramView) -> Option<&'a HostName> {
+    let lane = snapshot.lab.history.part(program.name.as_str());
+    let last = lane.iter().rev().find_map(|change| match &change.what {
+        What::Connected(board) => Some(board.as_ref()),
+        _ => None,
+    });
+    last.flatten().filter(|_| program.is_online())
+}

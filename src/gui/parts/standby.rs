@@ -1,0 +1,79 @@
+//! The roles of a broker and its standby, and the state of the link between them.
+
+use crate::broker::status::Role;
+use crate::gui::widgets::event_text::Level;
+use crate::system::CableName;
+use crate::world::Snapshot;
+use crate::world::snapshot::{BrokerView, HostView};
+
+/// What a machine does now, in ever fewer words; none if its broker has no standby and is none.
+pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>, Level)> {
+    let options = super::broker(&snapshot.system, &host.name)?.settings.standby.as_ref()?;
+    let (texts, level): (&[&str], _) = match host.broker().and_then(role_now) {
+        Some(Role::Primary { is_copied }) => (
+            match (options.is_standby, is_copied) {
+                (true, true) => &["Has taken over, and has a standby", "Has taken over"],
+                (true, false) => &["Has taken over, and has no standby", "Has taken over"],
+                (false, true) => &["Serves clients, and has a standby", "Serves clients"],
+                (false, false) => &["Serves clients, but has no standby", "Serves clients alone"],
+            },
+            if is_copied { Level::Good } else { Level::Warn },
+        ),
+        Some(Role::Standby { can_take_over: true }) => {
+            (&["Standby: has a copy, can take over", "Standby, can take over"], Level::Good)
+        }
+        Some(Role::Standby { can_take_over: false }) => {
+            (&["Standby without the newest state", "Standby, out of date"], Level::Warn)
+        }
+        Some(Role::Waiting) => (&["Waits for the other machine", "Waits"], Level::Warn),
+        None => (&["Serves no clients"], Level::Normal),
+    };
+    Some((texts.iter().map(|own| (*own).to_owned()).collect(), level))
+}
+
+fn role_now(broker: &BrokerView) -> Option<Role> {
+    broker.role.filter(|_| broker.run.is_alive())
+}
+
+/// The link between the two machines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replication {
+    /// The standby has all that the primary has acknowledged, and its alive checks are answered.
+    InSync,
+    /// The standby gets no answer, and takes over unless one comes in time.
+    Unanswered,
+    /// One machine serves clients alone, or none does.
+    Broken,
+}
+
+impl Replication {
+    /// None for any other cable.
+    pub(crate) fn of(snapshot: &Snapshot, cable: &CableName) -> Option<Self> {
+        let pair = snapshot.brokers().filter(|(host, _)| {
+            let options = super::broker(&snapshot.system, &host.name)
+                .and_then(|own| own.settings.standby.as_ref());
+            options.is_some_and(|own| own.cable == cable.as_str())
+        });
+        let roles: Vec<_> = pair.map(|(_, broker)| role_now(broker)).collect();
+        let has = |role| roles.contains(&Some(role));
+        roles.first()?;
+        let is_ready = has(Role::Standby { can_take_over: true });
+        // The primary may be outside the system.
+        Some(if has(Role::Primary { is_copied: true }) || is_ready && roles.len() == 1 {
+            Self::InSync
+        } else if is_ready {
+            Self::Unanswered
+        } else {
+            Self::Broken
+        })
+    }
+
+    /// In ever fewer words.
+    pub(crate) fn texts(self) -> &'static [&'static str] {
+        match self {
+            Self::InSync => &["alive checks answered", "in sync"],
+            Self::Unanswered => &["alive checks fail", "no answer"],
+            Self::Broken => &["down: no copy is made", "down"],
+        }
+    }
+}

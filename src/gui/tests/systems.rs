@@ -1,0 +1,137 @@
+//! Each kind of system shows what it is about.
+
+use super::*;
+use crate::conf::builtin;
+use crate::run::spec::RunSpec;
+use crate::run::timeline::{Controller, Timeline};
+
+/// A window on a screen of 1366x768.
+const WINDOW: egui::Vec2 = vec2(1366.0, 728.0);
+
+fn running(name: &str) -> TestApp {
+    let mut app = TestApp::playing(name, LAPTOP);
+    app.frames(30);
+    app
+}
+
+#[test]
+fn each_built_in_system_fits_a_laptop_throughout_its_script() {
+    for name in builtin::NAMES {
+        let spec = RunSpec::new(Folder::builtin(name).expect("built in"), 0);
+        let system = Arc::new(spec.to_system().expect("a system"));
+        let mut run = Controller::new(Timeline::new(system, spec).expect("a run"));
+        let mut app = TestApp::sized(&Snapshot { run_status: None, ..run.snapshot() }, WINDOW);
+        let mut last = None;
+        while let Some(step) = run.snapshot().run_status.and_then(|own| own.script) {
+            if last.replace(step) != Some(step) {
+                app.update(&Snapshot { run_status: None, ..run.snapshot() });
+                let (tabs, names) = (app.place("Topics").top(), app.names());
+                for card in names.iter().filter(|own| own.starts_with("Select ")) {
+                    assert!(app.place(card).bottom() <= tabs, "{name}, step {step:?}: {card}");
+                }
+            }
+            run.advance(Duration::from_millis(100));
+        }
+    }
+}
+
+#[test]
+fn a_balancer_shows_the_health_of_its_brokers_and_where_the_clients_went() {
+    let mut app = running("redundant-tree");
+    app.expect(&["Timeline of Kitchen: at Parent"]);
+    app.select("Parent's broker");
+    app.click("Kill Parent's broker");
+    app.frames(80);
+    app.expect(&[
+        "Select Balancer to Parent: Down",
+        "Timeline of Kitchen: at Child 1",
+        "Parent's broker is down",
+    ]);
+    app.select("Balancer");
+    app.expect(&["Parent, 1st choice", "health checks fail", "Clients: "]);
+    app.click("Close the inspector");
+    assert!(!app.shows_part("Parent, 1st choice"));
+}
+
+#[test]
+fn a_node_shows_its_members_and_where_a_message_goes() {
+    let mut app = running("cluster");
+    app.select("Node 3's broker");
+    app.write("Topic of a message", "status/a");
+    app.expect(&["To Node 1, which wants status/#. Not to Node 2"]);
+    app.select("Node 1's broker");
+    app.click("Kill Node 1's broker");
+    app.frames(10);
+    app.select("Node 3's broker");
+    app.expect(&["To Node 1 when it is back", "Timeline of Nodes that run: 2 of 3"]);
+}
+
+#[test]
+fn a_standby_shows_its_takeover_and_who_delivered_the_numbers() {
+    let mut app = running("primary-backup");
+    app.select("Primary's broker");
+    app.expect(&["Standby, can take over", "in sync"]);
+    app.click("Kill Primary's broker");
+    app.frames(100);
+    app.expect(&["Has taken over"]);
+    let painted = app.painted();
+    assert!(
+        ["from Primary", "from Backup"]
+            .iter()
+            .all(|end| painted.iter().any(|own| own.ends_with(end))),
+        "{painted:?}"
+    );
+}
+
+#[test]
+fn requests_have_their_status_in_the_packets_and_in_the_inspector() {
+    let mut lab = SimLab::builtin("gateway");
+    let mut app = TestApp::new(
+        &lab.execute(Command::Publish { program: program("shop"), count: 1 }).snapshot(),
+    );
+    app.click_all(&["Select Gateway's HTTP*", "Packets"]);
+    app.expect(&["http://localhost:8080", "Shop: POST /publish"]);
+    app.write("Filter packets", "shop");
+    app.expect(&["Shop -> Gateway: POST /publish orders", "Gateway -> Shop: 200 OK"]);
+    assert!(!app.shows_part("Shop -> Gateway: CONNECT"));
+    app.click("HTTP as MQTT");
+    app.expect(&["Shop -> Gateway: CONNECT"]);
+}
+
+#[test]
+fn the_long_wait_of_a_demo_can_be_skipped() {
+    let mut app = running("primary-backup");
+    app.click("Play demo");
+    app.frames(40);
+    app.expect(&["Step 2 of"]);
+    app.click("Skip the wait");
+    app.frames(40);
+    assert!(!app.shows_part("Step 2 of"), "{:?}", app.names());
+}
+
+#[test]
+fn the_rules_of_the_dual_board_explain_themselves() {
+    let mut app = running("dual-board");
+    app.click("Direction both for sensors/card1 on the map");
+    app.expect(&["This makes no loop"]);
+    app.click("Restart Card 2 monitor on the map");
+    app.frames(10);
+    assert!(!app.shows_part("This makes no loop"), "a new notice replaces the old one");
+}
+
+#[test]
+fn no_callout_blames_a_prefix_that_was_undone() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    app.select("bridge_to_broker1");
+    app.write("Prefix at Board 2 for sensors/card1", "site");
+    app.press(Key::Enter);
+    app.frames(30);
+    app.click("Click sensor 2*");
+    app.frames(30);
+    assert!(app.shows_part("site/sensors/card1"));
+    app.choose("Undo");
+    app.frames(60);
+    let painted = app.painted().join("\n");
+    let is_healed = app.shows("Global display shows sensor 2 as KO");
+    assert!(is_healed || painted.contains("click the sensor again"), "{painted}");
+}

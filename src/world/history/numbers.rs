@@ -1,0 +1,110 @@
+//! The counted messages that have arrived at a program: which numbers came from which broker, with the gaps and repeats.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use crate::mqtt::Topic;
+use crate::program::count::{CountMessage, CounterRun};
+use crate::system::HostName;
+
+/// How many batches are kept for a program.
+const MAX_BATCHES: usize = 200;
+/// After a longer pause, a number begins a new batch.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Numbers that follow each other without a gap or a pause, from one broker.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Batch {
+    /// Each counter has its own series of numbers.
+    pub series: (Topic, CounterRun),
+    pub first: u64,
+    pub last: u64,
+    /// When the first and the last one arrived.
+    pub from: Duration,
+    pub to: Duration,
+    /// None for a broker outside the system.
+    pub broker: Option<HostName>,
+    /// Whether these numbers had arrived before.
+    pub is_repeat: bool,
+}
+
+/// The oldest batch first.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Numbers(pub VecDeque<Batch>);
+
+impl Numbers {
+    /// `is_resent` says that this is a QoS 2 PUBLISH with the DUP flag, which the receiver does not count twice.
+    pub(super) fn add(
+        &mut self,
+        at: Duration,
+        (topic, message): (&Topic, CountMessage),
+        broker: Option<&HostName>,
+        is_resent: bool,
+    ) {
+        let (series, number) = ((topic.clone(), message.run), message.n);
+        let is_repeat = self.has(&series, number);
+        if is_repeat && is_resent {
+            return;
+        }
+        let last = self.0.iter_mut().rfind(|batch| batch.series == series);
+        let continues = |batch: &&mut Batch| {
+            (batch.last + 1, batch.broker.as_ref(), batch.is_repeat) == (number, broker, is_repeat)
+                && at <= batch.to + PAUSE
+        };
+        if let Some(batch) = last.filter(continues) {
+            (batch.last, batch.to) = (number, at);
+            return;
+        }
+        if self.0.len() == MAX_BATCHES {
+            self.0.pop_front();
+        }
+        let (first, last, broker) = (number, number, broker.cloned());
+        self.0.push_back(Batch { series, first, last, from: at, to: at, broker, is_repeat });
+    }
+
+    fn has(&self, series: &(Topic, CounterRun), number: u64) -> bool {
+        self.0.iter().any(|own| (own.first..=own.last).contains(&number) && own.series == *series)
+    }
+
+    /// If numbers just below this batch are missing: how many, and the batch with the number below them.
+    pub(crate) fn gap_before(&self, batch: &Batch) -> Option<(u64, &Batch)> {
+        let lower =
+            self.0.iter().filter(|own| own.first < batch.first && own.series == batch.series);
+        let below = lower.max_by_key(|own| own.last).filter(|_| !batch.is_repeat)?;
+        (below.last + 1 < batch.first).then(|| (batch.first - below.last - 1, below))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_end_at_a_gap_a_repeat_and_another_broker() {
+        let (mut numbers, topic) = (Numbers::default(), Topic::parse("jobs").expect("a topic"));
+        for (n, broker, is_resent) in [
+            (1, "a", false),
+            (2, "a", false),
+            (2, "b", true),
+            (3, "b", false),
+            (2, "b", false),
+            (3, "b", false),
+            (7, "b", false),
+            (4, "b", false),
+        ] {
+            let message = CountMessage { n, run: CounterRun::new(0) };
+            numbers.add(Duration::ZERO, (&topic, message), Some(&HostName::new(broker)), is_resent);
+        }
+        let gap = |own| numbers.gap_before(own).map_or(0, |(missing, _)| missing);
+        let found: Vec<_> =
+            numbers.0.iter().map(|own| (own.first, own.last, own.is_repeat, gap(own))).collect();
+        let expected = [
+            (1, 2, false, 0),
+            (3, 3, false, 0),
+            (2, 3, true, 0),
+            (7, 7, false, 2),
+            (4, 4, false, 0),
+        ];
+        assert_eq!(found, expected);
+    }
+}

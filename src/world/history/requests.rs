@@ -1,0 +1,187 @@
+//! The last requests to HTTP listeners. On a cable, a request is MQTT. In real time, each has a connection of its own, and
+//! the server reports its path and its status. In simulated time, a program's requests share a connection, and the status
+//! follows from the acknowledgement.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::broker::http;
+use crate::cable::Direction;
+use crate::mqtt::{Packet, Reason};
+use crate::system::HostName;
+use crate::trace::{Connection, Endpoint, Entry, PacketEvent, payload_preview};
+
+/// How many requests are kept.
+const MAX_REQUESTS: usize = 300;
+pub(crate) const PUBLISH: &str = "POST /publish";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct HttpRequest {
+    pub at: Duration,
+    /// See [`caller`].
+    pub caller: Endpoint,
+    pub board: HostName,
+    /// The method and the path; none until they are known.
+    pub line: Option<String>,
+    /// The topic and the first characters of the payload, if it publishes.
+    pub message: Option<(String, String)>,
+    /// None until it is answered.
+    pub status: Option<u16>,
+    /// The number of its connection. A request that needs no broker has none.
+    pub connection: Option<u64>,
+    /// The number of the trace entry at which it begins.
+    pub entry: u64,
+    peer: Option<SocketAddr>,
+}
+
+/// The program that has opened a connection, or one name for all clients from outside.
+pub(crate) fn caller(connection: &Connection) -> Endpoint {
+    match &connection.dialer {
+        program @ Endpoint::Program(_) => program.clone(),
+        _ => outside(),
+    }
+}
+
+fn outside() -> Endpoint {
+    Endpoint::Outside("HTTP client".to_owned())
+}
+
+/// How the MQTT connection of a CONNECT is used for requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Carries {
+    OneRequest,
+    /// Each PUBLISH is a request.
+    ManyRequests,
+}
+
+impl Carries {
+    /// None unless the packet is the CONNECT of such a connection.
+    pub(crate) fn of(packet: &PacketEvent) -> Option<Self> {
+        let Packet::Connect(connect) = packet.packet()? else { return None };
+        let is_shared = matches!(packet.connection.dialer, Endpoint::Program(_))
+            && !connect.client_id.as_str().is_empty();
+        http::is_for_http(connect).then_some(if is_shared {
+            Self::ManyRequests
+        } else {
+            Self::OneRequest
+        })
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Requests {
+    /// The oldest first.
+    pub all: VecDeque<HttpRequest>,
+    open: BTreeMap<u64, Carries>,
+}
+
+impl Requests {
+    /// Whether [`Self::record`] has something to do for this packet.
+    pub(super) fn concerns(&self, packet: &PacketEvent) -> bool {
+        self.is_open(packet.connection.number) || Carries::of(packet).is_some()
+    }
+
+    pub(super) fn is_open(&self, connection: u64) -> bool {
+        self.open.contains_key(&connection)
+    }
+
+    pub(super) fn has_one_request(&self, connection: u64) -> bool {
+        self.open.get(&connection) == Some(&Carries::OneRequest)
+    }
+
+    /// `peer` is the address from which the packet's connection comes.
+    pub(super) fn record(&mut self, entry: &Entry, packet: &PacketEvent, peer: Option<SocketAddr>) {
+        let number = packet.connection.number;
+        self.open.extend(Carries::of(packet).map(|carries| (number, carries)));
+        let is_shared = self.open.get(&number) == Some(&Carries::ManyRequests);
+        match (packet.packet(), packet.direction) {
+            (Some(Packet::Connect(_)), _) if !is_shared => self.begin(entry, packet, peer),
+            (Some(Packet::Publish(publish)), Direction::Out) => {
+                if is_shared {
+                    self.begin(entry, packet, peer);
+                }
+                if let Some(request) = self.last_of(number) {
+                    request.line = Some(PUBLISH.to_owned());
+                    request.message = Some((
+                        publish.topic.as_str().to_owned(),
+                        payload_preview(&publish.payload),
+                    ));
+                }
+            }
+            (Some(Packet::PubAck(ack) | Packet::PubRec(ack)), Direction::In)
+                if is_shared && packet.outcome.arrived() =>
+            {
+                let mut open = self.all.iter_mut().filter(|own| own.connection == Some(number));
+                if let Some(request) = open.find(|own| own.status.is_none()) {
+                    request.status = Some(status_of(ack.reason, packet));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn close(&mut self, connection: u64) {
+        self.open.remove(&connection);
+    }
+
+    /// Notes what the server has answered to the client at `peer`.
+    #[cfg(feature = "live")]
+    pub(crate) fn answered(
+        &mut self,
+        at: Duration,
+        (board, peer): (HostName, Option<SocketAddr>),
+        (line, status): (String, u16),
+    ) {
+        let is_its =
+            |own: &&mut HttpRequest| peer.is_some() && own.peer == peer && own.status.is_none();
+        let (line, status) = (Some(line), Some(status));
+        if let Some(request) = self.all.iter_mut().rfind(is_its) {
+            (request.line, request.status) = (line, status);
+            return;
+        }
+        let (caller, message, connection) = (outside(), None, None);
+        self.push(HttpRequest {
+            at,
+            caller,
+            board,
+            line,
+            message,
+            status,
+            connection,
+            entry: 0,
+            peer,
+        });
+    }
+
+    fn begin(&mut self, entry: &Entry, packet: &PacketEvent, peer: Option<SocketAddr>) {
+        let Some(board) = packet.connection.target.as_board().cloned() else { return };
+        self.push(HttpRequest {
+            at: entry.at,
+            caller: caller(&packet.connection),
+            board,
+            line: None,
+            message: None,
+            status: None,
+            connection: Some(packet.connection.number),
+            entry: entry.number,
+            peer,
+        });
+    }
+
+    fn last_of(&mut self, connection: u64) -> Option<&mut HttpRequest> {
+        self.all.iter_mut().rfind(|own| own.connection == Some(connection))
+    }
+
+    fn push(&mut self, request: HttpRequest) {
+        if self.all.len() == MAX_REQUESTS {
+            self.all.pop_front();
+        }
+        self.all.push_back(request);
+    }
+}
+
+/// The status for the acknowledgement of a request's message.
+pub(crate) fn status_of(reason: Reason, packet: &PacketEvent) -> u16 {
+    http::status(reason, packet.topic().is_some_and(http::is_for_bridge))
+}
