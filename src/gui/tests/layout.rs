@@ -91,6 +91,10 @@ impl Walk {
                 app.show_map();
             }
         }
+        // Beside the inspector, the columns of the packets scroll sideways.
+        if app.find("Close the inspector").is_some() {
+            app.click("Close the inspector");
+        }
         for tab in ["Topics", "Timeline", "Packets", "Console", "Files"] {
             app.click(tab);
             self.look(app, &format!("{system}, {tab}"));

@@ -25,7 +25,7 @@ pub(crate) const HEADER_HEIGHT: f32 = 18.0;
 /// The width of the times, which do not scroll sideways; in points.
 const TIME_WIDTH: f32 = 96.0;
 /// The least distance between two columns, in points.
-const MIN_GAP: f32 = 124.0;
+const MIN_GAP: f32 = 112.0;
 
 /// The columns and their places.
 #[derive(Debug)]
