@@ -1,6 +1,11 @@
 //! Defects that tests plant, to check that the lab finds them. This module knows only their names.
 //! Each defect is one line where it happens: `if defect::is_planted(Defect::X)`.
 //!
+//! A test plants one defect, simulates runs, and passes if the verdict reports a violation.
+//! `run/defect_tests.rs` does that for every defect, each in a scene that suits it.
+//! `run/explore/defect_tests.rs` does it with the random schedules of `twinboard sim --seeds`, and
+//! lists how many schedules each defect needs.
+//!
 //! Outside of the library's own tests [`is_planted`] is the constant `false`, so the compiler
 //! removes these lines. A test plants a defect in its own thread.
 

@@ -12,8 +12,8 @@ use crate::sample;
 use crate::system::System;
 use crate::world::fixtures::builtin_system;
 
-/// A defect, and in which scenario it is found within how many seeds. `assets/manual/contributing.md` has the
-/// same numbers.
+/// A defect, and in which scenario it is found within how many seeds. The scenario `teeth` is in
+/// `tests/teeth`, and has short queues.
 const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::AcksBeforeCommit, "dual-board", 4),
     (Defect::ForgetsInbound, "dual-board", 1),
