@@ -80,9 +80,28 @@ fn the_examples_of_the_reference_are_real_output() {
 }
 
 #[test]
-fn the_tutorials_on_the_dual_board_and_on_config_files_are_real_output() {
-    for page in ["dual-board.md", "own-config.md"] {
+fn the_examples_of_the_guide_are_real_output() {
+    for page in ["dual-board.md", "own-config.md", "building.md"] {
         follow(page, tempfile::tempdir().expect("a folder").path());
+    }
+}
+
+#[test]
+fn the_example_of_the_readme_is_real_output() {
+    follow("../../README.md", root());
+}
+
+#[test]
+fn each_page_of_the_guide_leads_to_the_next_one_and_the_readme_to_all() {
+    let manual = root().join("assets/manual");
+    let (index, readme) = (read(&manual.join("README.md")), read(&root().join("README.md")));
+    let guide = index.split("\n## ").find(|part| part.starts_with("Guide")).expect("a guide");
+    let links = guide.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
+    let pages: Vec<_> = links.chain(["README.md#reference"]).collect();
+    assert!(pages.len() > 1, "the guide has no page");
+    for (page, next) in pages.iter().zip(&pages[1..]) {
+        assert!(read(&manual.join(page)).ends_with(&format!("]({next}).\n")), "{page}");
+        assert!(readme.contains(&format!("](assets/manual/{page})")), "{page}");
     }
 }
 
