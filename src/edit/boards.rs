@@ -88,28 +88,9 @@ impl Folder {
     /// When there is no such board.
     pub fn add_client(&mut self, board: &str, login: Option<(&str, &str)>) -> Result<(), String> {
         let name = self.new_numbered("client");
-        self.edit_scenario(|document| {
-            let board = find(document, board)?;
-            let mut client = Table::new();
-            client.insert("name", value(name));
-            client.insert("kind", value("client"));
-            client.insert("topics", value(Array::from_iter(["#"])));
-            if let Some((user, password)) = login {
-                client.insert("username", value(user));
-                client.insert("password", value(password));
-            }
-            match board.entry("program").or_insert_with(|| ArrayOfTables::new().into()) {
-                Item::ArrayOfTables(programs) => {
-                    client.decor_mut().set_prefix("\n");
-                    programs.push(client);
-                }
-                Item::Value(Value::Array(programs)) => {
-                    push(programs, client.into_inline_table().into());
-                }
-                _ => return Err("the programs of this board are not a TOML list".to_owned()),
-            }
-            Ok(())
-        })
+        let mut client = Table::from_iter([("name", &*name), ("kind", "client")]);
+        client.insert("topics", value(Array::from_iter(["#"])));
+        self.edit_scenario(|document| add_program(document, board, client, login))
     }
 
     /// Gives a board another title. Its name stays, because other files have it, too.
@@ -353,6 +334,27 @@ pub(super) fn programs(board: &Table) -> impl Iterator<Item = &dyn TableLike> {
     sections.chain(inline.filter_map(|value| Some(value.as_inline_table()? as &dyn TableLike)))
 }
 
+/// `login` are the user name and the password that the program needs.
+pub(super) fn add_program(
+    document: &mut DocumentMut,
+    board: &str,
+    mut program: Table,
+    login: Option<(&str, &str)>,
+) -> Result<(), String> {
+    if let Some((user, password)) = login {
+        program.extend([("username", user), ("password", password)]);
+    }
+    match find(document, board)?.entry("program").or_insert_with(|| ArrayOfTables::new().into()) {
+        Item::ArrayOfTables(programs) => {
+            program.decor_mut().set_prefix("\n");
+            programs.push(program);
+        }
+        Item::Value(Value::Array(programs)) => push(programs, program.into_inline_table().into()),
+        _ => return Err("the programs of this board are not a TOML list".to_owned()),
+    }
+    Ok(())
+}
+
 fn sensors_of<'a>(document: &'a mut DocumentMut, program: &str) -> Result<&'a mut Array, String> {
     let sensors =
         find_program(document, program).and_then(|table| table.get_mut("sensors")?.as_array_mut());
@@ -394,7 +396,7 @@ fn own_sensors<'a>(
 }
 
 /// Adds a value on a line of its own, if the others are so.
-fn push(values: &mut Array, mut value: Value) {
+pub(super) fn push(values: &mut Array, mut value: Value) {
     let last = values.iter().last().map(|last| last.decor().clone());
     match last {
         Some(decor) => {

@@ -6,7 +6,7 @@ use crate::broker::{BridgeSettings, Transport};
 use crate::conf::mosquitto::{self, Config, Document, Entry, HOST, rule_line, topic_value};
 use crate::conf::scenario::{SCENARIO_FILE, Scenario};
 use crate::folder::Folder;
-use crate::mqtt::{BridgeRule, Direction, Filter, Topic, TopicSet};
+use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
 
 impl Folder {
     /// Adds a bridge from the broker of a board, which dials, to that of another one. It takes there what the programs
@@ -61,16 +61,9 @@ impl Folder {
             let boards = scenario.iter().flat_map(|scenario| &scenario.boards);
             let programs = boards.filter(|own| own.name == board).flat_map(|own| &own.programs);
             let topics = programs.flat_map(|program| &program.setup.facts.publishes);
-            // Mosquitto 2.0 takes no pattern with a blank.
-            let pattern = |topic: &Topic| {
-                topic
-                    .levels()
-                    .map(|level| if level.contains([' ', '"']) { "+" } else { level })
-                    .collect::<Vec<_>>()
-                    .join("/")
-            };
-            let all: BTreeSet<_> =
-                topics.filter_map(|(topic, _)| Filter::parse(&pattern(topic)).ok()).collect();
+            let all: BTreeSet<_> = topics
+                .filter_map(|(topic, _)| Filter::parse(&BridgeRule::pattern_for(topic)).ok())
+                .collect();
             let is_covered = |own: &Filter| {
                 all.iter().any(|other| {
                     other != own && TopicSet::of(other).is_superset(&TopicSet::of(own))

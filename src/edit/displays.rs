@@ -69,7 +69,7 @@ impl Folder {
                 source
                     .sensor
                     .iter()
-                    .filter(|(key, _)| !matches!(*key, "name" | "every" | "start"))
+                    .filter(|(key, _)| !matches!(*key, "name" | "every" | "start" | "topic"))
                     .map(|(key, value)| (key, value.clone())),
             );
             let mut topic =
@@ -153,6 +153,12 @@ fn inline_tables(item: Option<&Item>) -> impl Iterator<Item = &InlineTable> {
     item.and_then(Item::as_array).into_iter().flatten().filter_map(Value::as_inline_table)
 }
 
+/// Whether a program is such a display.
+pub(super) fn is_generated(document: &DocumentMut, program: &str) -> bool {
+    let mut programs = tables(document.get("board")).flat_map(|board| tables(board.get("program")));
+    programs.any(|own| is_marked(own) && text(own, "name") == Some(program))
+}
+
 fn is_marked(program: &Table) -> bool {
     program
         .decor()
@@ -190,13 +196,20 @@ fn sources(document: &DocumentMut) -> Vec<Source> {
                         names.iter().any(|own| super::boards::plain(own) == name)
                     })
             };
-            let published = inline_tables(program.get("topics")).find(has_it)?;
-            let topic = Topic::parse(&text(published, "topic")?.replace("{sensor}", &name)).ok()?;
+            let (topic, payload) = if let Some(topic) = text(sensor, "topic") {
+                (topic.to_owned(), (!sensor.contains_key("key")).then(|| "plain".into()))
+            } else {
+                let published = inline_tables(program.get("topics")).find(has_it)?;
+                (
+                    text(published, "topic")?.replace("{sensor}", &name),
+                    published.get("payload").cloned(),
+                )
+            };
             Some(Source {
                 id: (text(board, "name")?.to_owned(), name),
                 sensor: sensor.clone(),
-                topic,
-                payload: published.get("payload").cloned(),
+                topic: Topic::parse(&topic).ok()?,
+                payload,
             })
         }));
     }

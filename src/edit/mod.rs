@@ -14,6 +14,7 @@ mod programs;
 mod rename;
 #[cfg(test)]
 mod tests;
+mod tiles;
 
 use std::collections::BTreeSet;
 
@@ -27,6 +28,7 @@ use crate::folder::Folder;
 
 pub use boards::{SensorText, Template};
 pub(crate) use displays::SensorId;
+pub(crate) use tiles::NewTile;
 
 impl Folder {
     fn document(&self) -> Result<DocumentMut, String> {

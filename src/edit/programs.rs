@@ -16,6 +16,14 @@ impl Folder {
         programs.filter_map(toml::Value::as_table).cloned().collect()
     }
 
+    /// Whether a step or an expectation names a program.
+    #[cfg(feature = "live")]
+    pub(crate) fn script_names(&self, program: &str) -> bool {
+        let mut without = self.clone();
+        without.remove_steps(&[program.to_owned()]).is_ok()
+            && without.scenario().parse::<toml::Table>().ok() != self.scenario().parse().ok()
+    }
+
     /// `key` may be one in a table of the program: `will.retain`.
     pub(crate) fn set_program_key(
         &mut self,

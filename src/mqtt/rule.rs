@@ -93,6 +93,13 @@ impl TryFrom<RuleParts> for BridgeRule {
 }
 
 impl BridgeRule {
+    /// The narrowest pattern for a topic that each mosquitto can read: version 2.0 takes none with a blank.
+    pub(crate) fn pattern_for(topic: &Topic) -> String {
+        let levels =
+            topic.levels().map(|level| if level.contains([' ', '"']) { "+" } else { level });
+        levels.collect::<Vec<_>>().join("/")
+    }
+
     /// Checks the parts of a `topic` line. An empty pattern or prefix is an empty string.
     ///
     /// # Errors

@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::keys::Keys;
 use super::kind::{Facts, Kind, Source, Start, start};
 use super::sensors::values::next_value;
-use super::sensors::{MAX_BYTES, Sensor, payload, read};
+use super::sensors::{MAX_BYTES, Sensor, SensorTopic, payload, read};
 use super::state::ReceivedMessage;
 use super::{
     ConnectOptions, ConnectionState, Input, Origin, Output, Program, ProgramState, SensorName,
@@ -47,6 +47,9 @@ pub(crate) struct Settings {
     /// The program and its arguments.
     pub words: Vec<String>,
     sensors: Vec<Sensor>,
+    topics: Vec<SensorTopic>,
+    /// By the places of the sensors: whether only its own topics have its value. Other sensors are found in any message.
+    is_bound: Vec<bool>,
 }
 
 /// A command as a shell would need it. No word can hide another one, or move the cursor.
@@ -123,8 +126,14 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
         window: read::window(keys, &sensors)?,
         ..Facts::new(ConnectOptions { client_id, ..ConnectOptions::default() }, &shown(&words))
     };
-    read::declare_topics(keys, &sensors, &mut facts)?;
-    let settings = Arc::new(Settings { words, sensors });
+    let topics = read::declare_topics(keys, &sensors, &mut facts)?;
+    let is_bound = sensors.iter().enumerate().map(|(place, sensor)| {
+        let shares_key = sensors.iter().filter(|other| other.key == sensor.key).count() > 1;
+        let own = if shares_key { &topics } else { &keys.own_topics };
+        own.iter().any(|topic| topic.has(place))
+    });
+    let is_bound = is_bound.collect();
+    let settings = Arc::new(Settings { words, sensors, topics, is_bound });
     keys.source = Source::Command(Arc::clone(&settings));
     Some((facts, start(move |seed, _| Mirror::new(Arc::clone(&settings), seed))))
 }
@@ -215,15 +224,23 @@ impl Mirror {
         }
     }
 
-    /// The values in a JSON object with the keys of the sensors, or the one value on a topic that ends with such a key.
+    /// The values in JSON with the keys of the sensors, or the one value on a topic that belongs to one sensor or ends with
+    /// its key.
     fn values_in(&self, topic: &Topic, payload: &[u8]) -> Vec<(usize, Value)> {
         let text =
             std::str::from_utf8(payload).ok().filter(|text| (1..MAX_BYTES).contains(&text.len()));
         let Some(text) = text.filter(|_| !self.known.is_empty()) else { return Vec::new() };
         let all = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
         let found = self.settings.sensors.iter().enumerate().filter_map(|(place, sensor)| {
-            let is_plain = !all.is_object() && topic.levels().last() == Some(&sensor.key);
-            let value = if is_plain { &all } else { all.get(&sensor.key)? };
+            let mut topics = self.settings.topics.iter();
+            let declared = topics.find(|own| own.topic == *topic && own.has(place));
+            if declared.is_none() && self.settings.is_bound[place] {
+                return None;
+            }
+            let is_alone = declared.is_some_and(|own| own.keys.len() == 1)
+                || topic.levels().last() == Some(&sensor.key);
+            let value = payload::find(&all, &sensor.key)
+                .or((is_alone && !all.is_object()).then_some(&all))?;
             let exact = payload::check(&sensor.key, &sensor.values, value.clone()).ok();
             Some((
                 place,
@@ -325,6 +342,33 @@ mod tests {
         assert_eq!(shown(&mirror), ["OK", "night", "OK"], "an echo changes nothing");
         receive(&mut mirror, "b/far", "KO");
         assert_eq!(shown(&mirror), ["OK", "night", "KO"]);
+    }
+
+    #[test]
+    fn each_sensor_may_have_a_topic_of_its_own() {
+        let keys = "command = ['x']
+            sensors = [
+                { name = 'lamp', topic = 'hall/lamp/state' },
+                { name = 'inside', key = 'now.value', range = [0, 40], topic = 'in' },
+                { name = 'outside', key = 'now.value', range = [0, 40] },
+                { name = 'fan' },
+            ]
+            topics = [
+                { topic = 'out', publish = true, sensors = ['outside'] },
+                { topic = 'fan/power', publish = true, sensors = ['fan'], payload = 'plain' },
+            ]";
+        let setup = Setup::parse(&COMMAND, "own", keys).expect("valid keys");
+        let mut mirror = Mirror::new(Arc::clone(setup.command().expect("a command")), 0);
+        for (name, payload) in [
+            ("hall/lamp/state", "OFF"),
+            ("in", r#"{"now": {"value": 21}}"#),
+            ("out", r#"{"now": {"value": "4"}}"#),
+            ("fan/power", "1"),
+            ("elsewhere", r#"{"now": {"value": 9}, "lamp": true}"#),
+        ] {
+            mirror.published(Duration::ZERO, &topic(name), payload.as_bytes());
+        }
+        assert_eq!(shown(&mirror), ["KO", "21", "4", "OK"]);
     }
 
     #[test]

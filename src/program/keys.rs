@@ -9,6 +9,7 @@ use toml::{Spanned, Value};
 
 use super::SensorName;
 use super::kind::{Kind, Source};
+use super::sensors::{SensorTopic, TileReader};
 use super::{ConnectOptions, KINDS};
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{ClientId, QoS};
@@ -41,6 +42,9 @@ pub struct Keys {
     pub(super) source: Source,
     /// The key that each sensor has in messages.
     pub(super) of_sensors: BTreeMap<SensorName, String>,
+    /// The topics that sensors name with their key `topic`.
+    pub(super) own_topics: Vec<SensorTopic>,
+    pub(super) tiles: Vec<TileReader>,
 }
 
 impl Keys {
@@ -53,6 +57,8 @@ impl Keys {
             mistakes: Vec::new(),
             source: Source::BuiltIn,
             of_sensors: BTreeMap::new(),
+            own_topics: Vec::new(),
+            tiles: Vec::new(),
         }
     }
 

@@ -11,6 +11,7 @@ use toml::Value;
 use super::console::Line;
 use super::fence::is_internal;
 use super::keys::{Entries, KeyMistake, Keys};
+use super::sensors::TileReader;
 use super::session::Session;
 use super::{ConnectOptions, Input, Link, Output, Program, ProgramState, SensorName, command};
 use crate::mqtt::{Filter, Message, QoS, Topic};
@@ -101,6 +102,8 @@ pub struct Setup {
     start: Start,
     source: Source,
     sensor_keys: Arc<BTreeMap<SensorName, String>>,
+    /// For the sensors of other boards, if the user has described them.
+    pub(crate) tiles: Arc<[TileReader]>,
 }
 
 /// Who has written a program.
@@ -127,6 +130,7 @@ impl Setup {
             start,
             source: Source::Console(line),
             sensor_keys: Arc::default(),
+            tiles: Arc::default(),
         }
     }
 
@@ -182,6 +186,7 @@ impl Setup {
         let found = (kind.read)(&mut keys);
         let source = std::mem::take(&mut keys.source);
         let sensor_keys = Arc::new(std::mem::take(&mut keys.of_sensors));
+        let tiles = std::mem::take(&mut keys.tiles).into();
         let mistakes = keys.into_mistakes();
         let found = found.filter(|_| mistakes.is_empty());
         let setup = found.map(|(facts, start)| Self {
@@ -192,6 +197,7 @@ impl Setup {
             start,
             source,
             sensor_keys,
+            tiles,
         });
         (setup, mistakes)
     }

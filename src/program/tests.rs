@@ -359,7 +359,7 @@ fn invalid_messages_change_nothing_and_are_shown() {
         bench.return_fence();
         let (states, updated) = (bench.states(), bench.state().updated);
         let invalid = [
-            (ALL_TOPIC, r#"{"sensor_1": false, "sensor_2": 0}"#, "sensor_2 is 0"),
+            (ALL_TOPIC, r#"{"sensor_1": false, "sensor_2": 2}"#, "sensor_2 is 2"),
             (ALL_TOPIC, r#"{"sensor_7": true}"#, "sensor_7"),
             (ALL_TOPIC, "", "empty"),
             ("elsewhere", "{}", "no subscription"),

@@ -220,7 +220,9 @@ impl Cause {
                 "raise the broker's `max_queued_messages`, or subscribe with QoS 0; also check its ACL"
             }
             Self::TooLarge => "send smaller messages, or raise the limit",
-            Self::Ignored => "publish the topic and the payload that the board's sensors expect",
+            Self::Ignored => {
+                "change the payload, or the sensor's `key`, `values` or `range` in scenario.toml, so that they fit"
+            }
             Self::Defaults => "after subscribing, wait for the retained state before you publish",
             Self::OldCopy => "restore from the topic on which the client itself publishes",
             Self::Dropped(DropReason::InFlight) => "for a bridge, see `twinboard check --losses`",

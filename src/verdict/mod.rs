@@ -173,7 +173,10 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
     for (reason, count) in dropped {
         verdict.notes.push(format!("{} dropped: {reason}", count_with_verb(count, "delivery")));
     }
-    verdict.add_notes(diagnoses.iter().any(|own| own.cause == Cause::RetainedCommand));
+    verdict.add_notes(
+        ledger.sent_wills,
+        diagnoses.iter().any(|own| own.cause == Cause::RetainedCommand),
+    );
     verdict.breaches.sort_by_key(|breach| breach.kind);
     verdict
 }
@@ -244,7 +247,7 @@ impl Verdict {
 
     /// Explains numbers that may look like a breach.
     /// `has_retained_command` says that a retained message has done harm, so that no note may call it harmless.
-    fn add_notes(&mut self, has_retained_command: bool) {
+    fn add_notes(&mut self, sent_wills: u64, has_retained_command: bool) {
         let Counts {
             waiting,
             stalled,
@@ -274,11 +277,11 @@ impl Verdict {
                 "sent again for a new subscription or connection; MQTT requires that, so it does not count as a duplicate",
             ),
             (lost_on_the_way, "QoS 0 message", "lost on the way, which QoS 0 allows"),
+            (sent_wills, "will message", "delivered, for a client that had lost its connection"),
             (
-                unexplained,
+                unexplained.saturating_sub(sent_wills),
                 "message",
-                "received without a visible PUBLISH: as a will message, or from before this \
-                 trace began",
+                "delivered, but published before this trace began, or where it could not be seen",
             ),
             (unjudged, "delivery", "not judged, because there were too many messages to remember"),
             (missed, "packet", "too fast to be recorded, so later packets are not judged"),

@@ -46,7 +46,9 @@ pub(crate) fn is_at_rest(snapshot: &Snapshot) -> bool {
         }
         NodeView::Balancer(_) => true,
     };
+    let mut readings = snapshot.lab.history.readings.iter().filter_map(|own| own.state.origin);
     nodes.all(|node| node.is_of_console() || *node.run() == RunState::Running && is_connected(node))
+        && readings.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
         && unmet_reason(&Condition::Quiet, snapshot).is_none()
 }
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::snapshot::{BridgeState, CableState, ProgramView, RunState, Snapshot};
 use crate::broker::BridgeSettings;
-use crate::mqtt::{Direction, Topic};
+use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::program::{ConnectionState, SensorState};
-use crate::system::HostName;
+use crate::system::{HostName, System};
 
 /// Prefixes in a loop of bridges can make topics without end, so a search stops after so many.
 const MAX_SOURCES: usize = 1_000;
@@ -25,7 +25,38 @@ pub(crate) struct Crossing<'a> {
     pub works: bool,
 }
 
-impl Crossing<'_> {
+impl<'a> Crossing<'a> {
+    /// Those of a system in which all bridges work, sorted by where they lead.
+    pub(crate) fn all_of(system: &'a System) -> Vec<Self> {
+        let boards: BTreeMap<_, _> =
+            system.hosts.iter().map(|host| (host.name.as_str(), &host.name)).collect();
+        let mut all = Vec::new();
+        for (_, host, broker) in system.brokers() {
+            for (ends, bridge) in broker.bridges.iter().zip(&broker.settings.bridges) {
+                let remote = ends.remote.as_ref().and_then(|name| boards.get(name.as_str()));
+                all.extend(
+                    remote
+                        .into_iter()
+                        .flat_map(|remote| Self::both(&host.name, remote, bridge, true)),
+                );
+            }
+        }
+        all.sort_by_key(|crossing| crossing.to);
+        all
+    }
+
+    fn both(
+        local: &'a HostName,
+        remote: &'a HostName,
+        bridge: &'a BridgeSettings,
+        works: bool,
+    ) -> [Self; 2] {
+        [
+            Self { from: local, to: remote, bridge, direction: Direction::Out, works },
+            Self { from: remote, to: local, bridge, direction: Direction::In, works },
+        ]
+    }
+
     /// Whether a retained message is retained after the bridge, too.
     pub(crate) fn keeps_retain(&self) -> bool {
         self.direction == Direction::In || self.bridge.outgoing_retain
@@ -75,20 +106,7 @@ impl Snapshot {
                     && view.cable == CableState::Whole
                     && !down.contains(local)
                     && !down.contains(remote);
-                all.push(Crossing {
-                    from: local,
-                    to: remote,
-                    bridge,
-                    direction: Direction::Out,
-                    works,
-                });
-                all.push(Crossing {
-                    from: remote,
-                    to: local,
-                    bridge,
-                    direction: Direction::In,
-                    works,
-                });
+                all.extend(Crossing::both(local, remote, bridge, works));
             }
         }
         all.sort_by_key(|crossing| crossing.to);
@@ -101,7 +119,50 @@ impl Snapshot {
     }
 }
 
+/// How a message gets from one broker to another one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Route {
+    /// Its topic there.
+    pub topic: Topic,
+    /// The rules that are needed for that, each with the name of its bridge.
+    pub missing: Vec<(String, BridgeRule)>,
+}
+
 impl Crossings<'_> {
+    /// Whether rules bring messages from a broker to this topic at this other one.
+    pub(crate) fn brings(&self, from: &HostName, (to, topic): (&HostName, &Topic)) -> bool {
+        sources(&self.all, Some(to), topic, false).values().any(|brokers| brokers.contains(from))
+    }
+
+    /// The route that needs the fewest new rules; none if no bridges join the two brokers.
+    pub(crate) fn route(&self, (from, topic): (&HostName, &Topic), to: &HostName) -> Option<Route> {
+        let first = Route { topic: topic.clone(), missing: Vec::new() };
+        let (mut next, mut seen) = (VecDeque::from([(from, first)]), BTreeSet::new());
+        while let Some((here, route)) = next.pop_front() {
+            if here == to {
+                return Some(route);
+            } else if !seen.insert(here) {
+                continue;
+            }
+            for crossing in self.all.iter().filter(|own| own.from == here) {
+                let mut route = route.clone();
+                if let Some(topic) = crossing.forward(&route.topic) {
+                    next.push_front((crossing.to, Route { topic, ..route }));
+                } else if let Ok(rule) = BridgeRule::new(
+                    &BridgeRule::pattern_for(&route.topic),
+                    crossing.direction,
+                    QoS::ExactlyOnce,
+                    "",
+                    "",
+                ) {
+                    route.missing.push((crossing.bridge.name.clone(), rule));
+                    next.push_back((crossing.to, route));
+                }
+            }
+        }
+        None
+    }
+
     /// Since when what a program shows of another board's sensor may be old: it gets no messages, a bridge on the way is
     /// down, or the programs that publish the state are away.
     pub(crate) fn old_since(
@@ -115,6 +176,10 @@ impl Crossings<'_> {
         }
         if let ConnectionState::Offline { since, .. } = state.connection {
             return Some(since);
+        }
+        let reading = self.snapshot.lab.history.readings.get(&program.name, &sensor.name);
+        if let Some(device) = reading.and_then(|own| self.snapshot.offline_device(own)) {
+            return Some(device.since);
         }
         let Some(topic) = &sensor.topic else {
             return state
@@ -150,7 +215,8 @@ impl Crossings<'_> {
             .snapshot
             .programs()
             .map(|(_, other)| other)
-            .filter(|other| other.name != program.name);
+            // A line of the console ends after its message, and the next one comes from another line.
+            .filter(|other| other.name != program.name && other.setup.line().is_none());
         let mut senders = others.filter(|other| publishes(other, &all)).peekable();
         if senders.peek().is_none() {
             // A client outside the system publishes it, at any of these brokers.
@@ -184,10 +250,10 @@ impl Crossings<'_> {
 }
 
 /// Topics, each with the brokers at which it can be published.
-type Sources<'a> = BTreeMap<Topic, BTreeSet<&'a HostName>>;
+pub(super) type Sources<'a> = BTreeMap<Topic, BTreeSet<&'a HostName>>;
 
 /// From where messages come to this topic at this broker, with these two themselves.
-fn sources<'a>(
+pub(super) fn sources<'a>(
     crossings: &[Crossing<'a>],
     broker: Option<&'a HostName>,
     topic: &Topic,

@@ -56,6 +56,12 @@ pub(super) struct WorldRecord {
 }
 
 impl WorldRecord {
+    /// Takes what the packets do not say from the system that runs now.
+    pub(super) fn set_system(&mut self, system: &System) {
+        self.ledger.clients.set_system(system);
+        self.history.set_system(system, &self.ledger);
+    }
+
     /// Adds an event to the trace and the ledger.
     pub(super) fn add(&mut self, at: Duration, event: Event) -> Arc<Entry> {
         match &event {
@@ -71,7 +77,7 @@ impl WorldRecord {
         }
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
-        self.history.record(&entry, |connection| self.ledger.clients.address(connection));
+        self.history.record(&entry, &self.ledger);
         self.console.record(&entry, &self.ledger);
         entry
     }

@@ -62,7 +62,16 @@ impl SensorFace<'_> {
         let is_marked = truth::lasts(ui, id.with("wrong"), is_wrong, USUAL_DELAY);
         if ui.is_rect_visible(rect) {
             let accuracy = if is_wrong && !is_marked { &Accuracy::Right } else { self.accuracy };
-            SensorFace { accuracy, ..*self }.paint(ui, &response);
+            // Without a line for its origin, an offline tile says that instead of its old value.
+            let offline = (*accuracy == Accuracy::Offline
+                && rect.height() < Self::height(self.sizes, 3))
+            .then(|| SensorState {
+                state: None,
+                text: Some("offline".into()),
+                ..self.sensor.clone()
+            });
+            let sensor = offline.as_ref().unwrap_or(self.sensor);
+            SensorFace { sensor, accuracy, ..*self }.paint(ui, &response);
         }
         match (self.runs, is_own) {
             (false, _) => response.on_hover_text("Its program does not run"),
@@ -208,6 +217,9 @@ impl SensorFace<'_> {
                     ],
                     bold,
                 ),
+                Accuracy::Offline => {
+                    (["device is offline", "offline"].map(str::to_owned).to_vec(), bold)
+                }
                 _ if self.sensor.unsent => {
                     (["not sent yet", "unsent"].map(str::to_owned).to_vec(), bold)
                 }

@@ -36,9 +36,11 @@ use super::widgets::rule_switch::Switch;
 use super::widgets::tokens::NARROW;
 use super::widgets::{dialog, theme};
 use crate::conf::scenario::lesson::LESSON_FILE;
+use crate::edit::NewTile;
 use crate::folder::Folder;
-use crate::mqtt::Topic;
+use crate::mqtt::{BridgeRule, Topic};
 use crate::system::{BridgeName, HostName, System};
+use crate::text::counted;
 use crate::world::Snapshot;
 
 /// How long after the last keystroke the system is built and simulated, in seconds. Building it may
@@ -98,6 +100,37 @@ impl RuleEditor {
         let system = editor.files.system()?;
         let login = system.known_login(host);
         editor.change("Added a client", outbox, |folder| folder.add_client(host.as_str(), login))
+    }
+
+    /// Adds a tile for a value of a device.
+    ///
+    /// # Errors
+    /// In words, when the system cannot run.
+    pub(crate) fn add_tile(&mut self, tile: &NewTile, outbox: &Outbox) -> Result<(), String> {
+        let editor = self.editor()?;
+        let system = editor.files.system()?;
+        let login = system.known_login(&HostName::new(&tile.board));
+        editor.change("Added a tile", outbox, |folder| folder.add_tile(tile, login))
+    }
+
+    /// Adds rules to the bridges with these names, as one change.
+    ///
+    /// # Errors
+    /// In words, when a bridge cannot be changed.
+    pub(crate) fn add_rules(
+        &mut self,
+        rules: &[(String, BridgeRule)],
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        self.editor()?.change(
+            &format!("Added {}", counted(rules.len(), "bridge rule")),
+            outbox,
+            |folder| {
+                rules
+                    .iter()
+                    .try_for_each(|(bridge, rule)| folder.change_rule(bridge, None, Some(rule)))
+            },
+        )
     }
 
     /// Adds a bridge from the broker of a host to that of another one. Returns its name.

@@ -34,7 +34,7 @@ pub(super) struct Fates {
 impl Fates {
     /// The sensor of the last click, or of a wrong tile.
     pub(super) fn sensor(&self) -> Option<&Subject> {
-        self.subjects.iter().flatten().find(|own| matches!(own, Subject::Sensor(..)))
+        self.subjects.iter().flatten().find(|own| !matches!(own, Subject::Message(_)))
     }
 
     fn update(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>, wrong: &[Tile<'_>]) {
@@ -49,9 +49,7 @@ impl Fates {
         });
         let click = clicks.max_by_key(|(at, _)| *at).map(|(_, subject)| subject);
         let click = outbox.publisher().clone().map(Subject::Message).or(click);
-        let mut wrong = wrong
-            .iter()
-            .map(|tile| Subject::Sensor(tile.owner.name.clone(), tile.truth.name.clone()));
+        let mut wrong = wrong.iter().map(Subject::of);
         let subjects = [click.clone(), wrong.find(|own| Some(own) != click.as_ref())];
         let (state, now) =
             ((cx.entries.last_number(), cx.lab.held.len()), ui.input(|input| input.time));

@@ -12,6 +12,7 @@ mod help;
 mod hints;
 mod keys;
 mod missing;
+mod missing_rule;
 mod notice;
 mod notice_line;
 mod regions;

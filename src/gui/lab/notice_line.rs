@@ -11,7 +11,7 @@ use lucide_icons::Icon;
 use super::demo::DemoAction;
 use super::hints::Hint;
 use super::notice::Notice;
-use super::{Lab, Now};
+use super::{Lab, Now, missing_rule};
 use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::map::Map;
 use crate::gui::map::{Callout, Request};
@@ -21,6 +21,7 @@ use crate::gui::widgets::findings::mistake_text;
 use crate::gui::widgets::names;
 use crate::gui::widgets::outbox::AppRequest;
 use crate::gui::widgets::restore_text::Restore;
+use crate::mqtt::BridgeRule;
 use crate::run::story::Tone;
 use crate::system::{self, Command, NodeName};
 use crate::trace::Entry;
@@ -43,6 +44,8 @@ pub(super) struct Line {
     dismissed: BTreeSet<String>,
     /// The mistakes of clients that the user has dismissed.
     known_mistakes: BTreeSet<(Cause, SessionKey)>,
+    /// The titles of the offers of a rule that the user has closed.
+    declined_rules: BTreeSet<String>,
     /// What the user has just done.
     confirmation: Option<Confirmation>,
     /// The last command in the trace, and until when it is named, in the time of egui.
@@ -79,6 +82,9 @@ pub(super) enum Action {
     CloseMistake(Cause, SessionKey),
     Start(NodeName),
     CloseStopped,
+    /// Each with the name of its bridge.
+    AddRules(Vec<(String, BridgeRule)>),
+    DeclineRule(String),
     Replay,
     Why,
     CloseRestore,
@@ -243,6 +249,7 @@ impl Lab {
             Notice::new(Level::Normal, "Click the board to which the new bridge should connect.")
         });
         let urgent = (self.line.error(&errors).or(drawing))
+            .or_else(|| missing_rule::notice(snapshot, &self.line.declined_rules))
             .or_else(|| self.line.confirmation(ui, now.outbox.sent()))
             .or_else(|| self.line.mistake(snapshot))
             .or_else(|| self.unplaced(false))
@@ -330,6 +337,10 @@ impl Lab {
                 outbox.request(AppRequest::Reopen(node));
             }
             Action::CloseStopped => self.line.closed = None,
+            Action::AddRules(rules) => {
+                self.line.failure = self.rules.add_rules(&rules, outbox).err();
+            }
+            Action::DeclineRule(title) => drop(self.line.declined_rules.insert(title)),
             Action::Replay => {
                 self.map.replay(ui, cx, self.line.start.as_deref());
                 (self.covers_map, self.split.is_large) = (false, false);

@@ -94,8 +94,12 @@ impl Lab {
             match self.tab {
                 Tab::Details => self.details(ui, now),
                 Tab::Topics => {
-                    if let Some(hops) = self.topics.show(ui, cx, outbox) {
+                    let folder = self.rules.folder().filter(|_| !self.is_teaching());
+                    if let Some(hops) = self.topics.show(ui, cx, folder.map(|own| own.0), outbox) {
                         self.map.show_hops(ui, cx, &hops);
+                    }
+                    if let Some(tile) = self.topics.new_tile.take() {
+                        self.line.failure = self.rules.add_tile(&tile, outbox).err();
                     }
                 }
                 Tab::Timeline => {

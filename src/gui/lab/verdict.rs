@@ -14,8 +14,9 @@ use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::truth::lasts;
 use crate::gui::widgets::{names, text};
+use crate::run::story::Subject;
 use crate::system::NodeName;
-use crate::text::counted;
+use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
 use crate::world::snapshot::{CableState, RunState};
 use crate::world::truth::Tile;
@@ -24,6 +25,8 @@ use crate::world::{Snapshot, is_at_rest};
 /// In real time, programs and cables report one after the other. What they show is a fault only after this time, in
 /// seconds.
 const SETTLE_TIME: f64 = 1.0;
+/// The most characters of a client id.
+const MAX_NAME: usize = 30;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Verdict {
@@ -127,9 +130,8 @@ impl Verdict {
             _ => ("The displays".to_owned(), "are", "show"),
         };
         let verdict = if is_final {
-            let sensors: BTreeSet<_> =
-                wrong.iter().map(|tile| (&tile.owner.name, &tile.truth.name)).collect();
-            let what = if sensors.len() == 1 { "a wrong state" } else { "wrong states" };
+            let is_one = wrong.iter().all(|tile| Subject::of(tile) == Subject::of(&wrong[0]));
+            let what = if is_one { "a wrong state" } else { "wrong states" };
             Self::new(Level::Bad, format!("{who} {shows} {what}"), "Wrong state")
         } else {
             let why = unfinished(snapshot).map(|words| format!(": {words}")).unwrap_or_default();
@@ -171,7 +173,8 @@ impl Verdict {
 
     /// No tile is wrong, but one cannot be seen or compared.
     fn of_unknown(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
-        let mut programs = tiles.iter().flat_map(|tile| [tile.owner, tile.viewer]);
+        let mut programs =
+            tiles.iter().flat_map(|tile| tile.owner.program().into_iter().chain([tile.viewer]));
         if let Some(down) = programs
             .find(|own| own.run != RunState::Running && !snapshot.system.is_spare(&own.name))
         {
@@ -182,12 +185,22 @@ impl Verdict {
                     .leading_to(Cause::Node(down.name.clone())),
             );
         }
-        let tile =
-            tiles.iter().find(|tile| tile.truth.state.is_none() && tile.owner.run.is_alive())?;
-        let text = format!("{} has no state yet", text::capitalized(&tile.truth.name.title()));
+        if let Some(device) = tiles.iter().find_map(|tile| tile.offline_device(snapshot)) {
+            let name = names::client(&snapshot.system, device.session.client.as_str());
+            let text = format!("The device {} is offline", visible(shortened(&name, MAX_NAME)));
+            return Some(Self::new(Level::Warn, text, "Device offline"));
+        }
+        let tile = tiles.iter().find(|tile| {
+            tile.truth.state.is_none() && tile.owner.program().is_none_or(|own| own.run.is_alive())
+        })?;
+        let name = text::capitalized(&tile.truth.name.title());
+        let (text, place) = match tile.owner.program() {
+            Some(owner) => (format!("{name} has no state yet"), owner),
+            None => (format!("{name} waits for its device to publish"), tile.viewer),
+        };
         Some(
             Self::new(Level::Warn, text, "State unknown")
-                .leading_to(Cause::Node(tile.owner.name.clone())),
+                .leading_to(Cause::Node(place.name.clone())),
         )
     }
 

@@ -1,6 +1,7 @@
 //! Tests of whole windows. They need no display: see [`TestApp`].
 
 mod controls;
+mod devices;
 mod journeys;
 mod layout;
 mod layout_faults;

@@ -22,6 +22,8 @@ pub(crate) enum Accuracy {
     Late(Duration),
     /// The sensor has this other state.
     Wrong(String),
+    /// It has the last value of a device that is gone.
+    Offline,
 }
 
 impl Accuracy {
@@ -29,12 +31,13 @@ impl Accuracy {
     pub(crate) fn remark(&self) -> String {
         match self {
             Self::Wrong(truth) => format!("; wrong, the sensor is {truth}"),
+            Self::Offline => "; its device is offline".to_owned(),
             Self::Right | Self::Late(_) => String::new(),
         }
     }
 }
 
-/// The tiles that are late or wrong, by program and sensor.
+/// The tiles that are late, wrong or offline, by program and sensor.
 #[derive(Debug, Default)]
 pub(crate) struct Accuracies(BTreeMap<(NodeName, SensorName), Accuracy>);
 
@@ -43,6 +46,8 @@ impl Accuracies {
         let all = tiles.iter().filter_map(|tile| {
             let accuracy = if tile.is_wrong() {
                 Accuracy::Wrong(tile.truth.words().to_owned())
+            } else if tile.offline_device(snapshot).is_some() {
+                Accuracy::Offline
             } else {
                 let is_live = tile.shown.message.as_ref().is_some_and(|own| own.kept.is_none());
                 Accuracy::Late(is_live.then(|| tile.delay(snapshot))??)

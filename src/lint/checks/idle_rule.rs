@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::Direction;
+use crate::mqtt::{Direction, Filter};
 
 pub(super) static CHECK: Check = Check {
     id: "idle-rule",
@@ -23,6 +23,11 @@ fn find(system: &System, found: &mut Findings) {
     let published = || walks.all.iter().take_while(|walk| walk.client.is_some());
     let mut used: BTreeSet<_> =
         published().flat_map(|walk| &walk.hops).map(|hop| (hop.link, hop.rule)).collect();
+    // A program that subscribes to exactly these topics expects them from a device.
+    let is_awaited = |filter: &Filter| {
+        let clients = system.nodes.iter().flat_map(|node| &node.clients);
+        clients.flat_map(|client| &client.subscribes).any(|(own, _)| own == filter)
+    };
     let ways = links
         .iter()
         .filter(|link| link.remote_node.is_some() && !walks.refused.contains_key(&link.number));
@@ -54,6 +59,8 @@ fn find(system: &System, found: &mut Findings) {
         } else if let Some(topic) = similar {
             let what = format!("{what}, but a program publishes on `{topic}`");
             (Severity::Warning, what, format!("did you mean `{topic}`?"))
+        } else if is_awaited(filter) {
+            continue;
         } else {
             let fix = "remove the rule, unless clients from outside publish there";
             (Severity::Note, what, fix.to_owned())

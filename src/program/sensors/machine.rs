@@ -21,7 +21,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::payload;
+use super::payload::{self, Unread};
 use super::remote::Remote;
 use super::values::next_value;
 use super::{SensorSettings, SensorTopic, Values};
@@ -41,6 +41,8 @@ const MAX_ECHOES: usize = 8;
 pub struct Sensors {
     settings: Arc<SensorSettings>,
     remote: Arc<Remote>,
+    /// Whether its sensors and topics are fixed, so that only the publisher of a message can be wrong.
+    is_built_in: bool,
     state: ProgramState,
     /// The value of each sensor, by its place.
     values: Vec<Option<Value>>,
@@ -137,12 +139,13 @@ impl Sensors {
             random: seed,
             settings: Arc::new(settings),
             remote: Arc::default(),
+            is_built_in: false,
         }
     }
 
     /// The same board with topics that set its sensors, and with a message that says that it is online.
-    pub(super) fn with_remote(self, remote: Arc<Remote>) -> Self {
-        Self { remote, ..self }
+    pub(super) fn described(self, remote: Arc<Remote>, is_built_in: bool) -> Self {
+        Self { remote, is_built_in, ..self }
     }
 
     fn has_own(&self) -> bool {
@@ -250,37 +253,54 @@ impl Sensors {
             }
             Some(Err(reason)) => return self.state.ignore(now, topic.as_str(), reason),
         }
-        let mut topics = settings.topics.iter();
-        let at = topics.position(|own| own.topic == *topic && own.is_subscribed());
-        let Some(at) = at else {
-            let reason = "the program has no subscription for this topic".to_owned();
-            return self.state.ignore(now, topic.as_str(), reason);
-        };
-        self.note_foreign(at, payload);
-        let rules = &settings.topics[at];
-        match payload::parse(payload, rules, &settings.sensors, settings.is_strict) {
-            Ok(found) => {
-                let known = &mut self.topics[at].known;
-                for (place, value) in &found {
-                    if let Some(place) = place
-                        && known.get(place).is_none_or(|(old, _)| old != value)
-                    {
-                        known.insert(*place, (value.clone(), kept));
-                    }
-                }
-                self.topics[at].was_heard = true;
-                if self.fence.is_back {
-                    self.merge(now, Origin::Live);
-                    let agrees = |(place, value): &(Option<usize>, Value)| {
-                        place.is_some_and(|place| self.values[place].as_ref() == Some(value))
-                    };
-                    if !found.is_empty() && found.iter().all(agrees) {
-                        self.state.updated = Some(now);
-                    }
-                    self.publish_soon(|_| rules.always);
+        // Several sensors may each read their own part of the message.
+        let (mut was_used, mut unread) = (false, Vec::new());
+        for (at, rules) in settings.topics.iter().enumerate() {
+            if rules.topic != *topic || !rules.is_subscribed() {
+                continue;
+            }
+            self.note_foreign(at, payload);
+            match payload::parse(payload, rules, &settings.sensors, settings.is_strict) {
+                Ok(found) => self.take(now, at, &found, kept),
+                // A device may send only the values that have changed.
+                Err(why) if why.lacks_keys && self.topics[at].was_heard && !self.is_built_in => {}
+                Err(why) => {
+                    unread.push(why);
+                    continue;
                 }
             }
-            Err(reason) => self.state.ignore(now, topic.as_str(), reason),
+            was_used = true;
+        }
+        let reason = match unread.into_iter().find(|why| !(why.lacks_keys && was_used)) {
+            Some(Unread { reason, .. }) if self.is_built_in => reason,
+            Some(why) => why.to_string(),
+            None if was_used => return,
+            None => "the program has no subscription for this topic".to_owned(),
+        };
+        self.state.ignore(now, topic.as_str(), reason);
+    }
+
+    /// Takes the values of a message on the topic with the index `at`.
+    fn take(&mut self, now: Duration, at: usize, found: &payload::Found, kept: Option<Kept>) {
+        let known = &mut self.topics[at].known;
+        for (place, value) in found {
+            if let Some(place) = place
+                && known.get(place).is_none_or(|(old, _)| old != value)
+            {
+                known.insert(*place, (value.clone(), kept));
+            }
+        }
+        self.topics[at].was_heard = true;
+        if self.fence.is_back {
+            self.merge(now, Origin::Live);
+            let agrees = |(place, value): &(Option<usize>, Value)| {
+                place.is_some_and(|place| self.values[place].as_ref() == Some(value))
+            };
+            if !found.is_empty() && found.iter().all(agrees) {
+                self.state.updated = Some(now);
+            }
+            let always = self.settings.topics[at].always;
+            self.publish_soon(|_| always);
         }
     }
 
@@ -398,8 +418,7 @@ impl Sensors {
         }
         // It is needed even if the session still has the subscriptions, because only a SUBSCRIBE makes the broker send
         // the retained messages [MQTT-3.8.4-3].
-        let own = self.settings.topics.iter().filter_map(SensorTopic::subscription);
-        let own = own.chain(self.remote.subscriptions());
+        let own = self.settings.subscriptions().into_iter().chain(self.remote.subscriptions());
         let others = self.bridge_topic.iter().chain([&self.fence.topic]);
         let others = others.map(|topic| (Filter::from(topic), QoS::ExactlyOnce));
         Output::Subscribe(own.chain(others).collect())

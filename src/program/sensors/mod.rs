@@ -8,15 +8,17 @@
 //! ```
 
 mod machine;
-pub(super) mod payload;
+pub(crate) mod payload;
 pub(super) mod read;
 mod remote;
+mod tile;
 pub(super) mod values;
 
 pub use machine::Sensors;
 pub use payload::MAX_BYTES;
 pub use read::describe_shown;
 pub(crate) use read::describe_shown_on;
+pub(crate) use tile::TileReader;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,7 +112,7 @@ pub struct SensorSettings {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sensor {
     pub name: SensorName,
-    /// Its key in a JSON object.
+    /// Its key in a JSON object, or a path of keys that are joined by dots.
     pub key: String,
     pub values: Values,
     /// The values that are OK; all are, if there are none.
@@ -133,8 +135,14 @@ pub enum Values {
     Switch,
     /// A number that moves up or down by a step, from the least to the greatest.
     Range { least: f64, most: f64, step: f64 },
-    /// One after the other.
+    /// One after the other. An empty list stands for any number or text.
     List(Vec<Value>),
+}
+
+impl Values {
+    fn is_any(&self) -> bool {
+        matches!(self, Self::List(all) if all.is_empty())
+    }
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -155,7 +163,7 @@ pub struct SensorTopic {
 }
 
 impl SensorTopic {
-    fn has(&self, place: usize) -> bool {
+    pub(super) fn has(&self, place: usize) -> bool {
         self.keys.iter().any(|(_, known)| *known == Some(place))
     }
 }

@@ -1,23 +1,29 @@
-//! The payload of messages with sensor values: a JSON object such as `{"sensor_1": true, "air": 21.5}`, or one value as
-//! plain text. In JSON, null is an unknown value.
+//! The payload of messages with sensor values: JSON such as `{"sensor_1": true, "air": {"celsius": 21.5}}`, or one value
+//! as plain text. In JSON, null is an unknown value.
 //!
 //! This file does not know who sends the messages or what they change.
 
 use std::fmt;
 
 use bytes::Bytes;
-use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
-use serde_json::Value;
+use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_json::{Map, Number, Value};
 
 use super::{Sensor, SensorTopic, Values};
 use crate::program::sensor::plain_text;
-use crate::text::{listed, shortened};
+use crate::text::{joined, listed, shortened};
 
 /// The most characters of a payload that a reason quotes.
 const MAX_QUOTED: usize = 40;
 
 /// The most keys that a reason lists.
 const MAX_LISTED: usize = 3;
+
+/// Among so many keys of a payload, a reason looks for the one that was meant.
+const MAX_SEARCHED: usize = 200;
+
+/// What a user writes for a sensor that takes any value.
+const WRITE_ANY: &str = "`values = \"any\"`";
 
 /// The longest payload that is read, in bytes.
 pub const MAX_BYTES: usize = 64 * 1024;
@@ -38,19 +44,51 @@ pub(crate) fn encode(topic: &SensorTopic, values: &[Option<Value>]) -> Bytes {
     format!("{{{}}}", members.collect::<Vec<_>>().join(", ")).into()
 }
 
+/// Why a message must be ignored as a whole.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Unread {
+    pub reason: String,
+    /// What to write in `scenario.toml` to read such a message.
+    pub advice: Option<String>,
+    /// Whether it is well formed, and only has none of the keys.
+    pub lacks_keys: bool,
+}
+
+impl Unread {
+    fn new(reason: impl Into<String>) -> Self {
+        Self { reason: reason.into(), advice: None, lacks_keys: false }
+    }
+
+    fn advising(self, advice: impl Into<String>) -> Self {
+        Self { advice: Some(advice.into()), ..self }
+    }
+}
+
+impl fmt::Display for Unread {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)?;
+        self.advice.iter().try_for_each(|advice| write!(f, "; to show it, write {advice}"))
+    }
+}
+
 /// Reads a payload. Other keys are skipped if it has a known one, unless `is_strict` is set.
-///
-/// # Errors
-/// Says why the message must be ignored as a whole.
 pub(crate) fn parse(
     payload: &[u8],
     topic: &SensorTopic,
     sensors: &[Sensor],
     is_strict: bool,
-) -> Result<Found, String> {
+) -> Result<Found, Unread> {
     let checked = |(place, value): (Option<usize>, Value)| {
         let Some(sensor) = place.map(|place| &sensors[place]) else { return Ok((place, value)) };
-        check(&sensor.key, &sensor.values, value).map(|value| (place, value))
+        if topic.is_plain && sensor.values.is_any() {
+            return Ok((place, String::from_utf8_lossy(payload).trim().into()));
+        }
+        check(&sensor.key, &sensor.values, value.clone()).map(|value| (place, value)).map_err(
+            |why| match leaves(&value).first().filter(|_| topic.is_plain) {
+                Some(key) => why.advising(format!("{} and read the topic as JSON", key_line(key))),
+                None => why,
+            },
+        )
     };
     values(payload, topic, is_strict)?.into_iter().map(checked).collect()
 }
@@ -60,68 +98,152 @@ pub(super) fn values(
     payload: &[u8],
     topic: &SensorTopic,
     is_strict: bool,
-) -> Result<Found, String> {
+) -> Result<Found, Unread> {
     if payload.is_empty() {
-        return Err("it is empty: the retained message was deleted".to_owned());
+        return Err(Unread::new("it is empty: the retained message was deleted"));
     }
     if payload.len() > MAX_BYTES {
-        return Err(format!("{} bytes are too many, at most {MAX_BYTES} are read", payload.len()));
+        let size = payload.len();
+        return Err(Unread::new(format!(
+            "{size} bytes are too many, at most {MAX_BYTES} are read"
+        )));
     }
     if topic.is_plain {
-        let text = std::str::from_utf8(payload).map_err(|error| format!("not a text: {error}"))?;
+        let text = std::str::from_utf8(payload)
+            .map_err(|error| Unread::new(format!("not a text: {error}")))?;
         let Some((_, place)) = topic.keys.first() else { return Ok(Vec::new()) };
         let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
         return Ok(vec![(*place, value)]);
     }
-    let members: Members = serde_json::from_slice(payload).map_err(|error| {
+    let Members(members) = serde_json::from_slice(payload).map_err(|error| {
         let what = if error.is_data() { "not a JSON object" } else { "not JSON" };
-        format!("{what}: {error}")
+        let why = Unread::new(format!("{what}: {error}"));
+        let is_plain = topic.keys.len() == 1 && !payload.trim_ascii_start().starts_with(b"{");
+        if is_plain {
+            why.advising("`payload = \"plain\"` at its topic, or a `topic` without `key`")
+        } else {
+            why
+        }
     })?;
-    let (mut found, mut seen) = (Vec::new(), Vec::new());
-    let unknown = |key: &str| {
-        let known = listed(topic.keys.iter().map(|(key, _)| key), MAX_LISTED);
-        format!("its key {:?} is unknown; the known keys are {known}", shortened(key, MAX_QUOTED))
-    };
-    let is_known = |(key, _): &(String, Value)| topic.keys.iter().any(|(known, _)| known == key);
-    if let Some((first, _)) = members.0.first().filter(|_| !members.0.iter().any(is_known)) {
-        return Err(unknown(first));
-    }
-    for (key, value) in members.0 {
-        let Some((_, place)) = topic.keys.iter().find(|(known, _)| *known == key) else {
-            if !is_strict {
-                continue;
-            }
-            return Err(unknown(&key));
-        };
-        if seen.contains(&key) {
-            return Err(format!("{key} is there twice"));
+    let mut object = Map::new();
+    for (key, value) in members {
+        let is_known =
+            topic.keys.iter().any(|(path, _)| rest_of(path, &key).is_some() || *path == key);
+        if is_strict && !is_known {
+            return Err(Unread::new(format!(
+                "its key {:?} is unknown",
+                shortened(&key, MAX_QUOTED)
+            )));
+        } else if is_known && object.contains_key(&key) {
+            return Err(Unread::new(format!("{key} is there twice")));
         }
-        if !value.is_null() {
-            found.push((*place, value));
-        }
-        seen.push(key);
+        object.insert(key, value);
     }
+    let (is_empty, all) = (object.is_empty(), Value::Object(object));
+    let found =
+        topic.keys.iter().filter_map(|(key, place)| Some((*place, find(&all, key)?.clone())));
+    let mut found: Found = found.collect();
+    if found.is_empty() && !is_empty {
+        return Err(lacks_keys(topic, &all));
+    }
+    found.retain(|(_, value)| !value.is_null());
     Ok(found)
 }
 
-/// A value that the sensor can have. It need not be one of those that it takes by itself.
-pub(in crate::program) fn check(key: &str, values: &Values, value: Value) -> Result<Value, String> {
-    let (fits, wanted) = match values {
-        Values::Switch => (value.is_boolean(), "true, false or null"),
-        Values::Range { .. } => (value.is_number(), "a number"),
-        Values::List(known) if known.iter().all(Value::is_number) => {
-            (value.is_number(), "a number")
+/// The value with this key, or else at the end of this path of keys and indexes, which are joined by dots.
+pub(in crate::program) fn find<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
+    let child = |key: &str| value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?));
+    let mut splits = path.match_indices('.').map(|(at, _)| (&path[..at], &path[at + 1..]));
+    child(path).or_else(|| splits.find_map(|(key, rest)| find(child(key)?, rest)))
+}
+
+fn rest_of<'a>(path: &'a str, key: &str) -> Option<&'a str> {
+    path.strip_prefix(key)?.strip_prefix('.')
+}
+
+/// The members of an object, or the items of an array with their indexes.
+pub(crate) fn children(value: &Value) -> impl Iterator<Item = (String, &Value)> {
+    let members = value.as_object().into_iter().flatten().map(|(key, own)| (key.clone(), own));
+    let items = value.as_array().into_iter().flatten().enumerate();
+    members.chain(items.map(|(index, own)| (index.to_string(), own)))
+}
+
+/// The paths to the first single values in a value.
+fn leaves(value: &Value) -> Vec<String> {
+    let paths = children(value).flat_map(|(key, child)| {
+        let key = shortened(&key, MAX_QUOTED);
+        if child.is_object() || child.is_array() {
+            leaves(child).iter().map(|rest| format!("{key}.{rest}")).collect()
+        } else {
+            vec![key]
         }
-        Values::List(_) => (!value.is_object() && !value.is_array(), "a text"),
+    });
+    paths.take(MAX_SEARCHED).collect()
+}
+
+fn key_line(path: &str) -> String {
+    format!("`key = {:?}`", shortened(path, 2 * MAX_QUOTED))
+}
+
+/// Names the keys that a message has, and the one that is most like a wanted one.
+fn lacks_keys(topic: &SensorTopic, message: &Value) -> Unread {
+    let (wanted, present) = (|| topic.keys.iter().map(|(key, _)| key), leaves(message));
+    let last = |path: &str| path.rsplit('.').next().unwrap_or_default().to_lowercase();
+    let likeness = |path: &String| {
+        let scores = wanted().map(|key| strsim::jaro_winkler(&last(key), &last(path)));
+        scores.fold(0.0, f64::max)
     };
-    if fits {
-        Ok(value)
+    let best = present.iter().rev().max_by(|one, other| likeness(one).total_cmp(&likeness(other)));
+    let keys = if topic.keys.len() > MAX_LISTED {
+        listed(wanted(), MAX_LISTED)
     } else {
-        Err(format!("{key} is {}, not {wanted}", shortened(&value.to_string(), MAX_QUOTED)))
+        joined(wanted(), "or")
+    };
+    let others = listed(present.iter().map(|path| shortened(path, MAX_QUOTED)), MAX_LISTED);
+    let others = if present.is_empty() { others } else { format!(", only {others}") };
+    let reason = format!("it has no key {keys}{others}");
+    Unread { reason, advice: best.map(|path| key_line(path)), lacks_keys: true }
+}
+
+/// A value that the sensor can have, as its own type. It need not be one of those that it takes by itself.
+pub(in crate::program) fn check(key: &str, values: &Values, value: Value) -> Result<Value, Unread> {
+    let (read, wanted) = match values {
+        Values::Switch => (switch(&value).map(Value::Bool), "true, false, ON, OFF, 1 or 0"),
+        Values::Range { .. } => (number(&value), "a number"),
+        Values::List(known) if !known.is_empty() && known.iter().all(Value::is_number) => {
+            (number(&value), "a number")
+        }
+        Values::List(_) if !value.is_object() && !value.is_array() => return Ok(value),
+        Values::List(_) => (None, "a single value"),
+    };
+    read.ok_or_else(|| {
+        let quoted = shortened(&value.to_string(), MAX_QUOTED);
+        let advice = match leaves(&value).first() {
+            Some(rest) => key_line(&format!("{key}.{rest}")),
+            None if number(&value).is_some() => format!("a `range`, or {WRITE_ANY}"),
+            None => format!("`values = [{quoted}, …]`, or {WRITE_ANY}"),
+        };
+        Unread::new(format!("{key} is {quoted}, not {wanted}")).advising(advice)
+    })
+}
+
+fn switch(value: &Value) -> Option<bool> {
+    match plain_text(value).trim().to_ascii_lowercase().as_str() {
+        "true" | "on" | "1" | "1.0" => Some(true),
+        "false" | "off" | "0" | "0.0" => Some(false),
+        _ => None,
     }
 }
 
-/// The members of a JSON object in order. Unlike a map, it keeps repeated keys.
+/// A number, also one in quotes, or in a form that JSON does not allow, such as `+07.5`.
+fn number(value: &Value) -> Option<Value> {
+    let Value::String(text) = value else { return value.is_number().then(|| value.clone()) };
+    let text = text.trim();
+    let whole = text.parse::<i64>().ok().map(Number::from);
+    whole.or_else(|| Number::from_f64(text.parse().ok()?)).map(Value::Number)
+}
+
+/// The members of a JSON object in order, or the items of an array. Unlike a map, it keeps repeated keys.
 struct Members(Vec<(String, Value)>);
 
 impl<'de> Deserialize<'de> for Members {
@@ -141,8 +263,16 @@ impl<'de> Deserialize<'de> for Members {
                 }
                 Ok(Members(members))
             }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Members, A::Error> {
+                let mut members = Vec::new();
+                while let Some(item) = items.next_element()? {
+                    members.push((members.len().to_string(), item));
+                }
+                Ok(Members(members))
+            }
         }
-        deserializer.deserialize_map(MembersVisitor)
+        deserializer.deserialize_any(MembersVisitor)
     }
 }
 
@@ -153,7 +283,72 @@ mod tests {
 
     fn values(payload: &[u8]) -> Result<Found, String> {
         let settings = settings("card1", "");
-        parse(payload, &settings.topics[0], &settings.sensors, settings.is_strict)
+        parse(payload, &settings.topics[0], &settings.sensors, false).map_err(|why| why.reason)
+    }
+
+    /// What a tile with these keys makes of a payload.
+    fn tile(keys: &str, payload: &str) -> String {
+        let text = format!("sensors = [{{ name = 's', of = 'b', topic = 't', {keys} }}]");
+        let settings = settings("sensors", &text);
+        let found = parse(payload.as_bytes(), &settings.topics[0], &settings.sensors, false);
+        found.map_or_else(
+            |why| why.to_string(),
+            |all| all.iter().map(|own| own.1.to_string()).collect(),
+        )
+    }
+
+    #[test]
+    fn the_payloads_of_devices_are_read() {
+        let (switch, number, any) = ("unit = ''", "range = [0, 100]", "values = 'any'");
+        for (kind, key, payload, expected) in [
+            (number, "AM2301.Temperature", r#"{"Time":"x","AM2301":{"Temperature":22.5}}"#, "22.5"),
+            (number, "a.b", r#"{"a": {"b": 1}, "a.b": 7}"#, "7"),
+            (number, "v1.2.x.y", r#"{"v1": 0, "v1.2": {"x.y": 3}}"#, "3"),
+            (number, "ENERGY.Power.1", r#"{"ENERGY": {"Power": [4, 5]}}"#, "5"),
+            (number, "0.tC", r#"[{"tC": -3}]"#, "-3"),
+            (number, "battery", r#"{"battery": "87.50"}"#, "87.5"),
+            (number, "", "+07.5\r\n", "7.5"),
+            (number, "", "\"12\"", "12"),
+            (
+                switch,
+                "params.switch:0.output",
+                r#"{"params": {"switch:0": {"output": true}}}"#,
+                "true",
+            ),
+            (switch, "POWER", r#"{"POWER": "Off"}"#, "false"),
+            (switch, "ison", r#"{"ison": "1"}"#, "true"),
+            (switch, "", "on\n", "true"),
+            (switch, "", "0", "false"),
+            (any, "action", r#"{"action": "single"}"#, "\"single\""),
+            (any, "action", r#"{"action": null}"#, ""),
+            (any, "", "1.10 ", "\"1.10\""),
+            (any, "", "null", "\"null\""),
+        ] {
+            let keys =
+                if key.is_empty() { kind.to_owned() } else { format!("{kind}, key = '{key}'") };
+            assert_eq!(tile(&keys, payload), expected, "{keys}: {payload}");
+        }
+    }
+
+    #[test]
+    fn the_advice_names_what_to_write() {
+        let tasmota = r#"{"Time": "x", "AM2301": {"Humidity": 40, "Temperature": 22.5}}"#;
+        for (keys, payload, expected) in [
+            (
+                "range = [0, 1], key = 'temperature'",
+                tasmota,
+                "write `key = \"AM2301.Temperature\"`",
+            ),
+            ("values = 'any', key = 'AM2301'", tasmota, "write `key = \"AM2301.Humidity\"`"),
+            ("range = [0, 1]", r#"{"tC": 3}"#, "write `key = \"tC\"` and read the topic as JSON"),
+            ("unit = ''", "open", "write `values = [\"open\", …]`, or `values = \"any\"`"),
+            ("unit = ''", "21.5", "write a `range`, or"),
+            ("range = [0, 1]", "nan", "s is \"nan\", not a number"),
+            ("range = [0, 1], key = 'a'", "21.5", "write `payload = \"plain\"`"),
+        ] {
+            let said = tile(keys, payload);
+            assert!(said.contains(expected), "{keys}: {said}");
+        }
     }
 
     #[test]
@@ -181,22 +376,22 @@ mod tests {
         check(b"{\"sensor_1\": true} true", "not JSON: ");
         check(b"{\"sensor_1\": tru", "not JSON: ");
         check(b"\xff\xfe", "not JSON: ");
-        check(b"[true, false]", "not a JSON object: ");
+        check(b"[true, false]", "it has no key");
         check(b"true", "not a JSON object: ");
-        check(b"{\"sensor_1\": 1}", "sensor_1 is 1, not true, false or null");
+        check(b"{\"sensor_1\": 2}", "sensor_1 is 2, not true, false, ON, OFF, 1 or 0");
         check(b"{\"sensor_1\": \"OK\"}", "sensor_1 is \"OK\", not");
         check(b"{\"sensor_1\": {\"state\": true}}", "sensor_1 is {");
         check(
             b"{\"sensor_4\": true}",
-            "its key \"sensor_4\" is unknown; the known keys are sensor_1",
+            "it has no key sensor_1, sensor_2 or sensor_3, only sensor_4",
         );
-        check(b"{\"sensor_01\": true}", "is unknown");
+        check(b"{\"sensor_01\": true}", "only sensor_01");
         check(b"{\"sensor_1\": true, \"sensor_1\": true}", "sensor_1 is there twice");
         check(b"{\"sensor_1\": null, \"sensor_1\": true}", "sensor_1 is there twice");
         check(&b" ".repeat(MAX_BYTES + 1), "65537 bytes are too many");
         check(format!("{{\"{}\": true}}", "ä".repeat(9_000)).as_bytes(), "ä…");
         check(format!("{{\"sensor_1\": \"{}\"}}", "x".repeat(9_000)).as_bytes(), "x…");
-        check("[".repeat(9_000).as_bytes(), "not a JSON object");
+        check("[".repeat(9_000).as_bytes(), "not JSON");
         check(format!("{{\"sensor_1\": {}", "[".repeat(9_000)).as_bytes(), "not JSON");
     }
 

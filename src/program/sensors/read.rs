@@ -9,7 +9,7 @@ use serde_json::Value;
 use toml::Table;
 
 use super::remote::Remote;
-use super::{Sensor, SensorSettings, SensorTopic, Sensors, Values};
+use super::{Sensor, SensorSettings, SensorTopic, Sensors, TileReader, Values};
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::program::ConnectOptions;
 use crate::program::keys::{Entries, Keys, parse_qos, parse_seconds};
@@ -24,11 +24,13 @@ const MAX_SENSORS: usize = 100;
 struct RawSensor {
     name: SensorName,
     key: Option<String>,
+    topic: Option<String>,
     #[serde(default)]
     unit: String,
     range: Option<(f64, f64)>,
     step: Option<f64>,
-    values: Option<Vec<Value>>,
+    /// A list, or the word `any`.
+    values: Option<Value>,
     every: Option<f64>,
     #[serde(default)]
     ok: Vec<Value>,
@@ -84,7 +86,7 @@ pub(crate) fn describe_shown_on(boards: &[String], programs: &mut [&mut Entries]
             [only] => Some(only),
             _ => all.get(*by_board.get(&of.to_ascii_lowercase())?),
         });
-        let is_described = sensor.contains_key("range") || sensor.contains_key("values");
+        let is_described = ["range", "values", "topic"].iter().any(|key| sensor.contains_key(*key));
         let Some(known) = known.filter(|_| sensor.contains_key("of") && !is_described) else {
             continue;
         };
@@ -107,7 +109,8 @@ pub(super) fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
         0 => "display".to_owned(),
         own => crate::text::counted(own, "sensor"),
     };
-    Some(facts(settings, remote, &about))
+    keys.tiles = TileReader::all(&settings.sensors, &settings.topics, &keys.own_topics);
+    Some(facts(settings, remote, &about, false))
 }
 
 /// A kind whose settings are in the text `built_in`. The user can only set `forgets`.
@@ -118,17 +121,22 @@ pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(
     let settings = settings(&mut own_keys, true);
     debug_assert_eq!(own_keys.into_mistakes(), []);
     let (settings, remote) = settings?;
-    Some(facts(SensorSettings { forgets, ..settings }, remote, about))
+    Some(facts(SensorSettings { forgets, ..settings }, remote, about, true))
 }
 
-fn facts(settings: SensorSettings, remote: Remote, about: &str) -> (Facts, Start) {
+fn facts(
+    settings: SensorSettings,
+    remote: Remote,
+    about: &str,
+    is_built_in: bool,
+) -> (Facts, Start) {
     let client_id = settings.client_id.clone();
     let session =
         ConnectOptions { client_id, will: remote.will.clone(), ..ConnectOptions::default() };
     let mut facts = Facts::new(session, about);
     let published = settings.topics.iter().filter(|topic| topic.publish);
     facts.publishes = published.map(|topic| (topic.topic.clone(), topic.qos)).collect();
-    facts.subscribes = settings.topics.iter().filter_map(SensorTopic::subscription).collect();
+    facts.subscribes = settings.subscriptions();
     facts.publishes.extend(remote.will.iter().map(|will| (will.topic.clone(), will.qos)));
     facts.subscribes.extend(remote.subscriptions());
     let sensors = settings.sensors.iter();
@@ -136,7 +144,8 @@ fn facts(settings: SensorSettings, remote: Remote, about: &str) -> (Facts, Start
     facts.window = settings.window.clone();
     let remote = Arc::new(remote);
     let start = start(move |seed, bridge_topic| {
-        Sensors::new(settings.clone(), seed, bridge_topic).with_remote(Arc::clone(&remote))
+        Sensors::new(settings.clone(), seed, bridge_topic)
+            .described(Arc::clone(&remote), is_built_in)
     });
     (facts, start)
 }
@@ -149,8 +158,8 @@ pub(in crate::program) fn sensors(keys: &mut Keys) -> Option<Vec<Sensor>> {
         keys.refuse("sensors", format!("a board has at most {MAX_SENSORS} sensors"), None);
         return None;
     }
-    let sensors: Option<Vec<_>> = sensors.into_iter().map(|raw| sensor(keys, raw)).collect();
-    let sensors = sensors?;
+    let sensors = sensors.into_iter().enumerate().map(|(place, raw)| sensor(keys, raw, place));
+    let sensors = sensors.collect::<Option<Vec<_>>>()?;
     for (at, sensor) in sensors.iter().enumerate() {
         if sensors[..at].iter().any(|other| other.name == sensor.name) {
             keys.refuse("sensors", format!("there are two sensors `{}`", sensor.name), None);
@@ -176,22 +185,24 @@ pub(in crate::program) fn window(keys: &mut Keys, sensors: &[Sensor]) -> Option<
     })
 }
 
-/// The key `topics` of a program that does all by itself: what it says that it publishes and subscribes to.
+/// The topics of a program that does all by itself. They say what it publishes and subscribes to.
 pub(in crate::program) fn declare_topics(
     keys: &mut Keys,
     sensors: &[Sensor],
     facts: &mut Facts,
-) -> Option<()> {
+) -> Option<Vec<SensorTopic>> {
+    let mut all = keys.own_topics.clone();
     for raw in keys.take::<Vec<RawTopic>>("topics").unwrap_or_default() {
-        for topic in topics(keys, &raw, sensors, false)? {
-            if topic.publish {
-                facts.publishes.push((topic.topic, topic.qos));
-            } else {
-                facts.subscribes.extend(topic.subscription());
-            }
+        all.extend(topics(keys, &raw, sensors, false)?);
+    }
+    for topic in &all {
+        if topic.publish {
+            facts.publishes.push((topic.topic.clone(), topic.qos));
+        } else {
+            facts.subscribes.extend(topic.subscription());
         }
     }
-    Some(())
+    Some(all)
 }
 
 fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remote)> {
@@ -208,7 +219,7 @@ fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remot
             raw.map(|raw| topics(keys, raw, &sensors, is_built_in)).collect();
         Some(topics?.concat())
     });
-    let topics = topics?;
+    let topics = [keys.own_topics.clone(), topics?].concat();
     let remote = Remote::read(keys, commands?, (&sensors, &topics))?;
     for (place, sensor) in sensors.iter().enumerate() {
         if !topics.iter().any(|topic| topic.has(place)) {
@@ -234,7 +245,7 @@ fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remot
     Some((settings, remote))
 }
 
-fn sensor(keys: &mut Keys, raw: RawSensor) -> Option<Sensor> {
+fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
     let every = raw.every.map(|every| keys.ok_or_mistake("sensors", parse_seconds("every", every)));
     let every = match every {
         Some(every) => Some(every?.max(Duration::from_millis(10))),
@@ -250,7 +261,13 @@ fn sensor(keys: &mut Keys, raw: RawSensor) -> Option<Sensor> {
             }
             Values::Range { least, most, step }
         }
-        (None, Some(values)) if !values.is_empty() => Values::List(values),
+        (None, Some(Value::Array(values))) if !values.is_empty() => Values::List(values),
+        (None, Some(word)) if word == "any" && raw.of.is_some() => Values::List(Vec::new()),
+        (None, Some(word)) if word == "any" => {
+            let what = format!("`{}` can be clicked, so it needs a list of `values`", raw.name);
+            keys.refuse("sensors", what, Some("`values = \"any\"` is for a sensor with `of`"));
+            return None;
+        }
         _ => {
             let what = format!(
                 "`{}` needs `range = [0, 40]` or `values = [\"open\", \"shut\"]`",
@@ -263,10 +280,35 @@ fn sensor(keys: &mut Keys, raw: RawSensor) -> Option<Sensor> {
     let start = match &values {
         Values::Switch => Value::Bool(true),
         Values::Range { least, most, step } => super::values::rounded((least + most) / 2.0, *step),
-        Values::List(values) => values[0].clone(),
+        Values::List(values) => values.first().cloned().unwrap_or_default(),
     };
+    let key = raw.key.clone().unwrap_or_else(|| raw.name.to_string());
+    if let Some(topic) = &raw.topic {
+        let topic = keys.ok_or_mistake("sensors", Topic::parse(topic))?;
+        keys.own_topics.push(SensorTopic {
+            topic,
+            keys: vec![(key.clone(), Some(place))],
+            publish: raw.of.is_none(),
+            from: raw.of.clone(),
+            is_plain: raw.key.is_none(),
+            qos: QoS::ExactlyOnce,
+            retain: raw.of.is_none(),
+            always: false,
+        });
+    }
+    let sharing = keys.own_topics.split_last().filter(|(last, others)| {
+        last.has(place)
+            && others
+                .iter()
+                .any(|other| other.topic == last.topic && (other.publish || last.publish))
+    });
+    if let Some(what) =
+        sharing.map(|(last, _)| format!("two sensors have the topic `{}`", last.topic))
+    {
+        keys.refuse("sensors", what, Some("to publish both in one message, write it in `topics`"));
+    }
     Some(Sensor {
-        key: raw.key.unwrap_or_else(|| raw.name.to_string()),
+        key,
         name: raw.name,
         values,
         ok: raw.ok,
@@ -306,7 +348,8 @@ fn topics(
             Some(from) => sensor.of.as_deref() == Some(&**from),
             None => sensor.is_own() || !(raw.publish || raw.set),
         };
-        let found = places().filter(|(_, sensor)| fits(sensor));
+        let has_own = |place| !raw.set && keys.own_topics.iter().any(|own| own.has(place));
+        let found = places().filter(|(place, sensor)| fits(sensor) && !has_own(*place));
         found.map(|(place, sensor)| (sensor.key.clone(), Some(place))).collect()
     };
     let is_plain = match raw.payload.as_deref() {
@@ -350,6 +393,20 @@ fn topics(
     each.collect()
 }
 
+impl SensorSettings {
+    /// Each filter once, because a broker sends the retained message again for each repetition.
+    pub(super) fn subscriptions(&self) -> Vec<(Filter, QoS)> {
+        let mut all: Vec<(Filter, QoS)> = Vec::new();
+        for (filter, qos) in self.topics.iter().filter_map(SensorTopic::subscription) {
+            match all.iter_mut().find(|(known, _)| *known == filter) {
+                Some((_, known)) => *known = qos.max(*known),
+                None => all.push((filter, qos)),
+            }
+        }
+        all
+    }
+}
+
 impl SensorTopic {
     /// A board reads its own retained messages when it starts, and notices when somebody replaces them.
     pub(super) fn is_subscribed(&self) -> bool {
@@ -389,6 +446,13 @@ pub(super) mod tests {
         check("sensors = [{ name = 'a' }, { name = 'a' }]", "two sensors `a`");
         check("sensors = [{ name = 'a', range = [3, 1] }]", "`a` needs `range");
         check("sensors = [{ name = 'a', range = [0, 1], step = 2 }]", "does not fit");
+        check("sensors = [{ name = 'a', values = 'any' }]", "needs a list of `values`");
+        check("sensors = [{ name = 'a', of = 'b', values = 'all' }]", "`a` needs `range");
+        check("sensors = [{ name = 'a', topic = 'a/+' }]", "+");
+        check(
+            "sensors = [{ name = 'a', topic = 't' }, { name = 'b', topic = 't' }]",
+            "have the topic `t`",
+        );
         let topic = |keys: &str| {
             format!(
                 "sensors = [{{ name = 'a' }}, {{ name = 'b' }}]\ntopics = [{{ topic = 't', publish = true, {keys} }}]"

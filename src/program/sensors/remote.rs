@@ -95,7 +95,7 @@ impl Remote {
                 }
             })
         };
-        let found = payload::values(payload, command, false);
+        let found = payload::values(payload, command, false).map_err(|why| why.reason);
         Some(found.and_then(|found| found.into_iter().filter_map(checked).collect()))
     }
 }

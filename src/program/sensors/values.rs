@@ -8,6 +8,10 @@ use serde_json::Value;
 use super::{Sensor, Values};
 use crate::program::sensor::{Origin, SensorState, plain_text};
 use crate::random::next_simple;
+use crate::text::{shortened, visible};
+
+/// The most characters of a value that a tile has.
+const MAX_SHOWN: usize = 100;
 
 impl Sensor {
     /// What a window shows before anything is known of it.
@@ -26,7 +30,8 @@ impl Sensor {
         shown.state = Some(self.is_ok(value));
         shown.text = (self.values != Values::Switch).then(|| {
             let unit = if self.unit.is_empty() { "" } else { " " };
-            Arc::from(format!("{}{unit}{}", plain_text(value), self.unit))
+            let text = visible(shortened(&plain_text(value), MAX_SHOWN));
+            Arc::from(format!("{text}{unit}{}", self.unit))
         });
         (shown.origin, shown.message) = (Some(origin), None);
     }
@@ -96,7 +101,7 @@ pub(in crate::program) fn next_value(
         Values::Switch => Value::Bool(!value.as_bool().unwrap_or_default()),
         Values::List(values) => {
             let at = values.iter().position(|known| known == value);
-            values[at.map_or(0, |at| (at + 1) % values.len())].clone()
+            values.get(at.map_or(0, |at| (at + 1) % values.len())).unwrap_or(value).clone()
         }
         Values::Range { least, most, step } => {
             let is_up = next_simple(random) >> 63 == 1;

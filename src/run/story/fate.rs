@@ -14,7 +14,7 @@ use crate::world::Snapshot;
 use crate::world::follower::Follower;
 use crate::world::history::Change;
 use crate::world::snapshot::ProgramView;
-use crate::world::truth::Tile;
+use crate::world::truth::{Owner, Tile};
 
 /// Threads report in any order, so a packet can be so many entries and so much time before the change that it carries.
 const REORDERED: (u64, Duration) = (50, Duration::from_millis(5));
@@ -23,8 +23,20 @@ const REORDERED: (u64, Duration) = (50, Duration::from_millis(5));
 pub(crate) enum Subject {
     /// The last change of a program's own sensor.
     Sensor(NodeName, SensorName),
+    /// The last value that a device has published for this tile of this program.
+    Reading(NodeName, SensorName),
     /// The last message that a program has published.
     Message(NodeName),
+}
+
+impl Subject {
+    /// What a tile should show.
+    pub(crate) fn of(tile: &Tile<'_>) -> Self {
+        match tile.owner {
+            Owner::Program(owner) => Self::Sensor(owner.name.clone(), tile.truth.name.clone()),
+            Owner::Device(_) => Self::Reading(tile.viewer.name.clone(), tile.shown.name.clone()),
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,8 +65,19 @@ impl Fate {
         tiles: &[Tile<'_>],
         subject: &Subject,
     ) -> Option<Self> {
+        let snapshot = follower.snapshot;
+        let tiles =
+            || tiles.iter().filter(|tile| Subject::of(tile) == *subject).collect::<Vec<_>>();
         match subject {
-            Subject::Sensor(program, sensor) => of_sensor(follower, tiles, program, sensor),
+            Subject::Sensor(program, sensor) => {
+                let (_, owner) = snapshot.program(program)?;
+                let state = owner.state.own_sensors.iter().find(|own| own.name == *sensor)?;
+                of_sensor(follower, &tiles(), Owner::Program(owner), state)
+            }
+            Subject::Reading(program, tile) => {
+                let reading = snapshot.lab.history.readings.get(program, tile)?;
+                of_sensor(follower, &tiles(), Owner::Device(reading), &reading.state)
+            }
             Subject::Message(program) => of_message(follower, program),
         }
     }
@@ -76,25 +99,22 @@ fn message_of(
     find(sensor.topic.as_ref()).or_else(|| find(None))
 }
 
+/// `tiles` are those that show the sensor.
 fn of_sensor(
     follower: &Follower<'_>,
-    tiles: &[Tile<'_>],
-    program: &NodeName,
-    sensor: &SensorName,
+    tiles: &[&Tile<'_>],
+    owner: Owner<'_>,
+    state: &SensorState,
 ) -> Option<Fate> {
-    let snapshot = follower.snapshot;
-    let (_, owner) = snapshot.program(program)?;
-    let state = owner.state.own_sensors.iter().find(|own| own.name == *sensor)?;
-    let change = snapshot.lab.history.sensor(program, sensor).back()?;
-    let tiles: Vec<_> = tiles.iter().filter(|tile| tile.is_of(owner, sensor)).collect();
+    let (snapshot, sensor) = (follower.snapshot, &state.name);
+    let lane = owner.lane(snapshot, sensor);
+    let change = lane.back()?;
     let viewers: Vec<_> = tiles.iter().map(|tile| tile.viewer).collect();
-    let mut way = Way::new(
-        follower,
-        owner,
-        viewers.clone(),
-        change.at,
-        message_of(snapshot, owner, state, change),
-    );
+    let message = match owner {
+        Owner::Program(program) => message_of(snapshot, program, state, change),
+        Owner::Device(reading) => reading.journey,
+    };
+    let mut way = Way::new(follower, owner.program(), viewers.clone(), change.at, message);
     way.follow_relays();
     let is_missing = |tile: &&Tile<'_>| {
         tile.is_wrong() || !tile.viewer.run.is_alive() && way.arrival(tile.viewer).is_none()
@@ -117,13 +137,7 @@ fn of_sensor(
     if let Some((tile, (Origin::Measured, _))) = missing.zip(state.origin) {
         // Each new value continues what began with the first one that the tile has missed.
         let shown_at = tile.shown.origin.map_or(Duration::ZERO, |(_, at)| at);
-        let first = snapshot
-            .lab
-            .history
-            .sensor(program, sensor)
-            .iter()
-            .find(|own| own.at > shown_at)
-            .unwrap_or(change);
+        let first = lane.iter().find(|own| own.at > shown_at).unwrap_or(change);
         (fate.began, fate.since) = (first.at, first.at);
     }
     Some(fate)
@@ -160,7 +174,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<(Capti
     });
     let last = deliveries.last().and_then(|entry| way.follower.journey_with(entry));
     let caption = match last.filter(|journey| journey.began >= change.at).map(|journey| journey.origin) {
-        Some(journey::Origin::Client(other)) if other.name() != way.owner.name.as_str() => {
+        Some(journey::Origin::Client(other)) if way.owner.is_some_and(|own| other.name() != own.name.as_str()) => {
             let other = names::endpoint(&snapshot.system, &other);
             Caption::at(id, Tone::Lost, ": overwritten by another client").because(format!("{other} has published {shown} after it."))
         }
@@ -187,7 +201,7 @@ fn of_message(follower: &Follower<'_>, program: &NodeName) -> Option<Fate> {
     let last =
         snapshot.lab.journeys.since(0).rfind(|own| *own.origin == origin && own.is_message())?;
     let viewers = snapshot.programs().map(|(_, own)| own).filter(|own| own.name != *program);
-    let way = Way::new(follower, owner, viewers.collect(), last.at, Some(last.key));
+    let way = Way::new(follower, Some(owner), viewers.collect(), last.at, Some(last.key));
     let journey = way.journeys.first()?;
     Some(Fate::new(&way, scene::subject(&journey.topic, &journey.payload), way.end()))
 }

@@ -16,7 +16,8 @@ use crate::world::{Snapshot, is_at_rest};
 
 pub(super) struct Way<'a> {
     pub follower: &'a Follower<'a>,
-    pub owner: &'a ProgramView,
+    /// None for a device, whose change is known only by its message.
+    pub owner: Option<&'a ProgramView>,
     /// The programs that should get it.
     viewers: Vec<&'a ProgramView>,
     pub began: Duration,
@@ -48,7 +49,7 @@ pub(super) fn next_message(
 impl<'a> Way<'a> {
     pub(super) fn new(
         follower: &'a Follower<'a>,
-        owner: &'a ProgramView,
+        owner: Option<&'a ProgramView>,
         viewers: Vec<&'a ProgramView>,
         began: Duration,
         first: Option<JourneyKey>,
@@ -59,6 +60,11 @@ impl<'a> Way<'a> {
 
     fn snapshot(&self) -> &'a Snapshot {
         self.follower.snapshot
+    }
+
+    /// The part at which a caption stands if no hop has a better one.
+    fn place(&self, viewer: Option<&'a ProgramView>) -> &'a str {
+        viewer.or(self.owner).or(self.viewers.first().copied()).map_or("", |own| own.name.as_str())
     }
 
     /// Adds the messages with which viewers pass on the states that they have received.
@@ -134,7 +140,7 @@ impl<'a> Way<'a> {
             Some((journey, hop))
                 if hop.state.is_unwanted() && self.has_lost_its_prefix(journey) =>
             {
-                let place = viewer.map_or(&self.owner.name, |own| &own.name);
+                let place = self.place(viewer);
                 Caption::at(place, Tone::Lost, ": sent with a prefix that is gone now").because(
                     "The rules are right again, but nobody sends that message a second time. Publish a new one: for example, \
                      click the sensor again.",
@@ -220,11 +226,12 @@ impl<'a> Way<'a> {
 
     /// No hop says why it goes no further, so the state of the system has to do.
     fn under_way(&self, viewer: Option<&ProgramView>) -> Caption {
-        let (snapshot, owner) = (self.snapshot(), &self.owner.name);
-        let (system, place) = (&snapshot.system, viewer.map_or(owner, |own| &own.name));
+        let (snapshot, place) = (self.snapshot(), self.place(viewer));
+        let system = &snapshot.system;
         let is_old = snapshot.entries.iter().next().is_some_and(|first| first.at > self.began);
         // A held PUBLISH is not in the trace yet.
-        let publishers = [self.owner]
+        let publishers = self
+            .owner
             .into_iter()
             .chain(self.viewers.iter().copied().filter(|own| self.arrival(own).is_some()));
         if let Some(held) =
@@ -238,16 +245,16 @@ impl<'a> Way<'a> {
         } else if is_at_rest(snapshot) {
             let why = "No broker has queued it, so only a new message can bring it there.";
             return Caption::at(place, Tone::Lost, ": not delivered").because(why);
-        } else if self.journeys.is_empty() {
-            let name = names::part(system, owner.as_str());
-            let why = match (self.owner.run.is_alive(), self.owner.is_online()) {
+        } else if let Some(owner) = self.owner.filter(|_| self.journeys.is_empty()) {
+            let name = names::part(system, owner.name.as_str());
+            let why = match (owner.run.is_alive(), owner.is_online()) {
                 (false, _) => format!("{name} has ended before it could publish the state."),
                 (true, false) => format!(
                     "{name} is offline, and publishes the state when it is connected again."
                 ),
                 (true, true) => format!("No message of {name} has reached its broker."),
             };
-            return Caption::at(owner, Tone::Waits, ": not published yet").because(why);
+            return Caption::at(&owner.name, Tone::Waits, ": not published yet").because(why);
         }
         let nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
         let mut nodes =

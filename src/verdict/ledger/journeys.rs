@@ -11,7 +11,7 @@ use super::{
     Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, MessageKey, Session, SessionKey,
 };
 use crate::broker::event::DropReason;
-use crate::mqtt::{Direction, QoS, Topic};
+use crate::mqtt::{ClientId, Direction, QoS, Topic};
 use crate::program::fence::is_internal;
 use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
@@ -33,6 +33,20 @@ pub(crate) struct Journeys {
     now: Duration,
 }
 
+/// The start of a journey.
+pub(crate) struct Publication<'a> {
+    pub journey: JourneyKey,
+    pub broker: &'a Endpoint,
+    /// None if the client has no id, and for a will message.
+    pub client: Option<&'a ClientId>,
+    pub topic: &'a Topic,
+    pub payload: &'a [u8],
+    pub retain: bool,
+    pub is_will: bool,
+    /// Whether it is a will that was seen only on its way to a subscriber, perhaps long after newer messages.
+    pub may_be_old: bool,
+}
+
 impl Ledger {
     pub(crate) fn journeys(&self) -> Journeys {
         let sessions = self.brokers.iter().flat_map(|(broker, state)| {
@@ -52,6 +66,48 @@ impl Ledger {
             stalled: self.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
             now: self.now,
         }
+    }
+
+    /// The message or the will that a client has published with this entry. Repetitions and copies are none.
+    pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
+        let record = self.journeys.records.get(entry.number)?;
+        let carried = || {
+            let packet = packet(entry)?;
+            Some((packet, &packet.publish()?.payload))
+        };
+        let (broker, client, payload, retain) = match (&record.origin, &record.will) {
+            (Origin::Broker, _) => return None,
+            (Origin::Will(_), Some(will)) => (&will.broker, None, &will.payload, will.retain),
+            (Origin::Will(_), None) => {
+                let (packet, payload) = carried()?;
+                (packet.sender(), None, payload, false)
+            }
+            (Origin::Client(_), _) => {
+                let (packet, payload) = carried()?;
+                (
+                    packet.receiver(),
+                    packet.connection.client.as_ref(),
+                    payload,
+                    packet.publish()?.retain,
+                )
+            }
+        };
+        Some(Publication {
+            journey: JourneyKey(entry.number),
+            broker,
+            client,
+            topic: &record.topic,
+            payload,
+            retain,
+            is_will: matches!(record.origin, Origin::Will(_)),
+            may_be_old: record.origin == Origin::Will(None),
+        })
+    }
+
+    /// Whether a PUBLISH that the ledger has recorded carries a will message.
+    pub(super) fn is_will(&self, entry: &Entry) -> bool {
+        let record = self.journey_of(entry).and_then(|key| self.journeys.records.get(key.0));
+        record.is_some_and(|own| matches!(own.origin, Origin::Will(_)))
     }
 
     /// The journey of a PUBLISH that the ledger has recorded.

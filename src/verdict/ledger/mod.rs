@@ -79,6 +79,8 @@ pub struct Ledger {
     causes: Causes,
     pub(crate) clients: Clients,
     counts: Counts,
+    /// How many of the deliveries without a PUBLISH of a client are known to be will messages.
+    pub(super) sent_wills: u64,
     protocol: ProtocolChecker,
     now: Duration,
     /// The newest message that came back to its broker, and how often it was there.

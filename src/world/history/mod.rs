@@ -2,14 +2,15 @@
 //! trace, because it has no single messages. Each lane forgets its oldest changes, so its memory is bounded.
 
 mod numbers;
+pub(crate) mod readings;
 pub(crate) mod requests;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::numbers::Numbers;
+use self::readings::Readings;
 use self::requests::Requests;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
@@ -19,9 +20,11 @@ use crate::program::count::CountMessage;
 use crate::program::fence::{is_fence, is_internal};
 use crate::program::{Event as ProgramEvent, SensorName, SensorState};
 use crate::standby;
+use crate::system::System;
 use crate::system::name::{CableName, HostName, NodeName};
 use crate::text::shortened;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
+use crate::verdict::ledger::Ledger;
 
 /// How many changes a lane keeps.
 pub(crate) const MAX_CHANGES: usize = 500;
@@ -94,6 +97,7 @@ pub(crate) struct History {
     connections: Arc<BTreeMap<Arc<str>, u64>>,
     numbers: Arc<BTreeMap<NodeName, Arc<Numbers>>>,
     pub requests: Arc<Requests>,
+    pub readings: Arc<Readings>,
     /// When a primary last answered the alive check of its standby, by the cable between them.
     alive_checks: Arc<BTreeMap<CableName, Duration>>,
 }
@@ -133,16 +137,23 @@ impl History {
         commands
     }
 
-    /// `peer` gives the address from which a connection comes.
-    pub(super) fn record(&mut self, entry: &Arc<Entry>, peer: impl Fn(u64) -> Option<SocketAddr>) {
+    /// Follows the tiles of the system that runs now.
+    pub(super) fn set_system(&mut self, system: &System, ledger: &Ledger) {
+        self.readings = Arc::new(self.readings.of(system, ledger));
+    }
+
+    /// The ledger has recorded the entry already.
+    pub(super) fn record(&mut self, entry: &Arc<Entry>, ledger: &Ledger) {
         if matches!(entry.event, Event::Fresh) {
-            *self = Self::default();
+            *self = Self { readings: Arc::new(self.readings.forgotten()), ..Self::default() };
         }
         self.start.get_or_insert((entry.number, entry.at));
+        Readings::record(&mut self.readings, entry, ledger);
         match &entry.event {
             Event::Packet(packet) => {
                 if self.requests.concerns(packet) {
-                    self.requests_mut().record(entry, packet, peer(packet.connection.number));
+                    let peer = ledger.clients.address(packet.connection.number);
+                    self.requests_mut().record(entry, packet, peer);
                 }
                 self.record_packet(entry, packet);
             }
@@ -292,7 +303,7 @@ mod tests {
             ] {
                 history.record(
                     &Arc::new(Entry { number, at: Duration::from_secs(10 * number), event }),
-                    |_| None,
+                    &Ledger::default(),
                 );
             }
             if number == 9 {

@@ -375,7 +375,7 @@ impl World {
         self.observers.cables.lock().retain(|name, _| cables.contains(name));
         let commands = system.programs().filter(|(.., program)| program.setup.command().is_some());
         self.commands = commands.map(|(index, name, _)| (name.clone(), index)).collect();
-        self.record.ledger.clients.set_system(&system);
+        self.record.set_system(&system);
         self.system = system;
         for index in self.system.indexes() {
             if let Some(target) = self.node(index).target() {

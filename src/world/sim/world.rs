@@ -146,7 +146,7 @@ impl World {
             self.hosts.push(Host { power: power.contains(&host.name), nodes });
         }
         self.wiring = Arc::new(Wiring::of(system));
-        self.recorded().ledger.clients.set_system(system);
+        self.recorded().set_system(system);
     }
 
     /// The state of a node that has never run.

@@ -16,6 +16,7 @@ use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::history::{Change, What};
 use crate::world::snapshot::{HostView, NodeView, ProgramView};
+use crate::world::truth::{Owner, Tile};
 
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
@@ -26,10 +27,10 @@ const FEW_TALLIES: usize = 2;
 /// What a lane shows.
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {
-    /// A sensor at its own program.
-    Truth(&'a ProgramView, &'a SensorName),
-    /// A sensor as a program shows it, and the program that has it, if that is part of the system.
-    Shown(&'a ProgramView, &'a SensorName, Option<&'a ProgramView>),
+    /// A sensor at its own program, or as its device has published it.
+    Truth(Owner<'a>, &'a SensorName),
+    /// A sensor as a program shows it, and the truth, if that is known.
+    Shown(&'a ProgramView, &'a SensorName, Option<&'a Tile<'a>>),
     Node(&'a HostView, &'a NodeView),
     Bridge(&'a str),
     /// The numbers that a program has received.
@@ -74,17 +75,20 @@ pub(super) enum SpanKind {
 /// All lanes, from the top down: the sensor in `focus`, what the system is about, the bridges and brokers, the other sensors,
 /// the programs, and the links between peers.
 pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<'a>> {
-    let (tiles, mut sensors) = (cx.tiles(), Vec::new());
+    let (tiles, mut sensors) = (cx.tiles(), Vec::<Vec<_>>::new());
     let owned: BTreeSet<_> =
         tiles.iter().map(|tile| (&tile.viewer.name, &tile.shown.name)).collect();
     for (_, program) in cx.programs() {
         for SensorState { name, .. } in &program.state.own_sensors {
             let shown = tiles.iter().filter(|tile| tile.is_of(program, name));
-            let shown = shown.map(|tile| Source::Shown(tile.viewer, name, Some(program)));
+            let shown = shown.map(|tile| Source::Shown(tile.viewer, &tile.shown.name, Some(tile)));
             let is_focus = matches!(focus, Some(Subject::Sensor(own, sensor)) if (own, sensor) == (&program.name, name));
             sensors.insert(
                 if is_focus { 0 } else { sensors.len() },
-                [Source::Truth(program, name)].into_iter().chain(shown).collect::<Vec<_>>(),
+                [Source::Truth(Owner::Program(program), name)]
+                    .into_iter()
+                    .chain(shown)
+                    .collect::<Vec<_>>(),
             );
         }
         let others = program
@@ -94,6 +98,17 @@ pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<S
             .filter(|own| !owned.contains(&(&program.name, &own.name)));
         sensors.extend(others.map(|own| vec![Source::Shown(program, &own.name, None)]));
     }
+    // The user has added these tiles, so they come before the system's own sensors.
+    let has_click = matches!(focus, Some(Subject::Sensor(..)));
+    let devices = tiles.iter().filter(|tile| tile.owner.program().is_none());
+    let (first, devices): (Vec<&Tile<'_>>, Vec<_>) =
+        devices.partition(|tile| focus == Some(&Subject::of(tile)));
+    let devices = first.into_iter().chain(devices).flat_map(|tile| {
+        [
+            Source::Truth(tile.owner, &tile.truth.name),
+            Source::Shown(tile.viewer, &tile.shown.name, Some(tile)),
+        ]
+    });
     let tallies = cx.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
     let mut numbers: Vec<_> = tallies.map(|(_, own)| Source::Numbers(own)).collect();
     let bridges = cx.brokers().flat_map(|(_, broker)| &broker.bridges);
@@ -109,9 +124,11 @@ pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<S
         programs.into_iter().partition(|(_, node)| parts::can_move(&cx.system, node.name()));
     let lanes = |nodes: Vec<_>| nodes.into_iter().map(|(host, node)| Source::Node(host, node));
     let mut sensors = sensors.into_iter();
-    let begins_with_sensor =
-        matches!(focus, Some(Subject::Sensor(..))) || !parts::has_any(&cx.system);
-    let mut all = if begins_with_sensor { sensors.next().unwrap_or_default() } else { Vec::new() };
+    let mut all = if has_click { sensors.next().unwrap_or_default() } else { Vec::new() };
+    all.extend(devices);
+    if all.is_empty() && !parts::has_any(&cx.system) {
+        all.extend(sensors.next().unwrap_or_default());
+    }
     all.extend(
         cx.hosts
             .iter()
@@ -137,7 +154,10 @@ impl<'a> Source<'a> {
         let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
         let sensor = |own: &SensorName| names::in_words(&own.title());
         match self {
-            Self::Truth(program, own) => (sensor(own), format!("at {}", name(program))),
+            Self::Truth(Owner::Program(program), own) => {
+                (sensor(own), format!("at {}", name(program)))
+            }
+            Self::Truth(Owner::Device(_), own) => (sensor(own), "at its device".to_owned()),
             Self::Shown(program, _, Some(_)) => (String::new(), format!("on {}", name(program))),
             Self::Shown(program, own, None) => (sensor(own), format!("on {}", name(program))),
             Self::Node(_, node) => {
@@ -164,7 +184,8 @@ impl<'a> Source<'a> {
     /// The changes that have a mark, oldest first.
     pub(super) fn marks(self, snapshot: &'a Snapshot) -> Vec<&'a Change> {
         let mut all = match self {
-            Self::Truth(program, own) | Self::Shown(program, own, _) => {
+            Self::Truth(owner, own) => return owner.lane(snapshot, own).iter().collect(),
+            Self::Shown(program, own, _) => {
                 return snapshot.lab.history.sensor(&program.name, own).iter().collect();
             }
             Self::Node(host, node) => changes(snapshot, node.name().as_str(), Some(&host.name)),
@@ -178,12 +199,11 @@ impl<'a> Source<'a> {
     /// Its spans until `now`, in the order in which they are painted.
     pub(super) fn spans(self, snapshot: &Snapshot, now: Duration) -> Vec<Span> {
         match self {
-            Self::Truth(program, own) | Self::Shown(program, own, None) => {
-                states(snapshot, program, own, now)
-            }
-            Self::Shown(program, own, Some(owner)) => {
-                let shown = states(snapshot, program, own, now);
-                let wrong = differences(&shown, &states(snapshot, owner, own, now));
+            Self::Truth(owner, own) => states(snapshot, owner, own, now),
+            Self::Shown(program, own, tile) => {
+                let shown = states(snapshot, Owner::Program(program), own, now);
+                let truth = tile.map(|tile| states(snapshot, tile.owner, &tile.truth.name, now));
+                let wrong = truth.map(|truth| differences(&shown, &truth)).unwrap_or_default();
                 [shown, wrong].concat()
             }
             Self::Node(host, node) => {
@@ -212,14 +232,8 @@ impl<'a> Source<'a> {
     }
 }
 
-/// What a program has shown of a sensor, while it ran.
-fn states(
-    snapshot: &Snapshot,
-    program: &ProgramView,
-    sensor: &SensorName,
-    now: Duration,
-) -> Vec<Span> {
-    let board = snapshot.program(&program.name).map(|(host, _)| &host.name);
+/// What a program has shown of a sensor while it ran, or what a device has published.
+fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Duration) -> Vec<Span> {
     let is_end = |change: &&Change| {
         matches!(
             change.command(),
@@ -229,12 +243,12 @@ fn states(
             )
         )
     };
-    let ends: Vec<_> = changes(snapshot, program.name.as_str(), board)
-        .into_iter()
-        .filter(is_end)
-        .map(|own| own.at)
-        .collect();
-    let lane = snapshot.lab.history.sensor(&program.name, sensor);
+    let commands = owner.program().map(|program| {
+        let board = snapshot.program(&program.name).map(|(host, _)| &host.name);
+        changes(snapshot, program.name.as_str(), board)
+    });
+    let ends: Vec<_> = commands.into_iter().flatten().filter(is_end).map(|own| own.at).collect();
+    let lane = owner.lane(snapshot, sensor);
     let spans = lane.iter().enumerate().filter_map(|(index, change)| {
         let What::Value(state, text) = &change.what else { return None };
         let next = lane.get(index + 1).map_or(now, |next| next.at);

@@ -10,6 +10,7 @@ mod cell;
 mod payload;
 #[cfg(test)]
 mod tests;
+mod to_tile;
 mod tree;
 
 use std::collections::BTreeMap;
@@ -25,9 +26,11 @@ use self::cell::Cell;
 use self::payload::Payload;
 use self::tree::{Choice, Place, Row, Tree};
 use super::ladder;
-use crate::broker::topics::{MAX_TOPICS, TopicTable};
+use crate::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
+use crate::edit::NewTile;
+use crate::folder::Folder;
 use crate::gui::map;
-use crate::gui::widgets::button::Button;
+use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::NARROW;
@@ -66,6 +69,8 @@ pub(crate) struct Topics {
     /// The selected place, and the way of the message that it had then.
     selected: Option<(Place, String)>,
     payload: Payload,
+    /// The tile that the user has just asked for.
+    pub new_tile: Option<NewTile>,
 }
 
 /// The columns of one frame.
@@ -115,15 +120,17 @@ impl<'a> Columns<'a> {
 }
 
 impl Topics {
-    /// Shows the topics in all of `ui`. After a click on a value, returns the hops of its message.
+    /// Shows the topics in all of `ui`. After a click on a cell, returns the hops of its message. `folder` has the files
+    /// of the system, if tiles can be added to it.
     pub(crate) fn show(
         &mut self,
         ui: &mut Ui,
         cx: &ViewContext,
+        folder: Option<&Folder>,
         outbox: &Outbox,
     ) -> Option<Vec<PacketEvent>> {
         self.update(ui, cx);
-        self.show_selected(ui, cx, outbox);
+        self.show_selected(ui, cx, folder, outbox);
         self.show_controls(ui, cx);
         let rows = self.rows.take().filter(|(choice, _)| *choice == self.choice);
         let rows = rows.unwrap_or_else(|| (self.choice.clone(), self.tree.rows(&self.choice)));
@@ -197,7 +204,13 @@ impl Topics {
     }
 
     /// The topic, the payload and the way of the selected message, and the button that deletes a retained one.
-    fn show_selected(&mut self, ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
+    fn show_selected(
+        &mut self,
+        ui: &mut Ui,
+        cx: &ViewContext,
+        folder: Option<&Folder>,
+        outbox: &Outbox,
+    ) {
         let Some((place, way)) = self.selected.clone() else { return };
         let (panel, margin) = if ui.available_width() >= 2.0 * SELECTED_WIDTH {
             (
@@ -210,7 +223,7 @@ impl Topics {
                 Margin { top: 4, ..Margin::ZERO },
             )
         };
-        let state = cell::state(snapshot, &place);
+        let state = cell::state(cx, &place);
         panel
             .frame(Frame::new().inner_margin(margin))
             .show_separator_line(false)
@@ -221,7 +234,7 @@ impl Topics {
                         self.selected = None;
                     }
                     if state.is_some_and(|state| state.retained.is_some()) {
-                        delete_button(ui, snapshot, &place, outbox);
+                        delete_button(ui, cx, &place, outbox);
                     }
                     ui.add(Label::new(theme::bold(visible(&place.1))).truncate());
                 });
@@ -231,8 +244,21 @@ impl Topics {
                     .min_scrolled_height(0.0)
                     .show(ui, |ui| {
                         if let Some(state) = state {
-                            self.payload.update(&state.last.payload);
-                            ui.scope(|ui| self.payload.show(ui));
+                            let beginning = &state.last.payload;
+                            self.payload.update(beginning, || whole_payload(cx, &place, beginning));
+                            let (place, new_tile) = (&place, &mut self.new_tile);
+                            let menu = folder.map(|folder| {
+                                move |value: &egui::Response, key: Option<&str>| {
+                                    let items =
+                                        |ui: &mut Ui| to_tile::menu(ui, cx, folder, place, key);
+                                    if let Some(Some(tile)) =
+                                        button::menu(value, to_tile::MENU_WIDTH, items)
+                                    {
+                                        *new_tile = Some(tile);
+                                    }
+                                }
+                            });
+                            ui.scope(|ui| self.payload.show(ui, menu));
                         }
                         controls::remark(ui, way);
                     });
@@ -388,7 +414,7 @@ impl Topics {
             }
             let Some(state) = cell::state(cx, &place) else { continue };
             let hint = format!(
-                "{}\nClick to see all of it, and its way.",
+                "{}\nClick to see all of it and its way, or to show it on a display.",
                 ladder::payload(&state.last.payload)
             );
             if response.on_hover_text(hint).clicked() {
@@ -450,6 +476,21 @@ fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox
         let message = Message::new(topic.clone(), Bytes::new(), QoS::ExactlyOnce, true);
         outbox.send(Command::Message { program: program.name.clone(), message });
     }
+}
+
+/// All bytes of the last message at a place, of which the table of topics has only the `beginning`.
+fn whole_payload(cx: &ViewContext, (board, topic): &Place, beginning: &Bytes) -> Option<Bytes> {
+    if beginning.len() < MAX_PAYLOAD {
+        return Some(beginning.clone());
+    }
+    let key = cx.lab.journeys.last_on(&Endpoint::Board(board.clone()), topic);
+    let last = key.and_then(|key| cx.lab.journeys.get(key)).map(|journey| journey.payload);
+    let brokers = cx.brokers().filter(|(host, _)| host.name == *board);
+    let retained =
+        brokers.flat_map(|(_, broker)| broker.retained.iter()).filter(|own| own.topic == *topic);
+    last.into_iter()
+        .chain(retained.map(|own| own.payload.clone()))
+        .find(|own| own.starts_with(beginning))
 }
 
 /// The packets by which the last message on a topic has come to its broker.

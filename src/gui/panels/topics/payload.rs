@@ -1,16 +1,17 @@
-//! The payload of the selected message: JSON as a tree, and anything else as text.
+//! The payload of the selected message: JSON as a tree, and anything else as text. Each single value is a button.
 
 use bytes::Bytes;
-use egui::{Label, RichText, Ui};
+use egui::{CursorIcon, Label, Response, RichText, Sense, Ui};
+use lucide_icons::Icon;
 use serde_json::Value;
 
 use crate::gui::panels::ladder;
+use crate::gui::widgets::button::Button;
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, theme};
+use crate::program::sensors::payload::{MAX_BYTES, children};
 use crate::text::{counted, shortened, visible};
 
-/// A longer payload is shown as text; in bytes.
-const MAX_JSON: usize = 64 * 1024;
 /// How many rows a tree has at most, and how many characters a key or a value.
 const MAX_ROWS: usize = 200;
 const MAX_CHARS: usize = 200;
@@ -19,7 +20,7 @@ const MAX_INDENT: u8 = 8;
 
 /// The JSON of a payload, unless that is too long to be read in each frame.
 pub(super) fn json(payload: &[u8]) -> Option<Value> {
-    (payload.len() <= MAX_JSON).then(|| serde_json::from_slice(payload).ok())?
+    (payload.len() <= MAX_BYTES).then(|| serde_json::from_slice(payload).ok())?
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -34,29 +35,34 @@ struct Row {
 
 #[derive(Debug, Default)]
 pub(super) struct Payload {
+    /// The first bytes, which the broker's table of topics has.
+    beginning: Bytes,
+    /// All bytes, if they are still known.
     bytes: Bytes,
+    /// Whether a tile can show it as it is.
+    is_value: bool,
     /// Empty unless it is a JSON object or array.
     rows: Vec<Row>,
 }
 
 impl Payload {
-    pub(super) fn update(&mut self, bytes: &Bytes) {
-        if (self.bytes.as_ptr(), self.bytes.len()) != (bytes.as_ptr(), bytes.len()) {
-            *self = Self { bytes: bytes.clone(), rows: Vec::new() };
-            self.add_children(&json(bytes).unwrap_or_default(), 0, "");
+    /// `whole` finds all bytes of a payload that begins so.
+    pub(super) fn update(&mut self, beginning: &Bytes, whole: impl FnOnce() -> Option<Bytes>) {
+        if (self.beginning.as_ptr(), self.beginning.len()) != (beginning.as_ptr(), beginning.len())
+        {
+            let whole = whole();
+            let is_value = whole.as_ref().is_some_and(|own| {
+                (1..=MAX_BYTES).contains(&own.len()) && std::str::from_utf8(own).is_ok()
+            });
+            let bytes = whole.unwrap_or_else(|| beginning.clone());
+            let tree = json(&bytes).unwrap_or_default();
+            *self = Self { beginning: beginning.clone(), bytes, is_value, rows: Vec::new() };
+            self.add_children(&tree, 0, "");
         }
     }
 
     fn add_children(&mut self, value: &Value, depth: u8, path: &str) {
-        let members =
-            value.as_object().into_iter().flatten().map(|(key, value)| (key.clone(), value));
-        let items = value
-            .as_array()
-            .into_iter()
-            .flatten()
-            .enumerate()
-            .map(|(index, value)| (index.to_string(), value));
-        for (key, value) in members.chain(items) {
+        for (key, value) in children(value) {
             if self.rows.len() == MAX_ROWS {
                 return;
             }
@@ -72,7 +78,8 @@ impl Payload {
         }
     }
 
-    pub(super) fn show(&self, ui: &mut Ui) {
+    /// `menu` gets the button of each value and its key, which is none for the whole payload. Without it, values are text.
+    pub(super) fn show(&self, ui: &mut Ui, mut menu: Option<impl FnMut(&Response, Option<&str>)>) {
         ui.spacing_mut().item_spacing.y = 0.0;
         if self.rows.is_empty() {
             let text = if self.bytes.is_empty() {
@@ -80,7 +87,13 @@ impl Payload {
             } else {
                 ladder::payload(&self.bytes)
             };
-            ui.add(Label::new(RichText::new(text).monospace()).wrap());
+            let label = Label::new(RichText::new(text).monospace()).wrap();
+            match menu.as_mut().filter(|_| self.is_value) {
+                Some(menu) => {
+                    menu(&ui.horizontal(|ui| value_button(ui, label, "the payload")).inner, None);
+                }
+                None => drop(ui.add(label)),
+            }
         }
         let (sizes, palette, mut closed_at) = (theme::sizes(ui), theme::palette(ui), None);
         for (index, row) in self.rows.iter().enumerate() {
@@ -101,10 +114,12 @@ impl Payload {
                     );
                     closed_at = (!is_open).then_some(row.depth);
                 } else {
-                    ui.add(
-                        Label::new(RichText::new(format!("{}: {}", row.key, row.text)).monospace())
-                            .truncate(),
-                    );
+                    let text = RichText::new(format!("{}: {}", row.key, row.text)).monospace();
+                    let label = Label::new(text).truncate();
+                    match &mut menu {
+                        Some(menu) => menu(&value_button(ui, label, &row.key), Some(&row.path)),
+                        None => drop(ui.add(label)),
+                    }
                 }
             });
         }
@@ -114,13 +129,21 @@ impl Payload {
     }
 }
 
+/// A symbol and a value, which are clicked as one.
+fn value_button(ui: &mut Ui, value: Label, name: &str) -> Response {
+    let button = Button::symbol(Icon::MonitorUp, format!("Show {name} on a display")).show(ui);
+    let value = ui.add(value.selectable(false).sense(Sense::CLICK));
+    button | value.on_hover_cursor(CursorIcon::PointingHand).on_hover_text("Show it on a display")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn rows(text: impl Into<Bytes>) -> Vec<String> {
         let mut payload = Payload::default();
-        payload.update(&text.into());
+        let bytes = text.into();
+        payload.update(&bytes, || Some(bytes.clone()));
         payload.rows.iter().map(|row| format!("{} {} {}", row.depth, row.path, row.text)).collect()
     }
 

@@ -1,0 +1,144 @@
+//! Adds a tile for a value in the messages of a device.
+
+use toml_edit::{Array, DocumentMut, InlineTable, Item, Table};
+
+use super::boards::{add_program, find_program, push, set, text};
+use super::displays::is_generated;
+use crate::folder::Folder;
+use crate::mqtt::Topic;
+use crate::program::Setup;
+use crate::program::sensors::{self, DISPLAY, SENSORS};
+use crate::text::{shortened, visible};
+
+/// The most characters of a tile's name.
+const MAX_NAME: usize = 40;
+/// These words say too little to be the name of a tile.
+const VAGUE: [&str; 7] = ["state", "status", "value", "val", "result", "output", "data"];
+
+/// A value in the messages of a topic, and the display that should show it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NewTile {
+    /// The board to whose broker the device publishes.
+    pub source: String,
+    /// As it arrives at the display's broker.
+    pub topic: Topic,
+    /// None for the whole payload.
+    pub key: Option<String>,
+    pub board: String,
+    /// None for a new display on that board.
+    pub display: Option<String>,
+}
+
+impl Folder {
+    /// Whether tiles can be added to a program: it has nothing but tiles, and Twinboard does not write it anew.
+    pub(crate) fn takes_tiles(&self, program: &str, setup: &Setup) -> bool {
+        [DISPLAY.name, SENSORS.name].contains(&setup.kind.name)
+            && setup.facts.buttons().next().is_none()
+            && self.document().is_ok_and(|document| !is_generated(&document, program))
+    }
+
+    /// `login` are the user name and the password that a new display needs.
+    pub(crate) fn add_tile(
+        &mut self,
+        tile: &NewTile,
+        login: Option<(&str, &str)>,
+    ) -> Result<(), String> {
+        let new_name = self.new_name(&format!("{}_display", tile.board));
+        let display = tile.display.as_deref().unwrap_or(&new_name);
+        self.edit_scenario(|document| {
+            if tile.display.is_none() {
+                let mut program = Table::from_iter([("name", display), ("kind", SENSORS.name)]);
+                let mut sensors = Array::new();
+                sensors.set_trailing_comma(true);
+                sensors.set_trailing("\n");
+                program.insert("sensors", toml_edit::value(sensors));
+                add_program(document, tile.board.as_str(), program, login)?;
+            }
+            let only_text = || format!("{display} can only be changed in the text");
+            let program = find_program(document, display).ok_or_else(only_text)?;
+            // A built-in kind has no list of sensors, so it is written out.
+            let built_in = text(program, "kind").and_then(sensors::keys_of);
+            if let Some(keys) = built_in.and_then(|keys| keys.parse::<DocumentMut>().ok()) {
+                set(program, "kind", SENSORS.name.into());
+                for (key, item) in keys.iter() {
+                    program.insert(key, item.clone());
+                }
+            }
+            let sensors =
+                program.get_mut("sensors").and_then(Item::as_array_mut).ok_or_else(only_text)?;
+            let sensor = sensor(tile, sensors)?;
+            if sensors.is_empty() {
+                sensors.push_formatted(toml_edit::Value::from(sensor).decorated("\n    ", ""));
+            } else {
+                push(sensors, sensor.into());
+            }
+            Ok(())
+        })
+    }
+}
+
+fn sensor(tile: &NewTile, others: &Array) -> Result<InlineTable, String> {
+    let others: Vec<_> = others.iter().filter_map(toml_edit::Value::as_inline_table).collect();
+    let is_same = |other: &&InlineTable| {
+        (text(*other, "topic"), text(*other, "key"))
+            == (Some(tile.topic.as_str()), tile.key.as_deref())
+    };
+    if others.iter().any(is_same) {
+        return Err("this display has a tile for that value already".to_owned());
+    }
+    let name = name(tile, |name| others.iter().any(|other| text(*other, "name") == Some(name)));
+    let mut sensor = InlineTable::from_iter([
+        ("name", &*name),
+        ("of", tile.source.as_str()),
+        ("topic", tile.topic.as_str()),
+    ]);
+    sensor.extend(tile.key.as_deref().map(|key| ("key", key)));
+    sensor.insert("values", "any".into());
+    sensor.extend((tile.source == tile.board).then_some(("bridged", false)));
+    sensor.fmt();
+    Ok(sensor)
+}
+
+/// The last words of the topic and the key, as many as are needed to say what it is.
+fn name(tile: &NewTile, is_taken: impl Fn(&str) -> bool) -> String {
+    let keys = tile.key.iter().flat_map(|key| key.split('.'));
+    let words: Vec<_> =
+        tile.topic.levels().chain(keys).map(str::trim).filter(|word| !word.is_empty()).collect();
+    let is_clear =
+        |word: &&str| word.contains(char::is_alphabetic) && !VAGUE.contains(&&*word.to_lowercase());
+    let ending = |first: usize| visible(shortened(&words[first..].join(" "), MAX_NAME));
+    let first = words.iter().rposition(is_clear);
+    let short = first.map_or_else(|| "value".to_owned(), ending);
+    let longer = (0..first.unwrap_or_default()).rev().map(ending);
+    let numbered = (2..=u16::MAX).map(|number| format!("{short} {number}"));
+    let mut names = [short.clone()].into_iter().chain(longer).chain(numbered);
+    names.find(|name| !is_taken(name)).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_says_what_the_value_is() {
+        for (topic, key, taken, expected) in [
+            ("tele/plug/SENSOR", Some("AM2301.Temperature"), "", "Temperature"),
+            ("tele/plug/SENSOR", Some("DS18B20.Temperature"), "Temperature", "DS18B20 Temperature"),
+            ("node/sensor/humidity/state", None, "", "humidity state"),
+            ("shellies/plug/relay/0", None, "", "relay 0"),
+            ("a", None, "a", "a 2"),
+            ("/1/", Some(""), "", "value"),
+            ("a", Some("<b>\n"), "", "<b>"),
+        ] {
+            let board = "board".to_owned();
+            let tile = NewTile {
+                source: board.clone(),
+                topic: Topic::parse(topic).expect("a topic"),
+                key: key.map(str::to_owned),
+                board,
+                display: None,
+            };
+            assert_eq!(name(&tile, |name| name == taken), expected);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Says when no bridge rule brings the topic of a device to its tile, and offers that rule.
+
+use std::collections::BTreeSet;
+
+use super::notice::Notice;
+use super::notice_line::Action;
+use crate::conf::mosquitto::rule_line;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::names;
+use crate::text::{joined, shortened, visible};
+
+/// The most characters of a topic or a rule in the notice.
+const MAX_CHARS: usize = 80;
+
+/// About the first such tile. `declined` are the titles of the notices that the user has closed.
+pub(super) fn notice(cx: &ViewContext, declined: &BTreeSet<String>) -> Option<Notice> {
+    let short = |text: &str| visible(shortened(text, MAX_CHARS));
+    let mut tiles = cx
+        .programs()
+        .flat_map(|(_, viewer)| viewer.setup.tiles.iter().map(move |tile| (viewer, tile)));
+    tiles.find_map(|(viewer, tile)| {
+        let (to, of) =
+            (cx.broker_of(viewer)?, tile.sensor.of.as_deref().filter(|_| tile.is_of_device)?);
+        let (from, _) = cx.brokers().find(|(host, _)| host.name.as_str() == of)?;
+        if cx.crossings().brings(&from.name, (to, tile.topic())) {
+            return None;
+        }
+        let board = names::board(&cx.system, to.as_str());
+        let title = format!(
+            "No bridge rule brings {} from {} to {board}.",
+            short(tile.topic().as_str()),
+            from.title
+        );
+        let notice = match cx.crossings().route((&from.name, tile.topic()), to) {
+            _ if declined.contains(&title) => return None,
+            None => Notice::new(Level::Warn, "Add a bridge between these boards first."),
+            Some(route) if route.topic != *tile.topic() => {
+                let text = format!(
+                    "It arrives as {}. Write that as the tile's topic in Files.",
+                    short(route.topic.as_str())
+                );
+                Notice::new(Level::Warn, text)
+            }
+            Some(route) => {
+                let rules = route
+                    .missing
+                    .iter()
+                    .map(|(bridge, rule)| format!("\"{}\" in {bridge}", short(&rule_line(rule))));
+                let text = format!("The tile needs {}.", joined(rules, "and"));
+                Notice::new(Level::Warn, text)
+                    .with(Button::primary("Add the rule"), Action::AddRules(route.missing))
+            }
+        };
+        Some(
+            notice.titled(&title).closable("Close the offer of a rule", Action::DeclineRule(title)),
+        )
+    })
+}
