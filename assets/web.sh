@@ -15,7 +15,8 @@ if [ ! -x "$tools/bin/wasm-bindgen" ]; then
 fi
 
 mkdir -p "$target/page"
-"$tools/bin/wasm-bindgen" --target web --no-typescript --out-name twinboard \
+# The names of the functions would be more than a third of the file.
+"$tools/bin/wasm-bindgen" --target web --no-typescript --remove-name-section --out-name twinboard \
     --out-dir "$target/page" "$target/$platform/web/twinboard-web.wasm"
 bytes=$(($(wc -c <"$target/page/twinboard_bg.wasm")))
 sed "s/data-bytes=\"\"/data-bytes=\"$bytes\"/" assets/web/index.html >"$target/page/index.html"

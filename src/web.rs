@@ -34,8 +34,9 @@ const BROWSER: Browser = Browser {
     },
     open_lesson: |name| {
         if let Some(window) = web_sys::window() {
-            // A name that the server has written.
-            let _ = window.location().set_href(&format!("/{name}"));
+            let name = web_sys::js_sys::encode_uri_component(name);
+            // An encoded name is a valid address.
+            let _ = window.location().set_href(&format!("./{name}"));
         }
     },
     set_address: |link| {

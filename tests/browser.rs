@@ -313,6 +313,31 @@ fn the_page_works_by_touch_on_a_phone_and_with_a_mouse_on_a_large_screen() {
 }
 
 #[test]
+fn a_static_site_opens_lessons_and_handouts_below_a_path() {
+    let (_server, _, _turn) = serve();
+    let root = tempfile::tempdir().expect("a folder");
+    let mut write = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+    let written =
+        write.args(["web", "--output"]).arg(root.path().join("class/lab")).arg("counting").output();
+    assert!(written.as_ref().is_ok_and(|own| own.status.success()), "{written:?}");
+    let folder = root.path().to_str().expect("a path");
+    let arguments = ["-u", "-m", "http.server", "--bind", "127.0.0.1", "--directory", folder, "0"];
+    let server = Server::start("python3", &arguments, "http://127.0.0.1:");
+    let (site, chromium) =
+        (format!("http://127.0.0.1:{}/class/lab/", server.port), Chromium::start([390, 844]));
+    for name in ["counting", "first-message"] {
+        chromium.open(&format!("{site}{name}"));
+        chromium.wait_until("return document.getElementById('start')?.hidden");
+        let link = chromium.wait_for("/url", |url| url.starts_with(&format!("{site}#")));
+        chromium
+            .wait_for("/title", |title| title != "Twinboard" && !title.starts_with("Dual board"));
+        assert!(!link.contains(name), "{link}");
+    }
+    chromium.open(&format!("{site}first-message/handout"));
+    chromium.wait_until("return document.body.innerText.includes('What did you see?')");
+}
+
+#[test]
 fn a_reload_keeps_the_edits_and_the_size() {
     let (_server, address, _turn) = serve();
     let chromium = Chromium::start([1340, 1060]);

@@ -215,7 +215,7 @@ impl fmt::Display for CableCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Set(fault) => fault.fmt(f),
-            Self::Clear(name) => write!(f, "no {name} any more"),
+            Self::Clear(name) => write!(f, "remove the fault `{name}`"),
             Self::Release { direction, packets } => {
                 write!(f, "let {} go", counted(packets, "packet"))?;
                 direction.map_or(Ok(()), |direction| write!(f, " ({direction})"))

@@ -24,7 +24,7 @@ use crate::bench::{Bench, Progress};
 use crate::text::visible;
 use crate::{IS_OPTIMIZED, report};
 
-/// The targets without `--target`.
+/// The targets without `--engine`.
 const TARGETS: [Target; 6] = [
     Target::Native,
     Target::Durable,
@@ -50,7 +50,7 @@ pub(crate) struct BenchArgs {
     /// cluster has an address for each node: HOST:PORT,HOST:PORT. Also native behind a cable:
     /// cabled, cabled-seen (the cable reports all packets) and cabled-apart (the cable is another
     /// process)
-    #[arg(long, value_name = "NAME", num_args = 1.., value_parser = str::parse::<Target>)]
+    #[arg(long = "engine", alias = "target", value_name = "ENGINE", num_args = 1.., value_parser = str::parse::<Target>)]
     target: Vec<Target>,
     #[command(flatten)]
     options: Options,
@@ -65,7 +65,7 @@ struct Output {
     #[arg(long, value_enum, default_value_t = Format::Table)]
     format: Format,
     /// Write the results to this file instead of standard output
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "output", alias = "out", value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
@@ -79,6 +79,7 @@ enum BenchCommand {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Format {
+    #[value(name = "text", alias = "table")]
     Table,
     Json,
     Markdown,
@@ -124,7 +125,7 @@ fn check_build(targets: &[Target]) -> anyhow::Result<()> {
     if !IS_OPTIMIZED && is_comparison && installed().any(is_built_in) {
         bail!(
             "this build is not optimized, so it cannot compare brokers fairly. Use \
-             `cargo run --release -- bench`, or measure one broker with `--target NAME`"
+             `cargo run --release -- bench`, or measure one broker with `--engine NAME`"
         );
     }
     terminal::note_slow_build();

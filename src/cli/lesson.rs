@@ -13,6 +13,7 @@ use super::process::output::{self, outln};
 use super::process::signals;
 use super::script::live_target::LiveTarget;
 use super::{open, windows};
+use crate::conf::nearest::suggestion;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::{EngineOverride, Mistake, builtin};
 use crate::folder::Folder;
@@ -102,9 +103,9 @@ fn folder(name: &str) -> anyhow::Result<Folder> {
         None => {
             let known: Vec<_> = builtin::LESSONS.iter().map(|(name, _)| *name).collect();
             bail!(
-                "`{}` is neither a built-in lesson nor a folder; lessons: {}",
+                "`{}` is neither a built-in lesson nor a folder; {}",
                 visible(name),
-                known.join(", ")
+                suggestion(name, &known)
             )
         }
     }

@@ -38,7 +38,7 @@ const PARALLEL_TRIALS: usize = 4;
 #[derive(Debug, Args)]
 pub(crate) struct Matrix {
     /// The brokers to compare, one column each
-    #[arg(long, value_delimiter = ',', default_value = "native,rumqttd,mosquitto,nats")]
+    #[arg(long = "engine", alias = "engines", value_name = "ENGINE", num_args = 1.., value_delimiter = ',', default_value = "native,rumqttd,mosquitto,nats")]
     engines: Vec<Engine>,
     /// Run only trials whose name contains this text
     #[arg(long, value_name = "WORDS")]

@@ -32,7 +32,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::error::ErrorKind;
-use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use time::UtcOffset;
 use tracing_subscriber::EnvFilter;
 
@@ -62,23 +62,18 @@ struct Cli {
 
 const AFTER_HELP: &str = "\
 Examples:
-  twinboard                          open the windows of the dual-board system
-  twinboard counting                 count the messages that a bridge loses or duplicates
-  twinboard --program card1_monitor  open one program of it, for brokers that you have started
+  twinboard                          open the windows of the dual board
+  twinboard cluster                  open another built-in system
   twinboard my-scenario/             open the windows of your own scenario
   twinboard test -- python3 lamp.py  test whether your program survives failures
-  twinboard run dual-board           run the script without windows, and print the verdict
-  twinboard run --engine mosquitto   the same, with mosquitto as the boards' brokers
-  twinboard new my-scenario          write the files of a small scenario, for you to change
-  twinboard check my-scenario/       find problems in the files of a scenario
-  twinboard run counting --report html --output run.html
-  twinboard sim dual-board --tui     simulated time in this terminal: step forward and back
-  twinboard sim --windows            simulated time in windows: pause, step, go back
-  twinboard watch localhost          show the packets of a running broker
-  twinboard broker -p 1885           run one broker, like `mosquitto -p 1885`
-  twinboard bench --load qos2-4-4    measure the speed of this broker and of others
+  twinboard check /etc/mosquitto     find problems in your config files
+  twinboard lesson                   learn how MQTT and bridges work
+  twinboard run counting --format html --output run.html
 
 The log goes to standard error; RUST_LOG=twinboard=debug shows more.";
+
+/// So many commands come first in the help, because most people need no others.
+const COMMON_COMMANDS: usize = 5;
 
 /// With this environment variable, an error at the start appears in a window, too: who starts the program
 /// from an icon sees no terminal.
@@ -100,19 +95,19 @@ const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off
 enum Command {
     /// Test whether your MQTT program survives restarts and network failures
     Test(test::Test),
-    /// Run a scenario's script without windows, and check its expectations
-    Run(run::Run),
-    /// Run a scenario in simulated time, once or with thousands of random schedules
-    Sim(Box<sim::Sim>),
-    /// Repeat a saved run in simulated time, from its file or a link
-    Replay(Box<replay::Replay>),
     /// Find problems in config files and scenarios: loops, lowered QoS, open ports …
     Check(check::Check),
     /// Take a lesson about MQTT and bridges: predict, run, see why
     Lesson(lesson::LessonArgs),
     /// Write a small scenario with comments to a folder, for you to change
     New(new::New),
-    /// Serve the web version of the lab, which runs in simulated time in a browser
+    /// Run a scenario's script without windows, and check its expectations
+    Run(run::Run),
+    /// Run a scenario in simulated time, once or with thousands of random schedules
+    Sim(Box<sim::Sim>),
+    /// Repeat a saved run in simulated time, from its file or a link
+    Replay(Box<replay::Replay>),
+    /// Serve the web version of the lab, or write it as a static site
     Web(web::Web),
     /// Show the packets between clients and running brokers, cause faults, and report losses and client mistakes
     Watch(watch::Watch),
@@ -210,7 +205,8 @@ pub fn run() -> ExitCode {
     if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
         tracing::debug!(%error, "the limit of open files stays as it is");
     }
-    let cli = Cli::try_parse().unwrap_or_else(|error| {
+    let cli = command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
+    let cli = cli.unwrap_or_else(|error| {
         output::exit_with(&mistyped_command().filter(|_| error.use_stderr()).unwrap_or(error))
     });
     let is_plain = std::env::args_os().len() == 1;
@@ -250,6 +246,26 @@ pub fn run() -> ExitCode {
         }
         ExitCode::FAILURE
     })
+}
+
+/// The command line, with a help that has its commands in two groups.
+fn command() -> clap::Command {
+    let cli = Cli::command();
+    let (header, name) = (cli.get_styles().get_header(), cli.get_styles().get_literal());
+    let shown = cli.get_subcommands().filter(|command| !command.is_hide_set());
+    let lines = shown.map(|own| {
+        format!("  {name}{:9}{name:#} {}\n", own.get_name(), own.get_about().unwrap_or_default())
+    });
+    let lines: Vec<_> = lines.collect();
+    let (common, others) = lines.split_at(COMMON_COMMANDS);
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{header}Commands:{header:#}\n{}\n\
+         {header}More commands:{header:#}\n{}\n{header}Arguments:{header:#}\n{{positionals}}\n\n\
+         {header}Options:{header:#}\n{{options}}{{after-help}}",
+        common.concat(),
+        others.concat()
+    );
+    cli.help_template(template)
 }
 
 /// The error for a first argument that is nearly a command. The parser takes it for a scenario, and blames the next one.
@@ -309,10 +325,52 @@ fn replace_process(command: &[OsString]) -> anyhow::Result<ExitCode> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
+    use super::*;
 
     #[test]
     fn command_line_definition_is_valid() {
-        super::Cli::command().debug_assert();
+        command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_leads_with_the_common_commands() {
+        let help = command().render_help().to_string();
+        let (first, rest) = help.split_once("More commands:").expect("two groups");
+        assert!(
+            first.contains("\n  test ")
+                && first.contains("\n  check ")
+                && rest.contains("\n  bench "),
+            "{help}"
+        );
+        assert!(rest.contains("--one-window") && !help.contains("supervise"), "{help}");
+    }
+
+    #[test]
+    fn the_help_has_one_spelling_and_the_released_ones_mean_the_same() {
+        let parsed =
+            |line: &str| format!("{:?}", Cli::try_parse_from(line.split(' ')).expect(line));
+        for (released, shown) in [
+            ("run --report json", "run --format json"),
+            ("sim --report=html", "sim --format html"),
+            ("test --report junit -- a", "test --format junit -- a"),
+            ("matrix --engines native,nats", "matrix --engine native nats"),
+            (
+                "bench --target native nats --out a --format table",
+                "bench --engine native nats --output a --format text",
+            ),
+            ("bench growth --target native --out a", "bench growth --engine native --output a"),
+        ] {
+            assert_eq!(
+                parsed(&format!("twinboard {released}")),
+                parsed(&format!("twinboard {shown}"))
+            );
+        }
+        for own in command().get_subcommands_mut() {
+            let help = own.render_long_help().to_string();
+            let old = ["--report ", "--out ", "--engines ", "--target "]
+                .into_iter()
+                .find(|old| help.contains(old));
+            assert_eq!(old, None, "{}", own.get_name());
+        }
     }
 }

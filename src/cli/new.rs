@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::process::output::outln;
 use crate::conf::builtin;
+use crate::conf::nearest::suggestion;
 use crate::folder::Folder;
 use crate::program::KINDS;
 use crate::text::visible;
@@ -25,11 +26,11 @@ pub(crate) struct New {
 
 pub(crate) fn new(args: &New) -> anyhow::Result<ExitCode> {
     let Some(folder) = Folder::builtin(&args.like) else {
+        let known = [builtin::NAMES, &[builtin::OWN_PROGRAM]].concat();
         bail!(
-            "there is no built-in scenario `{}`: choose {}, or {}",
+            "there is no built-in scenario `{}`; {}",
             visible(&args.like),
-            builtin::NAMES.join(", "),
-            builtin::OWN_PROGRAM
+            suggestion(&args.like, &known)
         );
     };
     folder.save_as(&args.folder).map_err(|error| anyhow!(visible(error)))?;

@@ -10,6 +10,7 @@ use time::{OffsetDateTime, UtcOffset};
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
 use crate::conf::mosquitto::address;
+use crate::conf::nearest::suggestion;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::{EngineOverride, builtin};
@@ -178,10 +179,9 @@ pub(crate) fn folder(scenario: &str, choices: &Choices) -> anyhow::Result<Folder
             )
         }
         None => bail!(
-            "`{}` is neither a built-in scenario nor a folder; built-in scenarios: {}; commands: \
-             `twinboard --help`",
+            "`{}` is neither a built-in scenario nor a folder; {}",
             visible(scenario),
-            builtin::NAMES.join(", ")
+            suggestion(scenario, builtin::NAMES)
         ),
     }
 }

@@ -137,7 +137,16 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         (Some(seeds), _) => sim.search(&system, &spec, seeds.clone()),
         (None, Some(ExploreMode::Exhaustive)) => sim.search_exhaustively(&system),
         (None, None) if sim.tui => replay::open_tui(system, spec),
-        (None, None) => replay::play(&system, &spec, &folder, &sim.report_args, offset),
+        (None, None) => {
+            if let Some((name, _)) =
+                system.commands().find(|(name, _)| folder.script_names(name.as_str()))
+            {
+                bail!(
+                    "the script cannot be judged without `{name}`; run it with `twinboard run --allow-commands`"
+                );
+            }
+            replay::play(&system, &spec, &folder, &sim.report_args, offset)
+        }
     }
 }
 

@@ -23,9 +23,30 @@ pub(crate) fn nearest<'a>(
         .map(|(_, name)| name)
 }
 
+/// "did you mean `a`?", or else "choose a, b or c".
+#[cfg(feature = "live")]
+pub(crate) fn suggestion(typed: &str, known: &[&str]) -> String {
+    let typed = typed.to_lowercase();
+    let containing = || known.iter().copied().find(|name| typed.len() > 3 && name.contains(&typed));
+    match nearest(&typed, known.iter().copied()).or_else(containing) {
+        Some(name) => format!("did you mean `{name}`?"),
+        None => format!("choose {}", crate::text::joined(known, "or")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_suggestion_names_one_or_all() {
+        let known = ["dual-board", "redundant-tree", "cluster"];
+        for (typed, name) in [("dualboard", known[0]), ("Dual_Board", known[0]), ("tree", known[1])]
+        {
+            assert_eq!(suggestion(typed, &known), format!("did you mean `{name}`?"));
+        }
+        assert_eq!(suggestion("x", &known), "choose dual-board, redundant-tree or cluster");
+    }
 
     #[test]
     fn similar_names() {

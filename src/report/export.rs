@@ -147,11 +147,16 @@ fn cell(text: &str) -> String {
     let is_text = trimmed
         .starts_with(|first: char| first.is_alphabetic() || "{[\"/_".contains(first))
         && !["true", "false"].iter().any(|word| trimmed.eq_ignore_ascii_case(word));
-    format!(
-        "\"{}{}\"",
-        if is_text || text.is_empty() { "" } else { "'" },
-        text.replace('"', "\"\"")
-    )
+    let mut safe = String::from(if is_text || text.is_empty() { "" } else { "'" });
+    // A spreadsheet that splits at another letter than the comma does not see the quotes, and begins a cell after each of these.
+    for (index, part) in text.split_inclusive([';', '\t', '\r', '\n']).enumerate() {
+        let start = part.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '"');
+        if index > 0 && start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) {
+            safe.push('\'');
+        }
+        safe.push_str(part);
+    }
+    format!("\"{}\"", safe.replace('"', "\"\""))
 }
 
 #[cfg(test)]
@@ -160,11 +165,18 @@ mod tests {
 
     #[test]
     fn a_cell_stays_text() {
-        for formula in [
-            "=1+1", "+49 30", "-1", "@SUM(A1)", "\t=1", "\r=1", " =1", "007", "1/2", "TRUE", "＝1",
-            "'a", "$5",
-        ] {
+        for formula in
+            ["=1+1", "+49 30", "-1", "@SUM(A1)", " =1", "007", "1/2", "TRUE", "＝1", "'a", "$5"]
+        {
             assert_eq!(cell(formula), format!("\"'{formula}\""));
+        }
+        for (text, expected) in [
+            ("a;=1+1", "a;'=1+1"),
+            ("a; \"@x\";-1;2", "a;' \"\"@x\"\";'-1;2"),
+            ("a\r\n+1", "a\r\n'+1"),
+            ("\t=1", "'\t'=1"),
+        ] {
+            assert_eq!(cell(text), format!("\"{expected}\""));
         }
         assert_eq!(cell("{\"a\": 1,\n\"b\": 2}"), "\"{\"\"a\"\": 1,\n\"\"b\"\": 2}\"");
         assert_eq!(

@@ -93,7 +93,10 @@ impl Report {
     pub fn text_within(&self, terminal_width: Option<usize>) -> String {
         let rows = self.expectations.iter().map(|expectation| {
             let verdict = if expectation.kept { "kept" } else { "broken" };
-            let why = expectation.why.as_deref().map(|why| format!("but {}", brief(why)));
+            let why = expectation
+                .why
+                .as_deref()
+                .map(|why| format!("(expected), but in fact {}", brief(why)));
             let why = why.unwrap_or_default();
             vec![format!("  {verdict:6}"), brief(&expectation.what), why]
         });
@@ -146,7 +149,7 @@ mod tests {
                     PASSED: dual-board, 1 step done, 1 of 1 expectations kept, 1.2 s\n";
         assert_eq!(report(true).text_within(None), good);
         let bad = report(false).text_within(None);
-        assert!(bad.contains("broken  all agree  but one does not"), "{bad}");
+        assert!(bad.contains("broken  all agree  (expected), but in fact one does not"), "{bad}");
         assert!(bad.contains("FAILED"), "{bad}");
     }
 

@@ -133,20 +133,30 @@ impl VerdictReport {
     /// `2 lost, 1 duplicated`.
     fn summary(&self) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
-        let of_kind = |kind, [one, many]: [&'static str; 2]| {
-            let count = self.breaches.iter().filter(|breach| breach.kind == kind).count();
-            (u64::try_from(count).unwrap_or(u64::MAX), if count == 1 { one } else { many })
+        // Some breaches are found at the end, and are in no count of messages.
+        let of_kind = |kind, counted: u64, [one, many]: [&'static str; 2]| {
+            let listed = self.breaches.iter().filter(|breach| breach.kind == kind).count();
+            let count = counted.max(u64::try_from(listed).unwrap_or(u64::MAX));
+            (count, if count == 1 { one } else { many })
         };
         counts_text(&[
-            (lost, "lost"),
-            (doubled, "duplicated"),
-            (reordered, "reordered"),
-            (forgot, if forgot == 1 { "session lost" } else { "sessions lost" }),
-            (looped, "came back in a loop"),
-            of_kind(BreachKind::Disagree, ["retained message differs", "retained messages differ"]),
-            of_kind(BreachKind::Shows, ["wrong state shown", "wrong states shown"]),
-            of_kind(BreachKind::Claims, ["wrong count shown", "wrong counts shown"]),
-            of_kind(BreachKind::Conduct, ["packet violates MQTT", "packets violate MQTT"]),
+            of_kind(BreachKind::Lost, lost, ["lost"; 2]),
+            of_kind(BreachKind::Doubled, doubled, ["duplicated"; 2]),
+            of_kind(BreachKind::Reordered, reordered, ["reordered"; 2]),
+            of_kind(BreachKind::Forgot, forgot, ["session lost", "sessions lost"]),
+            of_kind(
+                BreachKind::Loop,
+                looped,
+                ["extra copy from a bridge loop", "extra copies from a bridge loop"],
+            ),
+            of_kind(
+                BreachKind::Disagree,
+                0,
+                ["retained message differs", "retained messages differ"],
+            ),
+            of_kind(BreachKind::Shows, 0, ["wrong state shown", "wrong states shown"]),
+            of_kind(BreachKind::Claims, 0, ["wrong count shown", "wrong counts shown"]),
+            of_kind(BreachKind::Conduct, 0, ["packet violates MQTT", "packets violate MQTT"]),
         ])
     }
 }
@@ -159,6 +169,15 @@ pub(super) fn as_expected(expected: bool) -> &'static str {
 mod tests {
     use super::*;
     use crate::verdict::Breach;
+
+    #[test]
+    fn the_summary_names_each_kind_of_breach_even_without_a_count() {
+        for kind in BreachKind::ALL {
+            let breaches = vec![Breach::without_entries(kind, "what".to_owned())];
+            let report = VerdictReport::from(&Verdict { breaches, ..Verdict::default() });
+            assert!(report.summary().starts_with("1 "), "{kind:?}");
+        }
+    }
 
     #[test]
     fn expected_breaches_do_not_fail_a_run() {

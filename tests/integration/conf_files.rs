@@ -174,11 +174,7 @@ fn mosquitto_reads_the_same_lines() {
         "a\tb",
     ];
     const ABOVE: &str = "listener 1999 127.0.0.1\nconnection c\naddress 127.0.0.1:1998\ntopic t\n";
-    let rows = include_str!("../../assets/manual/options.md")
-        .lines()
-        .skip_while(|line| !line.starts_with("## "))
-        .filter(|row| !row.contains("only in Twinboard"));
-    let options = rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next());
+    let options = include_str!("../golden/options.txt").lines();
     // With these, mosquitto looks up hosts and folders, or counts its memory.
     let options = options.filter(|option| {
         !["bind_address", "include_dir", "http_dir", "memory_limit"].contains(option)

@@ -134,6 +134,19 @@ impl Processes {
 }
 
 #[test]
+fn a_script_about_a_program_that_is_left_out_is_not_simulated() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let exercise = folder.path().join("exercise");
+    assert_eq!(output(twinboard("new", &exercise, &["--like", "own-program"])).0, Some(0));
+    let (status, text) = output(twinboard("sim", &exercise, &[]));
+    assert!(
+        status == Some(1) && text.contains("cannot be judged without `card1_monitor`"),
+        "{text}"
+    );
+    assert!(!text.contains("FAILED"), "{text}");
+}
+
+#[test]
 fn nothing_is_executed_without_consent() {
     let folder = scenario("touch executed", free_port());
     let (status, text) = output(twinboard("run", folder.path(), &[]));

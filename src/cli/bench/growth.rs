@@ -20,7 +20,7 @@ use crate::cli::process::terminal::progress_bar;
 #[derive(Debug, Args)]
 pub(crate) struct GrowthArgs {
     /// native, durable, rumqttd, mosquitto, nats or HOST:PORT (default: native and durable)
-    #[arg(long, value_name = "NAME", num_args = 1.., value_parser = str::parse::<Target>)]
+    #[arg(long = "engine", alias = "target", value_name = "ENGINE", num_args = 1.., value_parser = str::parse::<Target>)]
     target: Vec<Target>,
     /// The largest number of retained topics, and of subscriptions
     #[arg(long, value_name = "COUNT", default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..=9_999_999))]

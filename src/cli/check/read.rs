@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::cli::open;
+use crate::conf::builtin;
 use crate::conf::mosquitto::{Config, without_passwords};
+use crate::conf::nearest::nearest;
 use crate::conf::paths::{is_conf, name};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::{Mistake, text_file};
@@ -70,7 +72,18 @@ impl Checked {
                 .push(opened.map_or_else(|error| failed(error.mistakes), lint::partial_system));
         }
         let system = match Project::read_changed(&paths, choices, &host, changed) {
-            Err(mistake) => failed(vec![mistake]),
+            Err(mut mistake) => {
+                let missing =
+                    paths.iter().find(|path| !path.exists()).and_then(|path| path.to_str());
+                if let Some(name) =
+                    missing.and_then(|typed| nearest(typed, builtin::NAMES.iter().copied()))
+                {
+                    mistake.help = Some(format!(
+                        "check the path, or did you mean the built-in scenario `{name}`?"
+                    ));
+                }
+                failed(vec![mistake])
+            }
             Ok(project) => {
                 checked.files +=
                     project.brokers.len().max(paths.iter().filter(|path| !path.is_dir()).count());

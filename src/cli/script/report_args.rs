@@ -24,7 +24,7 @@ use crate::verdict::Ruling;
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ReportArgs {
     /// Format of the report; progress goes to standard error
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(long = "format", alias = "report", value_name = "FORMAT", value_enum, default_value_t = Format::Text)]
     report: Format,
     /// Write the report to this file instead of standard output
     #[arg(long, value_name = "FILE")]

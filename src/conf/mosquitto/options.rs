@@ -423,80 +423,37 @@ mod tests {
         assert_eq!(find("auth_opt_host").map(|option| option.name), Some("plugin_opt_"));
     }
 
-    fn row(option: &ConfOption) -> String {
-        let names: Vec<_> =
-            option.names().map(|name| format!("`{name}`").replace("_`", "_…`")).collect();
-        let mut rules = vec![option.kind.to_string()];
-        rules.extend(
-            matches!(option.twice, Twice::Refused | Twice::RefusedByMosquitto)
-                .then(|| "must not be repeated".to_owned()),
-        );
-        rules.extend(option.needs.map(|other| format!("needs `{other}`, too")));
-        rules.extend(
-            (!option.not_after.is_empty())
-                .then(|| format!("cannot be used after `{}`", option.not_after.join("`, `"))),
-        );
-        let support = match option.support {
-            Support::Yes => "",
-            Support::Own => "exists only in Twinboard",
-            Support::NoEffect(_) | Support::Ignored => "ignores the option",
-            Support::No => "not supported: does not start",
-        };
-        format!(
-            "| {} | {} | {support} | {} |\n",
-            names.join(", "),
-            rules.join("; "),
-            option.in_2_0.unwrap_or_default()
-        )
+    fn shown(name: &str) -> String {
+        if name.ends_with('_') { format!("{name}…") } else { name.to_owned() }
+    }
+
+    fn list(is_listed: impl Fn(&ConfOption) -> bool) -> String {
+        let names = OPTIONS.iter().filter(|option| is_listed(option)).flat_map(ConfOption::names);
+        let names: BTreeSet<_> = names.map(|name| format!("`{}`", shown(name))).collect();
+        Vec::from_iter(names).join(", ")
     }
 
     #[test]
-    fn the_manual_lists_the_table() {
-        let sections = [
-            (
-                Section::Broker,
-                "Options of the broker",
-                "These options can be anywhere in the file.",
-            ),
-            (
-                Section::Security,
-                "Security options",
-                "These options can be anywhere, and apply to all listeners. With `per_listener_settings true`, each \
-                 of them\napplies only to the `listener` line above it, and mosquitto 2.1 refuses it before the first one.",
-            ),
-            (
-                Section::AnyListener,
-                "Basic options of a listener",
-                "`listener` begins a listener, and the other options apply to the `listener` line above them. If you \
-                 write one of\nthem before the first `listener` line, the broker opens an additional *default listener* for it. Its port is 1883,\nunless the old option `port` sets another.",
-            ),
-            (
-                Section::Listener,
-                "Further options of a listener",
-                "These options apply to the listener above them, which can be the default listener. They do not open it themselves.",
-            ),
-            (
-                Section::NamedListener,
-                "Options that the default listener cannot have",
-                "These options apply to the `listener` line above them. A listener that only the old option `port` \
-                 defines cannot have them.",
-            ),
-            (
-                Section::Bridge,
-                "Options of a bridge",
-                "These options apply to the `connection` line above them.",
-            ),
-            (
-                Section::Plugin,
-                "Options of a plugin",
-                "These options apply to the `plugin` line above them.",
-            ),
-        ];
-        let tables = sections.map(|(section, title, place)| {
-            let rows: String = OPTIONS.iter().filter(|option| option.section == section).map(row).collect();
-            let head = "| option | value | Twinboard's broker | mosquitto 2.0 |\n| --- | --- | --- | --- |";
-            format!("\n## {title}\n\n{place}\n\n{head}\n{rows}")
-        });
-        crate::manual::assert_ends_with("options.md", &tables.concat());
+    fn the_manual_lists_the_differences() {
+        let ignored = list(|own| matches!(own.support, Support::NoEffect(_) | Support::Ignored));
+        let refused = list(|own| own.support == Support::No);
+        let in_2_0: BTreeSet<_> = OPTIONS.iter().filter_map(|option| option.in_2_0).collect();
+        let row = |what| format!("| {} | {what} |", list(|own| own.in_2_0 == Some(what)));
+        let rows = in_2_0.into_iter().map(row).collect::<Vec<_>>().join("\n");
+        let text = format!(
+            "\n## Options that Twinboard's broker lacks\n\nIt ignores these options: {ignored}.\n\n\
+             It does not start with these options: {refused}.\n\n\
+             ## Where mosquitto 2.0 differs from 2.1\n\n\
+             | options | mosquitto 2.0 |\n| --- | --- |\n{rows}\n"
+        );
+        crate::manual::assert_ends_with("options.md", &text);
+    }
+
+    /// The integration tests give each of these options to the real mosquitto.
+    #[test]
+    fn the_golden_file_has_the_options_of_mosquitto() {
+        let options = OPTIONS.iter().filter(|option| option.support != Support::Own);
+        let names: BTreeSet<_> = options.map(|option| shown(option.name)).collect();
+        crate::manual::assert_golden("options.txt", &(Vec::from_iter(names).join("\n") + "\n"));
     }
 }

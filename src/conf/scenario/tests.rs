@@ -54,7 +54,7 @@ const STEPS: &[(&str, &str)] = &[
         "fault = { cable = 'one', delay = { ms = 20, jitter_ms = 5 } }",
         "the cable of one: delay packets by 20 ms, give or take 5 ms",
     ),
-    ("clear = { cable = 'b', fault = 'hold' }", "the cable of b: no hold any more"),
+    ("clear = { cable = 'b', fault = 'hold' }", "the cable of b: remove the fault `hold`"),
     ("release = { cable = 'b' }", "the cable of b: let 1 packet go"),
     (
         "release = { cable = 'b', packets = 2, direction = 'in' }",

@@ -109,7 +109,12 @@ fn of_kind<'a>(
             "" => message,
             text => format!("{message}: `{text}`"),
         };
-        let fix = mistake.help.as_deref().unwrap_or("correct the line");
+        let fix = mistake.help.as_deref().unwrap_or(match kind {
+            MistakeKind::Unsupported => {
+                "if the line is for mosquitto, keep it; the lab runs without it"
+            }
+            _ => "correct the line",
+        });
         found.add(severity, (&mistake.file, mistake.line), what, fix);
     }
 }

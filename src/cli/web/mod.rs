@@ -1,10 +1,12 @@
-//! `twinboard web`: serves the web page, for a classroom without internet.
+//! `twinboard web`: serves the web page, for a classroom without internet, or writes it as files.
+
+mod site;
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -64,11 +66,14 @@ pub(crate) struct Web {
     /// Listen on this address; with 127.0.0.1, only this machine can open the web version
     #[arg(long, value_name = "ADDRESS:PORT", value_parser = open::socket_address, default_value_t = (Ipv4Addr::UNSPECIFIED, net::PAGE_PORT).into())]
     listen: SocketAddr,
+    /// Serve nothing, but write a static site to this folder, for any web server
+    #[arg(long, value_name = "FOLDER", conflicts_with = "listen")]
+    output: Option<PathBuf>,
     /// Folders with your own lessons or scenarios. Each gets an address of its own, as the built-in lessons have
     folders: Vec<String>,
 }
 
-/// Answers requests until the process ends.
+/// Answers requests until the process ends, or writes the site.
 pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
     let own = own_folders(&web.folders)?;
     let program = open::program_path()?;
@@ -78,6 +83,17 @@ pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
     let folder = folders.find(|folder| folder.is_dir()).context(
         "the web version is not built yet: run assets/web.sh in the folder of the source code",
     )?;
+    if let Some(output) = &web.output {
+        let own = own.iter().map(|(_, path)| open::folder(path, &Choices::default()));
+        let bytes = site::write(&folder, &own.collect::<anyhow::Result<Vec<_>>>()?, output)?;
+        let (output, megabytes) = (visible(output.display()), bytes.div_ceil(1_000_000));
+        outln!("Wrote the site to {output}. A visitor loads less than {megabytes} MB.");
+        outln!(
+            "A lesson has its own address, for example {0}/, and its handout is at {0}/handout/",
+            builtin::LESSONS[0].0
+        );
+        return Ok(ExitCode::SUCCESS);
+    }
     let listener =
         net::bind(web.listen).with_context(|| format!("cannot listen on {}", web.listen))?;
     let port = listener.local_addr()?.port();
@@ -110,7 +126,7 @@ fn own_folders(paths: &[String]) -> anyhow::Result<Vec<(String, &String)>> {
         open::check_lesson(Path::new(path))?;
         let name = open::folder(path, &Choices::default())?.name;
         let shown = visible(path);
-        if FILES.iter().any(|(file, _)| *file == name) {
+        if FILES.iter().any(|(file, _)| *file == name) || name == site::PACKED {
             bail!("the folder `{shown}` has the name of a file of the web version: rename it");
         }
         if let Some(other) = taken.insert(name.clone(), shown.clone()) {
@@ -133,7 +149,7 @@ fn lessons(own: BTreeMap<String, String>) -> Router {
     });
     let read_again = Arc::clone(&read);
     let link = async move |UrlPath(name): UrlPath<String>| {
-        answer(read(&name), |folder| Ok(Redirect::to(&link(folder)?)))
+        answer(read(&name), |folder| Ok(Redirect::to(&format!("/{}", link(folder)?))))
     };
     let handout = async move |UrlPath(name): UrlPath<String>, request: HeaderMap| {
         let languages = request.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
@@ -157,11 +173,11 @@ fn answer<T: IntoResponse>(
     }
 }
 
-/// The address of the page that opens this lesson or scenario.
+/// The end of the page's address that opens this lesson or scenario.
 fn link(folder: Folder) -> anyhow::Result<String> {
     let has_lesson = folder.files.contains_key(LESSON_FILE);
     let run = if has_lesson { lesson::run(folder) } else { RunSpec::new(folder, 0) };
-    Ok(format!("/#{}", run.to_compact_string()?))
+    Ok(format!("#{}", run.to_compact_string()?))
 }
 
 async fn serve(listener: TcpListener, router: Router) -> io::Result<()> {
@@ -169,23 +185,35 @@ async fn serve(listener: TcpListener, router: Router) -> io::Result<()> {
     axum::serve(tokio::net::TcpListener::from_std(listener)?, router).await
 }
 
+fn read(folder: &Path, name: &str) -> anyhow::Result<Vec<u8>> {
+    let file = folder.join(name);
+    fs::read(&file).with_context(|| format!("cannot read {}", file.display()))
+}
+
+/// Fills in `data-` attributes of the page.
+fn with_data(page: &[u8], values: &[(&str, &str)]) -> Vec<u8> {
+    let fill = |page: String, (name, value): &(&str, &str)| {
+        page.replace(&format!("data-{name}=\"\""), &format!("data-{name}=\"{}\"", escape(value)))
+    };
+    values.iter().fold(String::from_utf8_lossy(page).into_owned(), fill).into()
+}
+
+fn gzip(bytes: &[u8]) -> io::Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(bytes)?;
+    encoder.finish()
+}
+
 /// `page` is the address that others in the network can open. Links begin with it. `lessons` are the names of those
 /// that were added, with `/` between them.
 fn router(folder: &Path, page: &str, lessons: &str) -> anyhow::Result<Router> {
     let mut router = Router::new();
     for (name, kind) in FILES {
-        let file = folder.join(name);
-        let mut bytes =
-            fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+        let mut bytes = read(folder, name)?;
         if name == FILES[0].0 {
-            let text = String::from_utf8_lossy(&bytes);
-            let text = text.replace("data-address=\"\"", &format!("data-address=\"{page}\""));
-            let lessons = format!("data-lessons=\"{}\"", escape(lessons));
-            bytes = text.replace("data-lessons=\"\"", &lessons).into();
+            bytes = with_data(&bytes, &[("address", page), ("lessons", lessons)]);
         }
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(&bytes)?;
-        let bytes = Bytes::from(encoder.finish()?);
+        let bytes = Bytes::from(gzip(&bytes)?);
         let mut crc = Crc::new();
         crc.update(&bytes);
         let tag = format!("\"{:08x}\"", crc.sum());

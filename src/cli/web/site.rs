@@ -1,0 +1,131 @@
+//! The web version as files that any web server can serve, at any path.
+//!
+//! ```text
+//! index.html, twinboard.js, twinboard.gzip    the page
+//! NAME/index.html                             leads to the page with that lesson
+//! NAME/handout/index.html, LANGUAGE.html      its handout, and the translations
+//! ```
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow, bail};
+
+use super::{FILES, gzip, link, read, with_data};
+use crate::conf::builtin;
+use crate::conf::scenario::lesson::LESSON_FILE;
+use crate::folder::Folder;
+use crate::report::html::{escape, handout};
+use crate::run::lesson;
+use crate::text::visible;
+
+/// The program, which the page unpacks itself, because a plain server compresses nothing. Some servers would unpack a file
+/// that ends with `.gz`.
+pub(super) const PACKED: &str = "twinboard.gzip";
+
+type Files = BTreeMap<PathBuf, Vec<u8>>;
+
+/// Writes the page in the folder `page`, the built-in lessons and the user's `own` folders. Returns the size of the page.
+pub(super) fn write(page: &Path, own: &[Folder], output: &Path) -> anyhow::Result<usize> {
+    let [(index, _), (script, _), (program, _)] = FILES;
+    let has_files = fs::read_dir(output).is_ok_and(|mut files| files.next().is_some());
+    if has_files && !output.join(PACKED).is_file() {
+        bail!(
+            "{} has other files: choose an empty folder, or one with an earlier site",
+            visible(output.display())
+        );
+    }
+    let names: Vec<_> = own.iter().map(|folder| folder.name.as_str()).collect();
+    let data = [("lessons", &*names.join("/")), ("packed", PACKED)];
+    let mut files = Files::from([
+        (index.into(), with_data(&read(page, index)?, &data)),
+        (script.into(), read(page, script)?),
+        (PACKED.into(), gzip(&read(page, program)?)?),
+    ]);
+    let size = files.values().map(Vec::len).sum();
+    let built_in = builtin::LESSONS.iter().filter(|(name, _)| !names.contains(name));
+    for folder in
+        built_in.filter_map(|(name, _)| Folder::builtin_lesson(name)).chain(own.iter().cloned())
+    {
+        add_pages(&mut files, &folder)
+            .with_context(|| format!("`{}` cannot be published", visible(&folder.name)))?;
+    }
+    for (name, bytes) in files {
+        let file = output.join(name);
+        let written =
+            file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&file, bytes));
+        written.with_context(|| format!("cannot write {}", visible(file.display())))?;
+    }
+    Ok(size)
+}
+
+fn add_pages(files: &mut Files, folder: &Folder) -> anyhow::Result<()> {
+    let (place, address) =
+        (Path::new(&folder.name), escape(&format!("../{}", link(folder.clone())?)));
+    let forward = format!(
+        "<!DOCTYPE html>\n<meta charset=\"utf-8\">\n<meta http-equiv=\"refresh\" content=\"0; url={address}\">\n\
+         <title>Twinboard</title>\n<a href=\"{address}\">Open it in Twinboard</a>\n"
+    );
+    files.insert(place.join("index.html"), forward.into());
+    if !folder.files.contains_key(LESSON_FILE) {
+        return Ok(());
+    }
+    let page = |language: &str| {
+        let lesson =
+            lesson::read(&folder.clone().in_language(language)).map_err(|why| anyhow!(why))?;
+        anyhow::Ok(handout::page(&lesson))
+    };
+    let mut languages = folder.languages();
+    languages.retain(|language| language.bytes().all(|letter| letter.is_ascii_alphabetic()));
+    for language in &languages {
+        files
+            .insert(place.join("handout").join(format!("{language}.html")), page(language)?.into());
+    }
+    // No server chooses the translation here.
+    let choice = format!(
+        "<script>\nconst language = navigator.language.split('-')[0];\n\
+         if ({languages:?}.includes(language)) location.replace(language + '.html');\n</script>\n"
+    );
+    files.insert(place.join("handout").join("index.html"), (page("")? + &choice).into());
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+
+    use flate2::read::GzDecoder;
+
+    use super::*;
+
+    #[test]
+    fn a_site_has_each_lesson_with_its_handouts_and_replaces_only_a_site() {
+        let [page, root] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+        for (name, _) in FILES {
+            fs::write(page.path().join(name), format!("{name} data-lessons=\"\" data-packed=\"\""))
+                .expect("a file");
+        }
+        let mut own = Folder::builtin_lesson("qos").expect("a lesson");
+        "b & c".clone_into(&mut own.name);
+        let site = root.path().join("site");
+        for _ in 0..2 {
+            write(page.path(), std::slice::from_ref(&own), &site).expect("a site");
+        }
+        let text = |name: &str| fs::read_to_string(site.join(name)).expect(name);
+        assert!(text("index.html").contains("&amp; c\" data-packed=\"twinboard.gzip\""));
+        for name in builtin::LESSONS.iter().map(|(name, _)| *name).chain([own.name.as_str()]) {
+            assert!(text(&format!("{name}/index.html")).contains("url=../#tb1:"), "{name}");
+            assert!(text(&format!("{name}/handout/index.html")).contains("<h1>"), "{name}");
+        }
+        assert!(text("first-message/handout/de.html").contains("Die erste Nachricht"));
+        let mut program = String::new();
+        GzDecoder::new(fs::File::open(site.join(PACKED)).expect("a file"))
+            .read_to_string(&mut program)
+            .expect("gzip");
+        assert!(program.starts_with("twinboard_bg.wasm"));
+        let refused =
+            write(page.path(), &[], root.path()).expect_err("it has the folder of the site");
+        assert!(refused.to_string().contains("has other files"), "{refused}");
+    }
+}
