@@ -1,9 +1,11 @@
-# Tests and packages with the project's own scripts. The packages are attached to the run; nothing is published.
+# Tests and packages with the project's own scripts. A tag such as v0.1.0 also makes a release, and publishes the web
+# version: see assets/manual/install.md.
 name: CI
 
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
   workflow_dispatch:
 
@@ -27,7 +29,7 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: .ci/check
 
@@ -40,7 +42,7 @@ jobs:
       options: --privileged
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # The public API is compared with that of the last release.
           fetch-depth: 0
@@ -52,15 +54,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # A program runs only with a C library that is at least as new as the one it was built with.
-        os: [ubuntu-22.04, windows-latest, macos-latest]
+        os: [windows-latest, macos-latest]
+        include:
+          # A program runs only with a C library that is at least as new as the one it was built with.
+          - os: ubuntu-latest
+            image: rust:1.95-bookworm
     runs-on: ${{ matrix.os }}
+    container: ${{ matrix.image }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target wasm32-unknown-unknown
       - run: assets/package.sh
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: twinboard-${{ runner.os }}
           if-no-files-found: error
@@ -68,3 +74,40 @@ jobs:
             target/package/*.deb
             target/package/*.tar.gz
             target/package/*.zip
+      - if: runner.os == 'Linux' && github.ref_type == 'tag'
+        run: target/package/twinboard/twinboard web --output target/site
+      - if: runner.os == 'Linux' && github.ref_type == 'tag'
+        uses: actions/upload-pages-artifact@v5
+        with:
+          path: target/site
+
+  release:
+    # The tests have never run on real Windows or macOS, so only those on Linux can hold a release back.
+    if: github.ref_type == 'tag'
+    needs: [check-all, package]
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: twinboard-*
+          merge-multiple: true
+          path: packages
+      - run: gh release create "$GITHUB_REF_NAME" packages/* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  pages:
+    if: github.ref_type == 'tag'
+    needs: [check-all, package]
+    runs-on: ubuntu-latest
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deployment.outputs.page_url }}
+    steps:
+      - id: deployment
+        uses: actions/deploy-pages@v5

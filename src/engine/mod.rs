@@ -18,6 +18,7 @@
 //! benchmarks.
 
 pub mod die_with_parent;
+mod locate;
 pub mod mosquitto;
 pub mod mosquitto_conf;
 pub mod nats;

@@ -12,6 +12,7 @@ use crossbeam_channel::{Sender, bounded};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
+use super::locate::Search;
 use super::process::{POLL_INTERVAL, Signal};
 use crate::child_process::spawn;
 
@@ -93,16 +94,17 @@ impl OwnProgram {
     pub(crate) fn start(options: OwnProgramOptions<'_>) -> io::Result<Self> {
         let OwnProgramOptions { words, folder, environment, own_executable, output, on_change } =
             options;
+        let (word, arguments) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+        let program = Search::of_this_process().locate(word, folder)?;
         #[cfg(unix)]
-        let mut command = super::process_tree::command(own_executable, words);
+        let mut command = super::process_tree::command(own_executable, &program);
         #[cfg(not(unix))]
-        let mut command = {
-            let arguments: Vec<_> = words[1..].iter().map(Into::into).collect();
-            super::die_with_parent::command(own_executable, words[0].as_ref(), &arguments)
-        };
+        let mut command = super::die_with_parent::command(own_executable, &program, &[]);
         let (from_program, to_lab) = io::pipe()?;
-        // Python would hold its output back, because that is no terminal.
-        command.current_dir(folder).envs([("PYTHONUNBUFFERED", "1"), ("NO_COLOR", "1")]);
+        // Python would hold its output back, because that is no terminal, and use the code page of Windows.
+        let defaults =
+            [("PYTHONUNBUFFERED", "1"), ("PYTHONIOENCODING", "utf-8"), ("NO_COLOR", "1")];
+        command.args(arguments).current_dir(folder).envs(defaults);
         for (name, value) in environment {
             match value {
                 Some(value) => command.env(name, value),
@@ -140,6 +142,7 @@ impl OwnProgram {
     }
 
     /// Whether it has left bytes in its standard input. Only Linux says that.
+    #[cfg_attr(not(target_os = "linux"), expect(clippy::unused_self, reason = "Linux needs it"))]
     pub(crate) fn has_unread_input(&self) -> bool {
         #[cfg(target_os = "linux")]
         return self
@@ -151,6 +154,7 @@ impl OwnProgram {
     }
 
     /// A function that says whether one of its processes has a TCP socket with a local port. Only Linux says that.
+    #[cfg_attr(not(target_os = "linux"), expect(clippy::unused_self, reason = "Linux needs it"))]
     pub(crate) fn socket_finder(&self) -> impl Fn(u16) -> bool + Send + Sync + use<> {
         #[cfg(target_os = "linux")]
         {
@@ -204,6 +208,7 @@ impl OwnProgram {
     }
 
     #[cfg(not(unix))]
+    #[expect(clippy::unused_self, reason = "Unix needs it")]
     fn signal(&self, _: Signal) -> bool {
         false
     }

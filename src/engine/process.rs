@@ -150,6 +150,7 @@ impl Process {
     }
 
     #[cfg(not(unix))]
+    #[expect(clippy::unused_self, reason = "Unix needs it")]
     fn signal(&self, _: Signal) -> bool {
         false
     }

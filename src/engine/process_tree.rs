@@ -28,10 +28,10 @@ const STOP_TIME: Duration = Duration::from_secs(3);
 /// Shells report the end by a signal as this exit status plus the number of the signal.
 const SIGNALLED: i32 = 128;
 
-/// The command that starts a program under a supervisor. `own_executable` is twinboard's own file.
-pub(super) fn command(own_executable: &Path, words: &[String]) -> Command {
+/// The command that starts a program under a supervisor; its arguments can be added. `own_executable` is twinboard's own file.
+pub(super) fn command(own_executable: &Path, program: &Path) -> Command {
     let mut command = Command::new(own_executable);
-    command.args(["supervise", &std::process::id().to_string(), "--"]).args(words);
+    command.args(["supervise", &std::process::id().to_string(), "--"]).arg(program);
     command
 }
 

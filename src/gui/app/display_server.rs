@@ -7,7 +7,9 @@ use egui::{Rect, Vec2, pos2, vec2};
 use wayland_client::globals::{GlobalListContents, registry_queue_init};
 use wayland_client::protocol::wl_output::{self, Transform, WlOutput};
 use wayland_client::protocol::wl_registry::{self, WlRegistry};
-use wayland_client::{Dispatch, QueueHandle, WEnum};
+use wayland_client::{Dispatch, QueueHandle, WEnum, delegate_noop};
+use wayland_protocols::xdg::xdg_output::zv1::client::zxdg_output_manager_v1::ZxdgOutputManagerV1;
+use wayland_protocols::xdg::xdg_output::zv1::client::zxdg_output_v1::{self, ZxdgOutputV1};
 use x11rb::connection::Connection;
 use x11rb::protocol::xproto::{AtomEnum, ConnectionExt};
 use x11rb::rust_connection::RustConnection;
@@ -125,19 +127,26 @@ fn wayland_monitors() -> Option<Vec<Monitor>> {
     let connection = wayland_client::Connection::connect_to_env().ok()?;
     let (globals, mut queue) = registry_queue_init::<Outputs>(&connection).ok()?;
     let mut outputs = Outputs::default();
+    let manager: Option<ZxdgOutputManagerV1> = globals.bind(&queue.handle(), 1..=1, ()).ok();
     for global in globals.contents().clone_list() {
         if global.interface == "wl_output" {
             // The scale came with version 2.
             let (version, index) = (global.version.min(2), outputs.0.len());
-            let _: WlOutput = globals.registry().bind(global.name, version, &queue.handle(), index);
-            outputs.0.push(Output { pixels: Vec2::ZERO, scale: 1.0, is_rotated: false });
+            let output: WlOutput =
+                globals.registry().bind(global.name, version, &queue.handle(), index);
+            if let Some(manager) = &manager {
+                manager.get_xdg_output(&output, &queue.handle(), index);
+            }
+            outputs.0.push(Output {
+                pixels: Vec2::ZERO,
+                scale: 1.0,
+                is_rotated: false,
+                points: None,
+            });
         }
     }
     queue.roundtrip(&mut outputs).ok()?;
-    let monitors = outputs.0.into_iter().map(|Output { pixels, scale, is_rotated }| Monitor {
-        size: if is_rotated { pixels.yx() } else { pixels } / scale,
-        scale,
-    });
+    let monitors = outputs.0.iter().map(Output::monitor);
     Some(monitors.filter(|monitor| monitor.size.min_elem() > 0.0).collect())
 }
 
@@ -147,8 +156,43 @@ struct Outputs(Vec<Output>);
 
 struct Output {
     pixels: Vec2,
+    /// A whole number: 2 for 125 %.
     scale: f32,
     is_rotated: bool,
+    /// Its size on the desktop, if the compositor says that.
+    points: Option<Vec2>,
+}
+
+impl Output {
+    fn monitor(&self) -> Monitor {
+        let pixels = if self.is_rotated { self.pixels.yx() } else { self.pixels };
+        // With whole scales, GNOME gives the size on the desktop in pixels.
+        match self.points.filter(|points| points.x > 0.0 && points.x < pixels.x) {
+            Some(size) => Monitor { size, scale: pixels.x / size.x },
+            None => Monitor { size: pixels / self.scale, scale: self.scale },
+        }
+    }
+}
+
+fn float(number: i32) -> f32 {
+    u16::try_from(number).map_or(0.0, f32::from)
+}
+
+delegate_noop!(Outputs: ZxdgOutputManagerV1);
+
+impl Dispatch<ZxdgOutputV1, usize> for Outputs {
+    fn event(
+        outputs: &mut Self,
+        _: &ZxdgOutputV1,
+        event: zxdg_output_v1::Event,
+        index: &usize,
+        _: &wayland_client::Connection,
+        _: &QueueHandle<Self>,
+    ) {
+        if let zxdg_output_v1::Event::LogicalSize { width, height } = event {
+            outputs.0[*index].points = Some(vec2(float(width), float(height)));
+        }
+    }
 }
 
 impl Dispatch<WlOutput, usize> for Outputs {
@@ -161,7 +205,6 @@ impl Dispatch<WlOutput, usize> for Outputs {
         _: &QueueHandle<Self>,
     ) {
         let output = &mut outputs.0[*index];
-        let float = |number: i32| u16::try_from(number).map_or(0.0, f32::from);
         match event {
             wl_output::Event::Mode { flags: WEnum::Value(flags), width, height, .. }
                 if flags.contains(wl_output::Mode::Current) =>
@@ -196,6 +239,22 @@ impl Dispatch<WlRegistry, GlobalListContents> for Outputs {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fractional_scale_follows_from_the_size_on_the_desktop() {
+        let pixels = vec2(1920.0, 1080.0);
+        for (points, is_rotated, size, scale) in [
+            (Some(vec2(1536.0, 864.0)), false, vec2(1536.0, 864.0), 1.25),
+            (Some(vec2(720.0, 1280.0)), true, vec2(720.0, 1280.0), 1.5),
+            (Some(pixels), false, pixels / 2.0, 2.0),
+            (None, false, pixels / 2.0, 2.0),
+        ] {
+            assert_eq!(
+                Output { pixels, scale: 2.0, is_rotated, points }.monitor(),
+                Monitor { size, scale }
+            );
+        }
+    }
 
     #[test]
     fn xwayland_is_used_where_it_places_windows_of_the_right_size() {

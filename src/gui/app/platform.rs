@@ -53,6 +53,8 @@ impl Platform {
         if let DisplayServer::Wayland(monitor) = self.server {
             let area = monitor.map(|monitor| monitor.size);
             lab.inner_size = Some(super::arrangement::alone_size(area));
+            // eframe knows only whole scales there, so at 125 % it takes the monitor for a much smaller one.
+            lab.clamp_size_to_monitor_size = Some(monitor.is_none());
         }
     }
 

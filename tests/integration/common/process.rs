@@ -75,7 +75,7 @@ impl Process {
     pub fn launch(&mut self) {
         let log = OpenOptions::new().create(true).append(true).open(self.log_path());
         let mut command = Command::new(&self.program);
-        if self.program.file_name().is_some_and(|name| name == "twinboard") {
+        if self.program.file_stem().is_some_and(|name| name == "twinboard") {
             command.arg("broker");
         }
         let conf = self.folder.join(&self.name);
