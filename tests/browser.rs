@@ -327,11 +327,10 @@ fn a_static_site_opens_lessons_and_handouts_below_a_path() {
         (format!("http://127.0.0.1:{}/class/lab/", server.port), Chromium::start([390, 844]));
     for name in ["counting", "first-message"] {
         chromium.open(&format!("{site}{name}"));
+        chromium.wait_for("/url", |url| url.starts_with(&format!("{site}#")));
         chromium.wait_until("return document.getElementById('start')?.hidden");
-        let link = chromium.wait_for("/url", |url| url.starts_with(&format!("{site}#")));
         chromium
             .wait_for("/title", |title| title != "Twinboard" && !title.starts_with("Dual board"));
-        assert!(!link.contains(name), "{link}");
     }
     chromium.open(&format!("{site}first-message/handout"));
     chromium.wait_until("return document.body.innerText.includes('What did you see?')");

@@ -48,7 +48,7 @@ impl Paths {
             .filter(|_| container.is_none() && self.tree.is_on_disk());
         let in_folder = itself
             .clone()
-            .filter(|path| Path::new(named).is_absolute() && path.starts_with(&self.tree.root));
+            .filter(|path| Path::new(named).has_root() && path.starts_with(&self.tree.root));
         in_folder
             .into_iter()
             .chain(ends)

@@ -91,7 +91,7 @@ impl Found {
         let is_named = self.conf.persistence_location.is_some()
             || self.conf.persistence_plugin().is_some()
             || self.source == Source::Package
-            || file.is_absolute() && parent(&file) != Path::new("/");
+            || file.has_root() && parent(&file) != Path::new("/");
         match &self.paths.container {
             None if self.lacks_location_folder() => Location::NotFound,
             _ if is_named => Location::Named,
@@ -206,7 +206,7 @@ impl Found {
         let Some(location) = self.conf.persistence_location.clone() else { return };
         let file = self.store_file();
         if self.image() == Some(Image::V1)
-            && location.is_absolute()
+            && location.has_root()
             && !file.starts_with(clean(&location))
         {
             self.add_store_note(

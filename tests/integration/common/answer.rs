@@ -27,10 +27,9 @@ pub fn answer_in(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
         .stdin(Stdio::null())
         .output()
         .expect("an end");
-    (
-        String::from_utf8([output.stderr, output.stdout].concat()).expect("text"),
-        output.status.code(),
-    )
+    let text = String::from_utf8([output.stderr, output.stdout].concat()).expect("text");
+    // The tests write paths as Unix does.
+    (text.replace(std::path::MAIN_SEPARATOR, "/"), output.status.code())
 }
 
 /// The same for a folder with these files, without the status.
