@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # `cargo build` for another platform: assets/build-for.sh PLATFORM [OPTIONS]
-# With CARGO_COMMAND=clippy, it runs that command instead.
 set -euo pipefail
 platform=$1
 shift
-command=${CARGO_COMMAND:-build}
 if [ -d "$(rustc --print sysroot)/lib/rustlib/$platform" ]; then
-    exec cargo "$command" --locked --target "$platform" "$@"
+    exec cargo build --locked --target "$platform" "$@"
 fi
 # Without rustup's standard library for it, Debian's packages rustc-web, cargo-web, rust-web-src and lld build one.
 if [ ! -d /usr/lib/rustlib/src/rust/library ] || ! command -v wasm-ld >/dev/null; then
@@ -14,4 +12,4 @@ if [ ! -d /usr/lib/rustlib/src/rust/library ] || ! command -v wasm-ld >/dev/null
     exit 1
 fi
 export PATH=/usr/bin:$PATH RUSTC_BOOTSTRAP=1 CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_LINKER=wasm-ld
-exec cargo "$command" -Z build-std=std,panic_abort --locked --target "$platform" "$@"
+exec cargo build -Z build-std=std,panic_abort --locked --target "$platform" "$@"

@@ -47,6 +47,7 @@ jobs:
           # The public API is compared with that of the last release.
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - run: rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
       - run: .ci/run
 
   package:
