@@ -30,11 +30,14 @@ pub(crate) struct NewTile {
 }
 
 impl Folder {
-    /// Whether tiles can be added to a program: it has nothing but tiles, and Twinboard does not write it anew.
-    pub(crate) fn takes_tiles(&self, program: &str, setup: &Setup) -> bool {
-        [DISPLAY.name, SENSORS.name].contains(&setup.kind.name)
-            && setup.facts.buttons().next().is_none()
-            && self.document().is_ok_and(|document| !is_generated(&document, program))
+    /// Tells whether tiles can be added to a program: it has nothing but tiles, and Twinboard does not write it anew.
+    pub(crate) fn takes_tiles(&self) -> impl Fn(&str, &Setup) -> bool {
+        let document = self.document().ok();
+        move |program, setup| {
+            [DISPLAY.name, SENSORS.name].contains(&setup.kind.name)
+                && setup.facts.buttons().next().is_none()
+                && document.as_ref().is_some_and(|document| !is_generated(document, program))
+        }
     }
 
     /// `login` are the user name and the password that a new display needs.

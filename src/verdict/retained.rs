@@ -235,7 +235,7 @@ fn by_topic<'a>(messages: impl Iterator<Item = &'a Message>) -> ByTopic<'a> {
 }
 
 /// The payloads that a broker may retain for a topic; empty means no message. Returns none if this
-/// is not certain: a message may expire or was refused, or the topic is that of a will. `all` are the
+/// is not certain: a message may expire, was refused or was erased, or the topic is that of a will. `all` are the
 /// retained messages that were published to it.
 fn allowed(
     ledger: &Ledger,
@@ -262,6 +262,9 @@ fn allowed(
         message.promised && !fresh
     });
     let newest = settled.map(|message| message.accepted_between().0).max()?;
+    if ledger.erased_after.get(broker).is_some_and(|&erased| newest <= erased) {
+        return None;
+    }
     let may_be = all.iter().filter(|message| {
         let (_, last) = message.accepted_between();
         last.is_none_or(|last| last >= newest)

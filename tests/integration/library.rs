@@ -47,3 +47,7 @@ const _: fn(twinboard::bench::target::RunningTarget) -> Box<dyn std::panic::Unwi
     |target| Box::new(target);
 const _: fn(twinboard::bench::target::RunningTarget) -> Box<dyn std::panic::RefUnwindSafe> =
     |target| Box::new(target);
+const _: fn(twinboard::world::snapshot::LabView) -> Box<dyn std::panic::UnwindSafe> =
+    |view| Box::new(view);
+const _: fn(twinboard::world::snapshot::LabView) -> Box<dyn std::panic::RefUnwindSafe> =
+    |view| Box::new(view);

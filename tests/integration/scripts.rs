@@ -73,7 +73,8 @@ fn an_erased_disk_has_no_retained_messages_in_both_worlds() {
             { start = { broker = 'one' } },
             { restart = { program = 'early' } },
             { wait_until = { online = 'early' } },
-            { wait = 0.5 },
+            # The verdict checks retained messages only when they are a second old.
+            { wait = 1.5 },
         ]
         expect = [{ not_received = { program = 'early', topic = 'a' } }, { breach = 'forgot' }]
         [[board]]

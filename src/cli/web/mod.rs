@@ -154,12 +154,14 @@ fn lessons(own: BTreeMap<String, String>) -> Router {
     let handout = async move |UrlPath(name): UrlPath<String>, request: HeaderMap| {
         let languages = request.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
         let language = languages.and_then(|all| all.split([',', ';']).next()).unwrap_or_default();
-        answer(read_again(&name), |folder| {
-            let lesson = lesson::read(&folder.in_language(language)).map_err(|why| anyhow!(why))?;
-            Ok(Html(handout::page(&lesson)))
-        })
+        answer(read_again(&name), |folder| handout_in(language, folder).map(Html))
     };
     Router::new().route("/:name", get(link)).route("/:name/handout", get(handout))
+}
+
+fn handout_in(language: &str, folder: Folder) -> anyhow::Result<String> {
+    let lesson = lesson::read(&folder.in_language(language)).map_err(|why| anyhow!(why))?;
+    Ok(handout::page(&lesson))
 }
 
 fn answer<T: IntoResponse>(

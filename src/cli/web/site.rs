@@ -10,14 +10,13 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 
-use super::{FILES, gzip, link, read, with_data};
+use super::{FILES, gzip, handout_in, link, read, with_data};
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::folder::Folder;
-use crate::report::html::{escape, handout};
-use crate::run::lesson;
+use crate::report::html::escape;
 use crate::text::visible;
 
 /// The program, which the page unpacks itself, because a plain server compresses nothing. Some servers would unpack a file
@@ -71,11 +70,7 @@ fn add_pages(files: &mut Files, folder: &Folder) -> anyhow::Result<()> {
     if !folder.files.contains_key(LESSON_FILE) {
         return Ok(());
     }
-    let page = |language: &str| {
-        let lesson =
-            lesson::read(&folder.clone().in_language(language)).map_err(|why| anyhow!(why))?;
-        anyhow::Ok(handout::page(&lesson))
-    };
+    let page = |language: &str| handout_in(language, folder.clone());
     let mut languages = folder.languages();
     languages.retain(|language| language.bytes().all(|letter| letter.is_ascii_alphabetic()));
     for language in &languages {

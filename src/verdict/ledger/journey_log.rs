@@ -97,6 +97,16 @@ pub(super) struct Copy {
 }
 
 impl JourneyLog {
+    pub(super) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
+        Some(self.tags.get(entry.number)?.journey)
+    }
+
+    /// Whether an entry is about a will message.
+    pub(super) fn is_will(&self, entry: &Entry) -> bool {
+        let record = self.key_of(entry).and_then(|key| self.records.get(key.0));
+        record.is_some_and(|own| matches!(own.origin, Origin::Will(_)))
+    }
+
     fn record(&mut self, key: JourneyKey) -> Option<&mut Record> {
         self.records.get_mut(key.0).map(Arc::make_mut)
     }

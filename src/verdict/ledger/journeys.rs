@@ -104,22 +104,16 @@ impl Ledger {
         })
     }
 
-    /// Whether a PUBLISH that the ledger has recorded carries a will message.
-    pub(super) fn is_will(&self, entry: &Entry) -> bool {
-        let record = self.journey_of(entry).and_then(|key| self.journeys.records.get(key.0));
-        record.is_some_and(|own| matches!(own.origin, Origin::Will(_)))
-    }
-
     /// The journey of a PUBLISH that the ledger has recorded.
     pub(crate) fn journey_of(&self, entry: &Entry) -> Option<JourneyKey> {
-        Some(self.journeys.tags.get(entry.number)?.journey)
+        self.journeys.key_of(entry)
     }
 }
 
 impl Journeys {
     /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a message.
     pub(crate) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
-        Some(self.log.tags.get(entry.number)?.journey)
+        self.log.key_of(entry)
     }
 
     /// For such an entry of a broker: the number of the entry with which that broker got the message; 0 if it is not known.
@@ -137,7 +131,7 @@ impl Journeys {
 
     /// Whether an entry is about a will message.
     pub(crate) fn is_will(&self, entry: &Entry) -> bool {
-        matches!(self.key_of(entry).and_then(|key| self.origin(key)), Some(Origin::Will(_)))
+        self.log.is_will(entry)
     }
 
     /// The journeys that began with this entry or later, oldest first.

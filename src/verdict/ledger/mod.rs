@@ -44,6 +44,8 @@ pub use message::{Delivery, DeliveryProgress, Message, MessageKey, Publisher};
 pub use session::Session;
 pub use wrong_delivery::WrongDeliveryKind;
 
+pub(crate) use self::journeys::Publication;
+
 use self::session::{ExpectedPublish, OutgoingRules};
 
 use self::bridges::Bridges;
@@ -75,6 +77,8 @@ pub struct Ledger {
     bridges: Arc<Bridges>,
     access_lists: BTreeMap<Endpoint, Acl>,
     entries: EntryLog,
+    /// The number of the last entry before a broker's disk was erased.
+    pub(super) erased_after: BTreeMap<Endpoint, u64>,
     anomalies: Anomalies,
     causes: Causes,
     pub(crate) clients: Clients,
@@ -88,6 +92,11 @@ pub struct Ledger {
 }
 
 impl Ledger {
+    /// The broker need no longer retain what it has received so far.
+    pub(crate) fn disk_erased(&mut self, broker: &Endpoint) {
+        self.erased_after.insert(self.broker_of(broker), self.entries.last_number());
+    }
+
     pub fn record(&mut self, entry: &Arc<Entry>) {
         self.entries.push(entry);
         self.forget_old_journeys();

@@ -106,7 +106,7 @@ impl Ledger {
             PublishMatch::Unknown => {
                 self.counts.unexplained += 1;
                 self.follow_copy(to, sent, number);
-                self.sent_wills += u64::from(self.is_will(entry));
+                self.sent_wills += u64::from(self.journeys.is_will(entry));
                 if publish.packet_id.is_some() {
                     self.session(to).queue.send_unknown();
                 }

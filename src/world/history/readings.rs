@@ -11,7 +11,7 @@ use crate::program::{SensorName, SensorState, Setup};
 use crate::system::{HostName, NodeName, System, Target};
 use crate::trace::Entry;
 use crate::verdict::journey::JourneyKey;
-use crate::verdict::ledger::{Ledger, SessionKey};
+use crate::verdict::ledger::{Ledger, Publication, SessionKey};
 use crate::world::crossing::{self, Crossing};
 
 /// The truth for one tile.
@@ -35,6 +35,9 @@ struct Viewer {
     sources: BTreeMap<Topic, BTreeSet<HostName>>,
 }
 
+// Callers may keep a `LabView` across `catch_unwind`. The function in `setup` is never called from here.
+impl std::panic::RefUnwindSafe for Viewer {}
+
 /// By the program and the name of the tile.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Readings(BTreeMap<(NodeName, SensorName), Reading>);
@@ -49,18 +52,13 @@ impl Reading {
         &self.viewer.tile
     }
 
-    /// Whether an entry is the publication of a message for this tile.
-    fn follows(&self, entry: &Entry, ledger: &Ledger) -> bool {
-        ledger.publication(entry).is_some_and(|own| {
-            let brokers = self.viewer.sources.get(own.topic);
-            brokers
-                .zip(own.broker.as_board())
-                .is_some_and(|(all, board)| all.is_empty() || all.contains(board))
-        })
+    /// Whether a message is one for this tile.
+    fn follows(&self, message: &Publication<'_>) -> bool {
+        let brokers = self.viewer.sources.get(message.topic).zip(message.broker.as_board());
+        brokers.is_some_and(|(all, board)| all.is_empty() || all.contains(board))
     }
 
-    fn record(&mut self, entry: &Entry, ledger: &Ledger) {
-        let Some(message) = ledger.publication(entry) else { return };
+    fn record(&mut self, entry: &Entry, message: &Publication<'_>, ledger: &Ledger) {
         let Some(state) = self.viewer.tile.read(message.payload, entry.at) else { return };
         let state = if message.may_be_old { SensorState::unknown(state.name, 0) } else { state };
         if !message.is_will {
@@ -78,13 +76,12 @@ impl Reading {
     /// Reads what was published before the tile's program started, from the last retained message on. The program
     /// cannot know the others.
     fn catch_up(mut self, ledger: &Ledger) -> Self {
-        let entries = ledger.entries().iter().filter(|entry| self.follows(entry, ledger));
-        let entries: Vec<_> = entries.collect();
-        let retained = entries
-            .iter()
-            .rposition(|entry| ledger.publication(entry).is_some_and(|own| own.retain));
-        for entry in &entries[retained.unwrap_or(entries.len())..] {
-            self.record(entry, ledger);
+        let all =
+            ledger.entries().iter().filter_map(|entry| Some((entry, ledger.publication(entry)?)));
+        let messages: Vec<_> = all.filter(|(_, message)| self.follows(message)).collect();
+        let retained = messages.iter().rposition(|(_, message)| message.retain);
+        for (entry, message) in &messages[retained.unwrap_or(messages.len())..] {
+            self.record(entry, message, ledger);
         }
         self
     }
@@ -142,11 +139,12 @@ impl Readings {
 
     /// The ledger has recorded the entry already.
     pub(super) fn record(readings: &mut Arc<Self>, entry: &Entry, ledger: &Ledger) {
-        if readings.iter().any(|own| own.follows(entry, ledger)) {
+        let Some(message) = ledger.publication(entry) else { return };
+        if readings.iter().any(|own| own.follows(&message)) {
             for reading in
-                Arc::make_mut(readings).0.values_mut().filter(|own| own.follows(entry, ledger))
+                Arc::make_mut(readings).0.values_mut().filter(|own| own.follows(&message))
             {
-                reading.record(entry, ledger);
+                reading.record(entry, &message, ledger);
             }
         }
     }

@@ -24,9 +24,9 @@ pub(super) fn menu(
     key: Option<&str>,
 ) -> Option<NewTile> {
     controls::remark(ui, "Show this value on");
-    let mut chosen = None;
+    let (takes_tiles, mut chosen) = (folder.takes_tiles(), None);
     for (host, _) in cx.brokers() {
-        let own = host.programs().filter(|own| folder.takes_tiles(own.name.as_str(), &own.setup));
+        let own = host.programs().filter(|own| takes_tiles(own.name.as_str(), &own.setup));
         let mut own: Vec<_> = own.map(|own| Some(&own.name)).collect();
         own.extend(own.is_empty().then_some(None));
         for display in own {
