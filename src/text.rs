@@ -4,6 +4,7 @@
 //! begin a line of its own, or fill the screen.
 
 use std::fmt::Display;
+use std::path::{MAIN_SEPARATOR, Path};
 
 use unicode_width::UnicodeWidthStr;
 
@@ -31,6 +32,11 @@ pub(crate) fn visible(text: impl Display) -> String {
 #[cfg(feature = "live")]
 pub(crate) fn visible_lines(text: impl Display) -> String {
     escaped(text.to_string(), |letter| is_control(letter) && !matches!(letter, '\n' | '\t'))
+}
+
+/// A path with `/` on every system, so that it is the same in reports, patches and containers. Windows accepts that, too.
+pub(crate) fn with_slashes(path: impl AsRef<Path>) -> String {
+    path.as_ref().to_string_lossy().replace(MAIN_SEPARATOR, "/")
 }
 
 fn escaped(text: String, must_escape: impl Fn(char) -> bool) -> String {

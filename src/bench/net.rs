@@ -120,6 +120,11 @@ impl Net {
         for event in &self.events {
             let id = event.token().0;
             let Some(connection) = &mut self.connections[id] else { continue };
+            // On Windows, only this tells a refused connection from one that the broker has closed.
+            let error = event.is_error().then(|| connection.stream.take_error().ok()?).flatten();
+            if let Some(error) = error.filter(|error| !is_disconnect(error)) {
+                return Err(LoadError::Io("cannot connect to the broker", error));
+            }
             if event.is_writable() {
                 connection.blocked = false;
             }

@@ -11,6 +11,7 @@ use super::mosquitto::{Line, options::may_be_in_version_1};
 use super::paths::clean;
 use crate::broker::Address;
 use crate::compat::markers::is_about_unreadable;
+use crate::text::with_slashes;
 
 /// Where the main conf file of a broker comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -166,13 +167,13 @@ impl fmt::Display for StoreFault {
                  mosquitto may not write",
             ),
             Self::NoFolder(folder) => {
-                write!(f, "the container has no writable folder `{}` in which mosquitto could save its data", folder.display())
+                write!(f, "the container has no writable folder `{}` in which mosquitto could save its data", with_slashes(folder))
             }
             Self::ReadOnly(folder) => {
-                write!(f, "the data folder `{}` is in a read-only volume", folder.display())
+                write!(f, "the data folder `{}` is in a read-only volume", with_slashes(folder))
             }
             Self::InMemory(folder) => {
-                write!(f, "the data folder `{}` is in a tmpfs", folder.display())
+                write!(f, "the data folder `{}` is in a tmpfs", with_slashes(folder))
             }
         }
     }

@@ -13,6 +13,7 @@ use crate::conf::mosquitto::{Document, Line, OtherFiles, bridge_address, is_own_
 use crate::conf::paths::{name, parent};
 use crate::conf::site::Source;
 use crate::project::{Found, Project};
+use crate::text::with_slashes;
 
 /// What a file for mosquitto has in place of `protocol text`.
 pub(crate) const WITHOUT_TEXT: &str =
@@ -126,16 +127,14 @@ impl Original {
         self.lines.iter().scan((0, 1), |last, line| {
             *last = line.unwrap_or(*last);
             let File { name, path, .. } = self.files.get(last.0)?;
-            Some((path.as_ref().map_or(name.clone(), |path| path.display().to_string()), last.1))
+            Some((path.as_ref().map_or(name.clone(), with_slashes), last.1))
         })
     }
 
     fn new(broker: &Found, copy: &ConfCopy) -> Self {
         let paths = &broker.paths;
         let file = |path: &Path, text: &str| {
-            let inside = path
-                .strip_prefix(&paths.folder)
-                .map(|inside| inside.to_string_lossy().replace('\\', "/"));
+            let inside = path.strip_prefix(&paths.folder).map(with_slashes);
             let name = inside.unwrap_or_else(|_| {
                 format!("{}/{}", name(parent(path)), name(path)).trim_start_matches('/').to_owned()
             });

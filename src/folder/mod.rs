@@ -20,6 +20,7 @@ use super::project::{Project, UnclearAddress};
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
 use crate::copies;
+use crate::text::with_slashes;
 
 pub use self::open::{CheckedScenario, PartialScenario};
 pub(crate) use self::read::draft_time;
@@ -134,8 +135,7 @@ impl Folder {
 
     /// Lets it read the files that it does not have from another folder, or from none.
     pub(crate) fn set_path(&mut self, path: Option<PathBuf>) {
-        self.prefix =
-            path.as_ref().map(|path| path.join("").display().to_string()).unwrap_or_default();
+        self.prefix = path.as_ref().map(|path| with_slashes(path.join(""))).unwrap_or_default();
         self.path = path;
     }
 
@@ -219,7 +219,7 @@ mod tests {
             let temp_folder = folder(one, two, scenario);
             let error = Folder::read(temp_folder.path()).expect("a folder").open("host");
             let error = error.map(drop).expect_err("a mistake").to_string();
-            let shown = error.replace(&temp_folder.path().display().to_string(), "DIR");
+            let shown = error.replace(&with_slashes(temp_folder.path()), "DIR");
             assert!(shown.contains(expected), "{shown}");
         };
         check(
@@ -312,7 +312,11 @@ mod tests {
         let certificate = conf.listeners[0].transport.tls.as_ref().map(|tls| &tls.certificate);
         let certificate = certificate.expect("TLS");
         assert_eq!(certificate.chain, temp_folder.path().join("c"));
-        assert_eq!(certificate.key, PathBuf::from("/k"));
+        // On Windows, it is on the drive of the folder.
+        assert_eq!(
+            certificate.key,
+            temp_folder.path().ancestors().last().expect("a root").join("k")
+        );
         let authorities = conf.settings.bridges[0].tls.as_ref().map(|tls| &tls.authorities);
         let expected = Some(temp_folder.path().join("ca"));
         assert_eq!(authorities.expect("TLS").file, expected);

@@ -18,6 +18,7 @@ use crate::conf::text_file;
 use crate::copies::with_scenario;
 use crate::project::tree::Tree;
 use crate::project::{Choices, KnownAddress, Project};
+use crate::text::with_slashes;
 
 /// The files of a changed system are kept until the user saves them. Their folder has this name, and the time.
 pub const DRAFT: &str = "unsaved/system";
@@ -64,7 +65,7 @@ impl Folder {
             .filter(|folder| *folder != Path::new(""))
             .unwrap_or(Path::new("."));
         // A path such as `.` has a name only when it is absolute. All drafts share a folder for their state.
-        let (shown, absolute) = (folder.display().to_string(), Tree::on_disk(folder).root);
+        let (shown, absolute) = (with_slashes(folder), Tree::on_disk(folder).root);
         let name =
             Some(name(if draft_time(&absolute).is_some() { DRAFT.as_ref() } else { &absolute }))
                 .filter(|name| !name.is_empty())
@@ -238,7 +239,7 @@ fn read_text(path: &Path) -> Result<String, Mistake> {
             format!("a scenario is a folder with `{SCENARIO_FILE}` and its boards' config files");
         // Otherwise the reason says what to do.
         let help = (!path.exists()).then_some(help);
-        let file = path.display().to_string();
+        let file = with_slashes(path);
         Mistake { file, help, ..Mistake::new(unreadable("", why)) }
     })
 }

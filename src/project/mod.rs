@@ -45,6 +45,7 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::read::suggestion;
 use crate::conf::site::{Image, Lead, Site, Source};
 use crate::conf::{Engine, vernemq};
+use crate::text::with_slashes;
 
 /// A list in a message has at most so many parts.
 const MAX_LISTED: usize = 6;
@@ -117,11 +118,8 @@ impl Project {
     ) -> Result<Self, Mistake> {
         let (mut project, mut other_hosts) = (Self::default(), Vec::new());
         for (tree, only) in trees {
-            let folder = if tree.is_on_disk() {
-                tree.given.display().to_string()
-            } else {
-                "the files".to_owned()
-            };
+            let folder =
+                if tree.is_on_disk() { with_slashes(&tree.given) } else { "the files".to_owned() };
             let search = Search::run(tree, only.as_deref(), host);
             let mut search = search.map_err(|what| {
                 Mistake::of_file(&folder, what, "name the folder of the brokers, or a config file")

@@ -12,6 +12,7 @@ use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{Document, named_files};
 use crate::conf::paths::{clean, name, parent};
 use crate::conf::site::{Image, Location, Mount, Source, Store, StoreFault, StoreRival};
+use crate::text::with_slashes;
 
 /// In mosquitto's image, the user `mosquitto` may write only below these folders, and to volumes.
 const WRITABLE: [&str; 2] = ["/mosquitto", "/tmp"];
@@ -212,7 +213,7 @@ impl Found {
             self.add_store_note(
                 format!(
                     "mosquitto 1 adds no `/` to this folder, so it saves its data outside of it, in `{}`",
-                    file.display()
+                    with_slashes(&file)
                 ),
                 format!("write `persistence_location {}/`", location.display()),
             );
@@ -261,7 +262,7 @@ pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Optio
         (has_other || may_have_other || broker.has_store(name(&file))).then(|| {
             let stem = unique(broker.name.clone(), |stem| is_taken(&format!("{stem}.db")));
             let file = Path::new(&broker.persistence_file()).with_file_name(stem + ".db");
-            StoreRival::NeedsOwnFile(file.display().to_string())
+            StoreRival::NeedsOwnFile(with_slashes(&file))
         })
     };
     brokers.iter().map(rival).collect()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::conf::mosquitto::{Disk, OtherFiles};
 use crate::conf::paths::{clean, name, parent};
+use crate::text::with_slashes;
 
 /// The most files and folders that a search looks at.
 const MAX_ENTRIES: usize = 100_000;
@@ -178,14 +179,11 @@ impl Tree {
 
     /// The path in the folder, with `/` on every system.
     pub(crate) fn relative(&self, path: &Path) -> String {
-        path.strip_prefix(&self.root)
-            .unwrap_or(path)
-            .to_string_lossy()
-            .replace(std::path::MAIN_SEPARATOR, "/")
+        with_slashes(path.strip_prefix(&self.root).unwrap_or(path))
     }
 
     /// The name in messages, by which the user can open the file.
     pub(crate) fn shown(&self, path: &Path) -> String {
-        self.given.join(self.relative(path)).display().to_string()
+        with_slashes(self.given.join(self.relative(path)))
     }
 }

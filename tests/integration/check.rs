@@ -5,6 +5,8 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
+use crate::common::answer::shown;
+
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
 /// The expected output for `tests/triangle`.
 const TRIANGLE: &str = include_str!("../triangle/expected.txt");
@@ -57,7 +59,7 @@ fn a_topic_is_followed_over_bridges() {
     for (name, text) in [("east.conf", east), ("west.conf", west)] {
         std::fs::write(folder.path().join(name), text).expect("a file");
     }
-    let path = folder.path().display().to_string();
+    let path = shown(folder.path());
     let (text, status) = run(&["check", &path, "--topic", "house/door"]);
     let text = text.replace(&format!("{path}/"), "");
     let expected = "`house/door`, published at east with QoS 2:\n  west gets `far/house/door` with QoS 1 by \
@@ -79,13 +81,13 @@ fn mistakes_are_reported_with_file_and_line() {
     let file = |name: &str, text: &str| {
         let path = folder.path().join(name);
         std::fs::write(&path, text).expect("a file");
-        path.display().to_string()
+        shown(&path)
     };
     let broken = "listener 1883 localhost\nallow_anonymous true\nconnection x\naddress localhost\n\
                   topic \"\" both 2 here\nadress y\ntopic # out 2\npsk_file z\n";
     let path = file("broken.conf", broken);
-    let shown = folder.path().display().to_string();
-    for target in [&path, &shown] {
+    let root = shown(folder.path());
+    for target in [&path, &root] {
         let (text, status) = run(&["check", target]);
         for (line, id) in [(5, "empty-prefix"), (6, "mistake"), (7, "loop"), (8, "unsupported")] {
             let severity = if id == "unsupported" { "warning" } else { "error" };
@@ -95,7 +97,7 @@ fn mistakes_are_reported_with_file_and_line() {
     }
     let scenario = "title = 'x'\n[[board]]\nname = 'a'\nconf = 'brokn.conf'\n";
     file("scenario.toml", scenario);
-    let (text, status) = run(&["check", &shown]);
+    let (text, status) = run(&["check", &root]);
     assert!(
         text.contains("scenario.toml:3: error[mistake]: there is no file `brokn.conf`"),
         "{text}"

@@ -27,7 +27,10 @@ struct StormClients {
 pub(crate) fn run(context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
     let (mut net, mut clients) = (Net::new()?, StormClients::default());
     let (measurement, mut last_finished) = (Measurement::begin(context), (Instant::now(), 0));
-    while measurement.elapsed() < context.options.duration() && clients.finished < MAX_CLIENTS {
+    // A short round on a slow machine lasts until it has a result.
+    while clients.finished == 0
+        || measurement.elapsed() < context.options.duration() && clients.finished < MAX_CLIENTS
+    {
         context.check_stop()?;
         while clients.started - clients.finished < MAX_CONNECTING as u64 {
             clients.dial(context, &mut net)?;

@@ -7,7 +7,7 @@ use similar::{Algorithm, DiffTag, capture_diff_slices};
 
 use crate::folder::staged::encode;
 use crate::folder::transaction::{Contents, real};
-use crate::text::{is_control, visible};
+use crate::text::{is_control, visible, with_slashes};
 
 /// The folder in which the patch applies: the working folder if all files are below it, because both tools refuse other
 /// paths. `folders` are those that the user has named.
@@ -77,7 +77,7 @@ fn line(sign: u8, whole: &[u8]) -> Vec<u8> {
 
 /// A name as git writes it: in the quotes of C if it has other than plain characters.
 fn quoted(path: &Path) -> String {
-    let name = path.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/");
+    let name = with_slashes(path);
     let is_odd = |letter: char| is_control(letter) || matches!(letter, '"' | '\\');
     if !name.contains(|letter| is_odd(letter) || letter == ' ') {
         return name;

@@ -143,7 +143,7 @@ pub(crate) struct ScenarioFiles<'a> {
 
 impl ScenarioFiles<'_> {
     fn disk(&self, path: &str) -> Result<Disk, String> {
-        let anywhere = Path::new(path).is_absolute().then_some(Path::new(""));
+        let anywhere = Path::new(path).has_root().then_some(Path::new(""));
         let folder = self.folder.or(anywhere).ok_or("it is not among the files of the scenario")?;
         Ok(Disk(folder.to_owned()))
     }
@@ -362,7 +362,7 @@ mod tests {
 
     /// The result with the path of the folder removed.
     fn load(folder: &tempfile::TempDir) -> Result<Config, String> {
-        let path = folder.path().display().to_string();
+        let path = crate::text::with_slashes(folder.path());
         let main = folder.path().join("main.conf");
         let text = std::fs::read_to_string(&main).expect("a file").replace("DIR", &path);
         std::fs::write(&main, text).expect("a file");

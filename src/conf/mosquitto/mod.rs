@@ -67,6 +67,7 @@ use crate::broker::transport::{BridgeTls, ListenerTls};
 use crate::broker::{Address, Settings, Transport};
 use crate::compat::markers::unreadable;
 use crate::mqtt::BridgeRule;
+use crate::text::with_slashes;
 
 const SYS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -265,7 +266,7 @@ impl Config {
 /// # Errors
 /// When the file cannot be read.
 pub fn read_text(path: &Path) -> Result<(String, String), Mistake> {
-    let name = path.display().to_string();
+    let name = with_slashes(path);
     let text = text_file::read(path).map_err(|why| {
         let help = "check the path, and that the file can be read as text in UTF-8";
         Mistake::of_file(&name, unreadable("the file", why), help)

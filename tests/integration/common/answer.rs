@@ -28,8 +28,12 @@ pub fn answer_in(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
         .output()
         .expect("an end");
     let text = String::from_utf8([output.stderr, output.stdout].concat()).expect("text");
-    // The tests write paths as Unix does.
-    (text.replace(std::path::MAIN_SEPARATOR, "/"), output.status.code())
+    (text, output.status.code())
+}
+
+/// A path as the answers write it.
+pub fn shown(path: &Path) -> String {
+    path.display().to_string().replace(std::path::MAIN_SEPARATOR, "/")
 }
 
 /// The same for a folder with these files, without the status.
