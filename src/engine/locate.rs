@@ -89,12 +89,7 @@ mod tests {
         match (Search { folders, is_windows, is_from_finder })
             .locate(word, &root.path().join("lab"))
         {
-            Ok(file) => file
-                .strip_prefix(root.path())
-                .unwrap_or(&file)
-                .display()
-                .to_string()
-                .replace('\\', "/"),
+            Ok(file) => crate::text::with_slashes(file.strip_prefix(root.path()).unwrap_or(&file)),
             Err(error) => error.to_string(),
         }
     }

@@ -70,9 +70,9 @@ pub(crate) fn shown(words: &[String]) -> String {
 /// # Errors
 /// When a quote is not closed, or there is no word.
 pub(crate) fn words(text: &str) -> Result<Vec<String>, String> {
-    // A backslash separates folders there, and escapes nothing.
-    let text = if cfg!(windows) { text.replace('\\', "/") } else { text.to_owned() };
-    let words = shlex::split(&text).ok_or("a quote in the command is not closed")?;
+    // On Windows, a backslash separates folders, and escapes nothing.
+    let words = shlex::split(&crate::text::with_slashes(text))
+        .ok_or("a quote in the command is not closed")?;
     if words.is_empty() {
         Err("type a command, such as python3 card1.py".to_owned())
     } else {

@@ -92,7 +92,8 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// The broker need no longer retain what it has received so far.
+    /// The broker need no longer retain what it has received so far. This is told beside the trace, because `Event` is
+    /// released.
     pub(crate) fn disk_erased(&mut self, broker: &Endpoint) {
         self.erased_after.insert(self.broker_of(broker), self.entries.last_number());
     }
