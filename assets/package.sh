@@ -113,7 +113,7 @@ Section: net
 Priority: optional
 Description: lab for MQTT systems of more than one broker
  It starts real brokers, joins them by bridges, lets you click the sensors of
- simulated boards and break things, and says what was lost, doubled or restored.
+ simulated boards and break things, and says what was lost, duplicated or restored.
 END
     dpkg-deb -Zgzip -z6 --build --root-owner-group "$root" "$out/$name.deb"
 

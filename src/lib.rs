@@ -1,7 +1,7 @@
 //! Twinboard: a desktop lab for MQTT systems of more than one broker.
 //!
 //! One program starts real brokers, joins them by bridges, opens the windows of simulated boards, lets a
-//! person click sensors and break things, and says what was lost, doubled or restored.
+//! person click sensors and break things, and says what was lost, duplicated or restored.
 //!
 //! # An example
 //!

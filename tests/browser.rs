@@ -334,6 +334,11 @@ fn a_static_site_opens_lessons_and_handouts_below_a_path() {
     }
     chromium.open(&format!("{site}first-message/handout"));
     chromium.wait_until("return document.body.innerText.includes('What did you see?')");
+    assert_eq!(
+        chromium.run("return document.documentElement.scrollWidth"),
+        390,
+        "it fits the phone"
+    );
 }
 
 #[test]

@@ -53,7 +53,8 @@ impl Answers {
                 (true, true) => "right, after the answer was shown",
                 (false, _) => "not right yet",
             };
-            Some(format!("- {}: {}; {result}\n", part.title, tries.given.join(", then ")))
+            let colon = if part.title.ends_with(['?', '!', ':']) { "" } else { ":" };
+            Some(format!("- {}{colon} {}; {result}\n", part.title, tries.given.join(", then ")))
         });
         lines.collect()
     }

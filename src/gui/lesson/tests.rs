@@ -144,6 +144,7 @@ fn a_goal_is_reached_with_a_field() {
     learner.expect(&["You have reached the goal."]);
     learner.click_all(&["Next"]);
     assert!(learner.shows_part("Your turn: goal reached") && learner.shows_part("Finish"));
+    assert!(learner.shows_part("Who receives the message? Ben; right"));
 }
 
 #[test]

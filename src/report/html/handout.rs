@@ -4,15 +4,17 @@ use super::svg::escape;
 use crate::conf::scenario::lesson::{Answer, Lesson};
 use crate::conf::scenario::markdown::{self, Block, Style};
 
-const STYLE: &str = "body { max-width: 42rem; margin: 2rem auto; font: 1rem/1.5 sans-serif } section { break-inside: avoid } \
+const STYLE: &str = "body { max-width: 42rem; margin: 2rem auto; padding: 0 1rem; font: 1rem/1.5 sans-serif } \
+                     section { break-inside: avoid } code { overflow-wrap: anywhere } \
                      .answer { border-bottom: 1px solid; height: 2.5rem } ul.choice { list-style: '☐  ' }";
 
 /// The page, to be printed from a browser.
 pub fn page(lesson: &Lesson) -> String {
     let title = escape(&lesson.title);
     let mut text = format!(
-        "<!DOCTYPE html>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<style>{STYLE}</style>\n\
-         <h1>{title}</h1>\n<p>Name: </p>\n{}",
+        "<!DOCTYPE html>\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <title>{title}</title>\n<style>{STYLE}</style>\n<h1>{title}</h1>\n<p>Name: </p>\n{}",
         html(&lesson.introduction)
     );
     for part in &lesson.parts {
