@@ -82,9 +82,10 @@ fn every_message_reaches_every_client_once_through_kills() {
         writer.connect(brokers[at].address()).expect("a connection");
         writer
     });
-    // The bridges are connected when a message of each broker has reached all.
+    // The bridges are connected when a message of each broker has reached all. Each has its own topic, because a bridge
+    // that connects late gets only the newest retained message of a topic.
     for (at, writer) in writers.iter_mut().enumerate() {
-        writer.publish("n/first", &format!("first {at}"), QoS::ExactlyOnce, true).expect("sent");
+        writer.publish(&format!("n/first/{at}"), "first", QoS::ExactlyOnce, true).expect("sent");
         finish(writer);
     }
     for reader in &mut readers {
