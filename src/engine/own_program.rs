@@ -165,12 +165,19 @@ impl OwnProgram {
         |_| false
     }
 
-    /// How it has ended; none while it runs.
+    /// How it has ended; none while it runs. Its last words, which often say why, are then in its output.
     pub(crate) async fn exit_status(&mut self) -> Option<ExitStatus> {
         /// The end of the output comes a moment before the end of the process.
         const EXIT_TIME: Duration = Duration::from_millis(20);
+        /// Enough to read a full pipe. A child of the program may keep the pipe open for longer.
+        const OUTPUT_TIME: Duration = Duration::from_millis(250);
         let time = if self.reader.is_finished() { EXIT_TIME } else { Duration::ZERO };
-        self.wait(time).await
+        let status = self.wait(time).await?;
+        let deadline = Instant::now() + OUTPUT_TIME;
+        while !self.reader.is_finished() && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+        }
+        Some(status)
     }
 
     async fn wait(&mut self, time: Duration) -> Option<ExitStatus> {

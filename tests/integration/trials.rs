@@ -1,5 +1,5 @@
 //! `twinboard test`: each usual mistake of a program fails its trial, and a correct program fails none.
-#![cfg(target_os = "linux")]
+#![cfg(any(target_os = "linux", windows))]
 
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
@@ -31,6 +31,7 @@ fn finish(test: Child) -> (Option<i32>, String, String) {
 }
 
 #[test]
+#[cfg(unix)]
 #[ignore = "needs paho-mqtt"]
 fn each_mistake_is_named_in_its_trial() {
     let cases = [
@@ -79,6 +80,7 @@ fn a_program_that_ends_by_itself_after_a_while_does_not_fail() {
 }
 
 #[test]
+#[cfg(unix)]
 #[ignore = "needs paho-mqtt"]
 fn a_device_gets_the_trials_that_apply_and_no_bad_payloads() {
     let port = free_port().to_string();
@@ -100,6 +102,7 @@ fn a_device_gets_the_trials_that_apply_and_no_bad_payloads() {
 }
 
 /// It connects, publishes and leaves. `then` is what it does if the broker refuses the connection.
+#[cfg(unix)]
 fn one_message(then: &str) -> String {
     let packets = r"\x10\x0c\0\4MQTT\4\2\0\0\0\0\x30\3\0\1t";
     format!(
@@ -108,6 +111,7 @@ fn one_message(then: &str) -> String {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_program_that_runs_once_must_not_report_success_without_a_broker() {
     let tests = ["exit 1", "exit 0"]
         .map(|then| start("--only late-broker,reset", &["bash", "-c", &one_message(then)]));
@@ -117,13 +121,50 @@ fn a_program_that_runs_once_must_not_report_success_without_a_broker() {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_program_that_does_not_connect_fails_with_its_output() {
     for (command, words) in [
         (&["sh", "-c", "echo no such module; echo bye"][..], "no such module"),
+        (
+            &["bash", "-c", r"printf '%0120000d\nout of memory\n' 0; exit 3"],
+            "status 3: out of memory",
+        ),
         (&["sh my.sh"], "write each word of the command by itself"),
     ] {
         let (status, grades, text) = finish(start("", command));
         assert!(status == Some(1) && !grades.contains("ok") && text.contains(words), "{text}");
+    }
+}
+
+#[test]
+#[cfg(windows)]
+#[ignore = "needs paho-mqtt"]
+fn on_windows_a_kill_does_not_pass_for_a_stop() {
+    let (status, grades, text) =
+        finish(start("--only kill,stop", &["python3", LAMP, "leaves-silently"]));
+    assert_eq!((status, &*grades), (Some(0), "ok skip"), "{text}");
+}
+
+#[test]
+#[cfg(windows)]
+fn on_windows_a_cmd_file_starts_without_its_ending_and_its_output_is_utf_8() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let files =
+        [("my lamp.cmd", "@echo %1\r\n@type \"%~dp0text\"\r\n"), ("text", "Küche 21 °C\r\n")];
+    for (name, text) in files {
+        std::fs::write(folder.path().join(name), text).expect("a file");
+    }
+    let program = folder.path().join("my lamp");
+    let (status, _, text) = finish(start("", &[program.to_str().expect("a path"), "dimmed"]));
+    assert!(status == Some(1) && text.contains("dimmed") && text.contains("Küche 21 °C"), "{text}");
+}
+
+#[test]
+#[cfg(windows)]
+fn on_windows_a_missing_program_is_named() {
+    for flags in ["", "--restart"] {
+        let (status, _, text) = finish(start(flags, &["no-such-lamp"]));
+        assert!(status == Some(1) && text.contains("there is no program `no-such-lamp`"), "{text}");
     }
 }
 

@@ -112,6 +112,8 @@ pub(super) fn why_not(trial: Trial, profile: &Profile) -> Option<&'static str> {
         (Trial::Silence | Trial::Payloads | Trial::Kill | Trial::Stop, Style::ComesAndGoes) => {
             "it does not stay connected"
         }
+        // The program would be killed, and its will would hide a mistake in how it ends.
+        (Trial::Stop, _) if cfg!(windows) => "Windows has no signal that asks a program to end",
         (Trial::Payloads, _) if topics(profile).is_empty() => "it subscribes to nothing",
         (Trial::Kill | Trial::Stop, _) if profile.will().is_none() => {
             "it has no will, so it has no status that can be checked"

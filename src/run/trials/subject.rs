@@ -8,6 +8,7 @@ use crate::system::{HostName, NodeName};
 use crate::verdict::{Client, Published};
 use crate::world::Snapshot;
 use crate::world::conduct::{Conduct, Exit};
+use crate::world::snapshot::RunState;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Subject {
@@ -127,6 +128,14 @@ impl<'a> Seen<'a> {
     /// The first time after `time` that it ended by itself.
     pub(super) fn exit_after(self, time: Duration) -> Option<&'a Exit> {
         self.conduct()?.exits.iter().find(|exit| exit.at > time)
+    }
+
+    /// Why its program could not be started.
+    pub(super) fn start_error(self) -> Option<&'a str> {
+        match &self.snapshot.program(self.subject.program()?)?.1.run {
+            RunState::Failed(why) if self.exit().is_none() => Some(why),
+            _ => None,
+        }
     }
 
     /// A client from outside counts as running.

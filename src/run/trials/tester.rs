@@ -225,7 +225,8 @@ impl Tester {
         if goal == Goal::Noticed {
             self.round.noticed = self.reached.map(|at| at.saturating_sub(self.round.failed));
         }
-        let has_ended = goal != Goal::Gone && !seen.runs() && !self.is_supervised;
+        let starts_again = self.is_supervised && seen.start_error().is_none();
+        let has_ended = goal != Goal::Gone && !seen.runs() && !starts_again;
         let is_late = !holds && now >= since + self.limit(goal);
         if is_late {
             self.round.waited = self.limit(goal);
@@ -244,9 +245,10 @@ impl Tester {
         let exit = seen.conduct().and_then(|conduct| conduct.exits.last());
         self.failure = match (&profile, exit) {
             (None, Some(exit)) => Some(format!("It did not connect, and {}", exit.how)),
-            (None, None) => {
-                Some(format!("It did not connect within {} s", self.round.waited.as_secs()))
-            }
+            (None, None) => Some(seen.start_error().map_or_else(
+                || format!("It did not connect within {} s", self.round.waited.as_secs()),
+                str::to_owned,
+            )),
             (Some(_), _) => seen
                 .exit()
                 .filter(|exit| !exit.is_success && !self.is_supervised)
