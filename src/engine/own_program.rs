@@ -165,7 +165,7 @@ impl OwnProgram {
         |_| false
     }
 
-    /// How it has ended; none while it runs. Its last words, which often say why, are then in its output.
+    /// How it has ended; none while it runs. After the end, it waits until the last output has been read.
     pub(crate) async fn exit_status(&mut self) -> Option<ExitStatus> {
         /// The end of the output comes a moment before the end of the process.
         const EXIT_TIME: Duration = Duration::from_millis(20);
