@@ -260,7 +260,9 @@ impl Sensors {
                 continue;
             }
             self.note_foreign(at, payload);
-            match payload::parse(payload, rules, &settings.sensors, settings.is_strict) {
+            let parse =
+                if self.is_built_in { payload::parse } else { payload::parse_with_failures };
+            match parse(payload, rules, &settings.sensors, settings.is_strict) {
                 Ok(found) => self.take(now, at, &found, kept),
                 // A device may send only the values that have changed.
                 Err(why) if why.lacks_keys && self.topics[at].was_heard && !self.is_built_in => {}

@@ -1,5 +1,6 @@
 //! The payload of messages with sensor values: JSON such as `{"sensor_1": true, "air": {"celsius": 21.5}}`, or one value
-//! as plain text. In JSON, null is an unknown value.
+//! as plain text. A device reports a failed sensor with `null` or `nan`. From a board that passes on the values of
+//! others, null only means that it does not know a value.
 //!
 //! This file does not know who sends the messages or what they change.
 
@@ -27,6 +28,9 @@ const WRITE_ANY: &str = "`values = \"any\"`";
 
 /// The longest payload that is read, in bytes.
 pub const MAX_BYTES: usize = 64 * 1024;
+
+/// The value of a sensor that has failed, however its device has said that.
+pub(super) const FAILED: &str = "nan";
 
 /// The values in a message. A sensor that this board does not show has no place.
 pub(crate) type Found = Vec<(Option<usize>, Value)>;
@@ -78,27 +82,109 @@ pub(crate) fn parse(
     sensors: &[Sensor],
     is_strict: bool,
 ) -> Result<Found, Unread> {
-    let checked = |(place, value): (Option<usize>, Value)| {
-        let Some(sensor) = place.map(|place| &sensors[place]) else { return Ok((place, value)) };
-        if topic.is_plain && sensor.values.is_any() {
-            return Ok((place, String::from_utf8_lossy(payload).trim().into()));
-        }
-        check(&sensor.key, &sensor.values, value.clone()).map(|value| (place, value)).map_err(
-            |why| match leaves(&value).first().filter(|_| topic.is_plain) {
-                Some(key) => why.advising(format!("{} and read the topic as JSON", key_line(key))),
-                None => why,
-            },
-        )
-    };
-    values(payload, topic, is_strict)?.into_iter().map(checked).collect()
+    let found = values(payload, topic, is_strict)?.into_iter();
+    found
+        .map(|(place, value)| {
+            Ok((place, checked(value, place.map(|at| &sensors[at]), topic, payload)?))
+        })
+        .collect()
 }
 
-/// The same without a check of the values.
+/// The same for a payload that may be from a device. A sensor that has failed gets the value [`FAILED`].
+pub(super) fn parse_with_failures(
+    payload: &[u8],
+    topic: &SensorTopic,
+    sensors: &[Sensor],
+    is_strict: bool,
+) -> Result<Found, Unread> {
+    let is_first_hand = |sensor: &Sensor| {
+        topic.is_plain
+            || !topic.publish
+                && (topic.from.as_deref() == sensor.of.as_deref() || sensor.values.is_any())
+    };
+    let mut found = Found::new();
+    for (place, value) in values_and_nulls(payload, topic, is_strict)? {
+        let sensor = place.map(|at| &sensors[at]);
+        if sensor.is_some_and(|sensor| {
+            has_failed(sensor, &value) && (!value.is_null() || is_first_hand(sensor))
+        }) {
+            found.push((place, FAILED.into()));
+        } else if topic.is_plain || !value.is_null() {
+            found.push((place, checked(value, sensor, topic, payload)?));
+        }
+    }
+    Ok(found)
+}
+
+/// A value of a payload as the type of its sensor, if this board shows that sensor.
+fn checked(
+    value: Value,
+    sensor: Option<&Sensor>,
+    topic: &SensorTopic,
+    payload: &[u8],
+) -> Result<Value, Unread> {
+    let Some(sensor) = sensor else { return Ok(value) };
+    if topic.is_plain && sensor.values.is_any() {
+        return Ok(String::from_utf8_lossy(payload).trim().into());
+    }
+    check(&sensor.key, &sensor.values, value.clone()).map_err(|why| match leaves(&value).first() {
+        Some(key) if topic.is_plain => {
+            why.advising(format!("{} and read the topic as JSON", key_line(key)))
+        }
+        _ => why,
+    })
+}
+
+/// Whether a value says that the sensor of a device has no reading.
+fn has_failed(sensor: &Sensor, value: &Value) -> bool {
+    let (is_listed, takes_texts) = match &sensor.values {
+        Values::List(known) => {
+            (known.contains(value), known.is_empty() || !known.iter().all(Value::is_number))
+        }
+        Values::Switch | Values::Range { .. } => (false, false),
+    };
+    let is_failure =
+        match plain_text(value).trim().trim_start_matches('-').to_ascii_lowercase().as_str() {
+            "null" | "nan" => true,
+            "none" | "inf" | "infinity" | "unknown" | "unavailable" => !takes_texts,
+            _ => false,
+        };
+    is_failure && !is_listed && !sensor.is_own()
+}
+
+/// Puts each bare `nan` in quotes. JSON does not allow it, but `printf` and Python write it.
+fn quote_nan(json: &[u8]) -> Vec<u8> {
+    let (mut quoted, mut rest, mut is_in_text) = (Vec::new(), json, false);
+    while let Some(&first) = rest.first() {
+        let unsigned = rest.strip_prefix(b"-").unwrap_or(rest);
+        if let Some((word, after)) = unsigned.split_at_checked(3)
+            && !is_in_text
+            && word.eq_ignore_ascii_case(b"nan")
+        {
+            quoted.extend(b"\"nan\"");
+            rest = after;
+            continue;
+        }
+        is_in_text ^= first == b'"';
+        let (piece, after) = rest.split_at(if first == b'\\' { rest.len().min(2) } else { 1 });
+        quoted.extend(piece);
+        rest = after;
+    }
+    quoted
+}
+
+/// As [`parse`], without a check of the values.
 pub(super) fn values(
     payload: &[u8],
     topic: &SensorTopic,
     is_strict: bool,
 ) -> Result<Found, Unread> {
+    let mut found = values_and_nulls(payload, topic, is_strict)?;
+    found.retain(|(_, value)| topic.is_plain || !value.is_null());
+    Ok(found)
+}
+
+fn values_and_nulls(payload: &[u8], topic: &SensorTopic, is_strict: bool) -> Result<Found, Unread> {
     if payload.is_empty() {
         return Err(Unread::new("it is empty: the retained message was deleted"));
     }
@@ -115,7 +201,9 @@ pub(super) fn values(
         let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
         return Ok(vec![(*place, value)]);
     }
-    let Members(members) = serde_json::from_slice(payload).map_err(|error| {
+    let members = serde_json::from_slice(payload)
+        .or_else(|error| serde_json::from_slice(&quote_nan(payload)).map_err(|_| error));
+    let Members(members) = members.map_err(|error| {
         let what = if error.is_data() { "not a JSON object" } else { "not JSON" };
         let why = Unread::new(format!("{what}: {error}"));
         let is_plain = topic.keys.len() == 1 && !payload.trim_ascii_start().starts_with(b"{");
@@ -142,16 +230,19 @@ pub(super) fn values(
     let (is_empty, all) = (object.is_empty(), Value::Object(object));
     let found =
         topic.keys.iter().filter_map(|(key, place)| Some((*place, find(&all, key)?.clone())));
-    let mut found: Found = found.collect();
+    let found: Found = found.collect();
     if found.is_empty() && !is_empty {
         return Err(lacks_keys(topic, &all));
     }
-    found.retain(|(_, value)| !value.is_null());
     Ok(found)
 }
 
 /// The value with this key, or else at the end of this path of keys and indexes, which are joined by dots.
 pub(in crate::program) fn find<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
+    // All values of a part that is null are null.
+    if value.is_null() {
+        return Some(value);
+    }
     let child = |key: &str| value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?));
     let mut splits = path.match_indices('.').map(|(at, _)| (&path[..at], &path[at + 1..]));
     child(path).or_else(|| splits.find_map(|(key, rest)| find(child(key)?, rest)))
@@ -295,6 +386,61 @@ mod tests {
             |why| why.to_string(),
             |all| all.iter().map(|own| own.1.to_string()).collect(),
         )
+    }
+
+    #[test]
+    fn a_failed_sensor_shows_that_it_has_no_value() {
+        let shown = |keys: &str, payload: &str| {
+            let settings = settings(
+                "sensors",
+                &format!("sensors = [{{ name = 's', of = 'b', topic = 't', {keys} }}]"),
+            );
+            let tile = crate::program::sensors::tile::TileReader::all(
+                &settings.sensors,
+                &settings.topics,
+                &[],
+            )
+            .remove(0);
+            tile.read(payload.as_bytes(), std::time::Duration::ZERO)
+                .map(|state| (state.state, state.words().to_owned()))
+        };
+        let (number, nested) = ("range = [0, 40]", "range = [0, 40], key = 'a.b'");
+        for (keys, payload) in [
+            (nested, r#"{"a": {"b": null}}"#),
+            (nested, r#"{"a": null}"#),
+            (nested, r#"{"x": "\\\" nan", "a": {"b": NaN}}"#),
+            (nested, r#"{"a": {"b": -nan}}"#),
+            (nested, r#"{"a": {"b": "nan"}}"#),
+            (number, "nan"),
+            (number, "NaN\r\n"),
+            (number, "null"),
+            (number, "unavailable"),
+            ("values = 'any'", "nan"),
+            ("key = 'POWER'", r#"{"POWER": null}"#),
+        ] {
+            assert_eq!(
+                shown(keys, payload),
+                Some((Some(false), "no value".to_owned())),
+                "{payload}"
+            );
+        }
+        assert_eq!(shown("values = 'any'", "none"), Some((Some(true), "none".to_owned())));
+        assert_eq!(
+            shown(nested, r#"{"a": {"b": 7, "c": nan}}"#),
+            Some((Some(true), "7".to_owned()))
+        );
+    }
+
+    #[test]
+    fn null_from_a_board_that_passes_values_on_is_no_failure() {
+        let settings = settings(
+            "sensors",
+            "sensors = [{ name = 's', of = 'b' }]\ntopics = [{ topic = 'all' }]",
+        );
+        assert_eq!(
+            parse_with_failures(br#"{"s": null}"#, &settings.topics[0], &settings.sensors, false),
+            Ok(Vec::new())
+        );
     }
 
     #[test]

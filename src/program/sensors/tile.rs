@@ -42,7 +42,8 @@ impl TileReader {
     /// The state that a message gives the tile; none if it leaves the tile as it is.
     pub(crate) fn read(&self, payload: &[u8], at: Duration) -> Option<SensorState> {
         let sensors = std::slice::from_ref(&self.sensor);
-        let (_, value) = payload::parse(payload, &self.topic, sensors, false).ok()?.pop()?;
+        let (_, value) =
+            payload::parse_with_failures(payload, &self.topic, sensors, false).ok()?.pop()?;
         let mut state = self.sensor.unknown(0);
         self.sensor.show(&mut state, &value, (Origin::Measured, at));
         Some(state)

@@ -33,6 +33,9 @@ impl Sensor {
             let text = visible(shortened(&plain_text(value), MAX_SHOWN));
             Arc::from(format!("{text}{unit}{}", self.unit))
         });
+        if value == super::payload::FAILED && !self.is_own() {
+            (shown.state, shown.text) = (Some(false), Some("no value".into()));
+        }
         (shown.origin, shown.message) = (Some(origin), None);
     }
 
