@@ -134,9 +134,27 @@ type Unknown<'a> = (String, &'a str, &'a BTreeSet<String>);
 
 impl Names {
     fn of<'a>(scenario: &Scenario, confs: impl Iterator<Item = &'a Config>) -> Self {
-        let bridges = confs.flat_map(|conf| &conf.settings.bridges);
+        let confs: Vec<_> = confs.collect();
+        let bridges = confs.iter().flat_map(|conf| &conf.settings.bridges);
         let bridges: BTreeSet<_> = bridges.map(|bridge| bridge.name.clone()).collect();
-        Self { cables: bridges.iter().cloned().chain(scenario.own_cables()).collect(), bridges }
+        let boards =
+            || scenario.boards.iter().zip(&confs).filter(|(board, _)| board.conf.is_some());
+        let links = boards().filter_map(|(board, conf)| {
+            let standby = conf.settings.standby.as_ref()?;
+            let other = boards().find(|(other, conf)| {
+                other.name != board.name
+                    && standby.other.is_loopback()
+                    && conf.ports().contains(&standby.other.port)
+            });
+            Some(standby.cable_between(
+                &board.name,
+                other.map_or(&standby.other.host, |(other, _)| &other.name),
+            ))
+        });
+        Self {
+            cables: bridges.iter().cloned().chain(scenario.own_cables()).chain(links).collect(),
+            bridges,
+        }
     }
 
     fn unknown_bridge<'a>(&'a self, name: &'a str) -> Option<Unknown<'a>> {

@@ -145,11 +145,7 @@ fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), 
             }
             None => (host.name.to_string(), options.other.host.clone()),
         };
-        let cable = if options.is_standby {
-            format!("{own_name}_to_{other_name}")
-        } else {
-            format!("{other_name}_to_{own_name}")
-        };
+        let cable = options.cable_between(&own_name, &other_name);
         if let Some(Node { role: Role::Broker(broker), .. }) = hosts[index].nodes.first_mut() {
             broker.settings.standby = Some(Standby { cable, ..options });
         }

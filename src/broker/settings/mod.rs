@@ -374,3 +374,10 @@ impl Limits {
         self.like_mosquitto && difference.is_in(self.mosquitto_version)
     }
 }
+
+impl Standby {
+    /// The name of the cable between the machine with these options and the other one.
+    pub(crate) fn cable_between(&self, own: &str, other: &str) -> String {
+        if self.is_standby { format!("{own}_to_{other}") } else { format!("{other}_to_{own}") }
+    }
+}
