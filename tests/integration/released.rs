@@ -124,6 +124,22 @@ fn runs_and_links_open() {
 }
 
 #[test]
+fn a_link_with_a_checksum_opens_without_a_note() {
+    let link = fs::read_to_string(path("d5e0f42d", "run.link")).expect("a link");
+    let output = Command::new(env!("CARGO_BIN_EXE_twinboard"))
+        .args(["replay", link.trim()])
+        .output()
+        .expect("it runs");
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(said.contains("PASSED: ") && !said.contains("differs"), "{said}");
+}
+
+#[test]
+fn a_system_with_the_tile_of_a_device_runs() {
+    assert!(twinboard(&["sim", &path("d5e0f42d", "device")]).contains("PASSED: "));
+}
+
+#[test]
 fn runs_of_built_in_systems_play_all_their_steps() {
     for (name, steps) in [
         ("dual-board", 33),
