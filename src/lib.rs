@@ -163,6 +163,9 @@
 //!                      verdict: lost, doubled, out of order, looped <--- ledger: what is owed to whom
 //! ```
 //!
+//! What no packet shows is in the trace as a fact (`trace/fact.rs`), such as the state that a broker has restored. So a saved
+//! trace gives the verdict of its run. `gui/tests/judge` compares what the ledger says with what the brokers hold.
+//!
 //! The ledger reads packets, so it judges a broker of any kind. A message counts as promised when its
 //! acknowledgement arrived. It is lost when the subscriber was connected for two seconds more ([`verdict::LOST_AFTER`]), had room for it, and did not get it. [`verdict::protocol`] checks what the
 //! MQTT standard forbids.

@@ -38,7 +38,9 @@ pub use self::connections::http;
 pub use self::event::Event;
 pub use self::io::{BridgeCommand, BridgeNumber, ConnId, Input, Output};
 pub use self::monitoring::status::{self, Status};
-pub(crate) use self::monitoring::{sys_values::is_reserved_topic, topics};
+pub(crate) use self::monitoring::{
+    inventory, state_change::StateChange, sys_values::is_reserved_topic, topics,
+};
 pub(crate) use self::settings::differences;
 pub use self::settings::differences::MosquittoVersion;
 pub use self::settings::transport::{self, Transport};
@@ -96,6 +98,8 @@ fn is_handled_in_order(packet: &Packet) -> bool {
 /// A broker. The same inputs at the same times give the same outputs.
 #[derive(Debug, Clone, Default)]
 pub struct Broker {
+    /// The sessions that a node of a cluster has ended without an event. They are only noted once somebody asks for them.
+    ended_sessions: Option<Vec<crate::mqtt::ClientId>>,
     settings: Arc<Settings>,
     now: Duration,
     /// Outputs of the input that is being handled.

@@ -127,7 +127,7 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
         on_event: Box::new(move |_, event, from| event_log.lock().event(&event, from)),
     };
     let handle =
-        BrokerHandle::start_with(start, text_hold).context("the broker cannot be started")?;
+        BrokerHandle::start_with(start, text_hold, None).context("the broker cannot be started")?;
     let _membership = join_cluster(&conf, &handle, &log).await?;
     let save_time = || {
         if let Some(newest_time) = &newest_time

@@ -113,7 +113,7 @@ impl Trace {
             if let Some(pcapng) = &mut pcapng {
                 pcapng.entry(&entry)?;
             }
-            if self.is_selected(&entry) {
+            if self.is_selected(&entry) && !entry.event.is_fact() {
                 if let Some(painter) = &mut painter {
                     out.write_all(painter.draw(&entry).as_bytes())?;
                 } else if !is_other_form {
@@ -125,7 +125,10 @@ impl Trace {
             pcapng.finish()?;
         }
         let Some(mut ledger) = ledger else { return Ok(ExitCode::SUCCESS) };
-        let verdict = self.verdict.then(|| VerdictReport::from(&judge(&ledger, is_complete)));
+        let verdict = self.verdict.then(|| match ledger.final_verdict() {
+            Some(verdict) => VerdictReport::from(&*verdict),
+            None => VerdictReport::from(&judge(&ledger, is_complete)),
+        });
         // After a complete trace, no more packets come.
         ledger
             .advance_time(ledger.now() + if is_complete { 2 * LOST_AFTER } else { Duration::ZERO });

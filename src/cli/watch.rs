@@ -28,6 +28,7 @@ use crate::report::ladder::LiveLadder;
 use crate::report::{VerdictReport, entry_text};
 use crate::text::brief;
 use crate::trace::Entry;
+use crate::trace::fact::{Conclusion, Fact};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{is_quiet, judge};
 use crate::world::watch::WatchedBrokers;
@@ -143,8 +144,8 @@ impl Watcher {
             select! {
                 recv(events) -> event => {
                     let event = event.context("the cables have ended unexpectedly")?;
-                    let entries = self.watched.record(event, &mut self.ledger);
-                    self.show(&entries)?;
+                    let entries = self.watched.entries(event);
+                    self.record(&entries)?;
                 }
                 recv(lines) -> line => match line.ok().as_deref().map(WatchCommand::parse) {
                     None => lines = &none,
@@ -183,14 +184,14 @@ impl Watcher {
 
     fn apply(&mut self, index: Option<usize>, command: &CableCommand) -> anyhow::Result<()> {
         let entries = self.watched.apply(index, command);
-        for entry in &entries {
-            self.ledger.record(entry);
-        }
-        self.show(&entries)
+
+        self.record(&entries)
     }
 
-    fn show(&mut self, entries: &[Arc<Entry>]) -> anyhow::Result<()> {
+    /// Adds entries to the ledger and the files, and prints them.
+    fn record(&mut self, entries: &[Arc<Entry>]) -> anyhow::Result<()> {
         for entry in entries {
+            self.ledger.record(entry);
             self.trace_sink.record(entry);
             self.printer.entry(entry, &mut self.out).map_err(output_closed)?;
         }
@@ -214,19 +215,21 @@ impl Watcher {
                 }
             }
             if let Ok(event) = events.recv_timeout(POLL_INTERVAL) {
-                let entries = self.watched.record(event, &mut self.ledger);
-                self.show(&entries)?;
+                let entries = self.watched.entries(event);
+                self.record(&entries)?;
             }
         }
         // Only the events that wait now: with a message loop, new ones never end.
         let now = self.watched.now();
         for event in events.try_iter().take(events.len()) {
-            let entries = self.watched.record(event, &mut self.ledger);
-            self.show(&entries)?;
+            let entries = self.watched.entries(event);
+            self.record(&entries)?;
         }
-        self.ledger.advance_time(now);
-        let is_repaired = self.watched.cables().all(|(_, cable)| cable.is_clear());
-        let verdict = judge(&self.ledger, is_repaired);
+        let is_settled = self.watched.cables().all(|(_, cable)| cable.is_clear());
+        let conclusion = Fact::Concluded(Conclusion { is_settled, ..Conclusion::default() });
+        let entry = self.watched.entry(now, conclusion.into());
+        self.record(&[entry])?;
+        let verdict = judge(&self.ledger, is_settled);
         let under_way = verdict.counts.under_way;
         let mut report = VerdictReport::from(&verdict);
         if under_way > 0 {
@@ -270,6 +273,7 @@ impl EntryPrinter {
 
     fn entry(&mut self, entry: &Entry, out: &mut dyn Write) -> io::Result<()> {
         match self {
+            Self::Text(_) if entry.event.is_fact() => Ok(()),
             Self::Text(offset) => writeln!(out, "{}", entry_text::text(entry, *offset)),
             Self::Ladder(ladder) => out.write_all(ladder.add_entry(entry).as_bytes()),
             Self::Json(header) => header.entry(entry, out),

@@ -7,6 +7,7 @@
 #[cfg(feature = "live")]
 pub(crate) mod commands;
 pub(crate) mod digests;
+pub(crate) mod facts;
 pub(crate) mod markers;
 mod methods;
 pub(crate) mod paths;

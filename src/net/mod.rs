@@ -29,6 +29,7 @@ pub use self::broker::durable_store::{
     DurableStore, OpenStore, StoreReporter, adopt_copy, sqlite_store,
 };
 pub use self::broker::gossip::{Membership, NodeLog, join_cluster};
+pub(crate) use self::broker::handle::StateHandler;
 pub use self::broker::handle::{BrokerHandle, EventHandler, StartOptions, StopError};
 pub use self::broker::inbox::LocalConnector;
 pub use self::broker::known_nodes::KnownNodes;

@@ -122,6 +122,9 @@ impl Tree<'_> {
             Some((rule, before)) => format!(
                 "brought in by the bridge `{by}` (rule `{rule}`); its original topic was {before}"
             ),
+            None if message.is_restored() => {
+                "restored from the disk: it was queued before this trace began".to_owned()
+            }
             None if is_internal(topic) => {
                 format!("published by {by}; Twinboard uses this topic internally")
             }

@@ -90,13 +90,13 @@ pub fn find<'a>(
 
 /// The first packet of the last message since then: it is the answer if a lesson names no packet.
 pub fn last_message(snapshot: &Snapshot, since: u64) -> Option<&Arc<Entry>> {
-    let payload = |entry: &Arc<Entry>| match &entry.event {
-        Event::Packet(event) => event.message().map(|publish| publish.payload.clone()),
+    let journey = |entry: &Arc<Entry>| match &entry.event {
+        Event::Packet(event) if event.message().is_some() => snapshot.lab.journeys.key_of(entry),
         _ => None,
     };
     let entries = || snapshot.entries.since(since);
-    let last = entries().filter_map(payload).last()?;
-    entries().find(|entry| payload(entry).as_ref() == Some(&last))
+    let last = entries().filter_map(journey).last()?;
+    entries().find(|entry| journey(entry) == Some(last))
 }
 
 /// The files with a change; none if the old text is not there.

@@ -25,12 +25,14 @@
 //! link itself.
 
 mod link;
+mod observer;
 mod pair;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
+pub(crate) use self::observer::StateObserver;
 use crate::broker::{
     BridgeNumber, Broker, Commit, ConnId, Input, Output, Record, Settings, Status, StoredState,
 };
@@ -98,12 +100,15 @@ impl Replica {
     /// See [`Broker::certify`].
     #[cfg(feature = "live")]
     pub(crate) fn certify(&mut self, conn: ConnId, user: &str) {
-        let broker = match self {
-            Self::Single(broker) => Some(&mut **broker),
-            Self::Pair(pair) => pair.broker.as_mut(),
-        };
-        if let Some(broker) = broker {
+        if let Some(broker) = self.broker_mut() {
             broker.certify(conn, user);
+        }
+    }
+
+    fn broker_mut(&mut self) -> Option<&mut Broker> {
+        match self {
+            Self::Single(broker) => Some(broker),
+            Self::Pair(pair) => pair.broker.as_mut(),
         }
     }
 

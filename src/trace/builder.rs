@@ -3,12 +3,16 @@
 //! systems.
 
 use std::collections::{BTreeMap, BTreeSet};
+#[cfg(feature = "live")]
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 
 use super::event::Event;
+use super::fact::Fact;
+use crate::broker::inventory::PayloadDigest;
 use crate::cable::connection::DecodedPacket;
 use crate::cable::{ConnectionTracker, Direction, PacketOutcome, frame};
 use crate::mqtt::{Packet, codec};
@@ -60,6 +64,8 @@ pub struct TraceBuilder {
 #[derive(Debug, Clone)]
 struct TrackedConnection {
     decoder: ConnectionTracker,
+    #[cfg(feature = "live")]
+    peer: Option<SocketAddr>,
     connection: Arc<Connection>,
 }
 
@@ -79,6 +85,8 @@ impl TraceBuilder {
             number,
             TrackedConnection {
                 decoder: ConnectionTracker::default(),
+                #[cfg(feature = "live")]
+                peer: None,
                 connection: Arc::new(connection),
             },
         );
@@ -113,11 +121,46 @@ impl TraceBuilder {
     }
 
     /// A cable has forwarded or lost a packet. Returns none if the connection is not tracked, or if
-    /// the packet arrived at a balancer: the balancer's own cable reports it later.
+    /// the packet passed between a client and a balancer: the balancer's own cable reports it. Of a PUBLISH to
+    /// such a client, only a note for the verdict is returned.
     pub fn packet(&mut self, number: u64, observed: ObservedPacket) -> Option<Event> {
         let event = self.decode(number, observed)?;
         let is_at_balancer = matches!(event.connection.target, Endpoint::Balancer(_));
-        (!is_at_balancer || !event.outcome.arrived()).then_some(Event::Packet(event))
+        if !is_at_balancer || !event.outcome.arrived() {
+            return Some(Event::Packet(event));
+        }
+        let (Direction::In, Some(publish)) = (event.direction, event.publish()) else {
+            return None;
+        };
+        let (client, payload) =
+            (event.connection.client.clone(), PayloadDigest::of(&publish.payload));
+        Some(Fact::Forwarded { client, payload }.into())
+    }
+
+    /// Notes where a connection comes from, if that is one of a client to a broker.
+    #[cfg(feature = "live")]
+    pub(crate) fn set_peer(&mut self, number: u64, peer: SocketAddr) {
+        if let Some(tracked) = self.connections.get_mut(&number)
+            && tracked.is_of_client()
+        {
+            tracked.peer = Some(peer);
+        }
+    }
+
+    /// The address of a connection, once, after its CONNECT was decoded. A mere attempt to connect gets no entry.
+    #[cfg(feature = "live")]
+    pub(crate) fn take_address(&mut self, connection: u64) -> Option<Fact> {
+        let tracked = self.connections.get_mut(&connection)?;
+        tracked.decoder.client()?;
+        Some(Fact::Address { connection, address: tracked.peer.take()? })
+    }
+
+    /// The dialer has closed its end of a connection.
+    #[cfg(feature = "live")]
+    pub(crate) fn closed_by_dialer(&self, connection: u64) -> Option<Fact> {
+        let tracked = self.connections.get(&connection)?;
+        (tracked.decoder.client().is_some() && tracked.is_of_client())
+            .then_some(Fact::ClosedByClient { connection })
     }
 
     /// Decodes the next packet of a connection; none if the connection is not tracked.
@@ -214,6 +257,12 @@ fn hide_password(decoded: &mut DecodedPacket) -> Option<Bytes> {
 }
 
 impl TrackedConnection {
+    #[cfg(feature = "live")]
+    fn is_of_client(&self) -> bool {
+        let Connection { dialer, target, .. } = &*self.connection;
+        dialer.as_board().is_none() && !matches!(target, Endpoint::Balancer(_))
+    }
+
     /// The cable through which it was opened.
     fn cable(&self) -> &CableName {
         let Connection { cable, balancer, .. } = &*self.connection;

@@ -90,7 +90,7 @@ impl Event {
                     | E::Unsubscribed { .. }
                     | E::Committed { .. }
             ),
-            _ => false,
+            _ => self.is_fact(),
         }
     }
 

@@ -8,6 +8,7 @@ mod connection;
 mod entry;
 mod entry_log;
 mod event;
+pub(crate) mod fact;
 pub(crate) mod names;
 mod packet;
 

@@ -31,18 +31,36 @@ const MAX_ENTRIES: usize = 60;
 
 /// A message that a session never got.
 pub(super) fn lost(ledger: &Ledger, message: &Message, delivery: &Delivery) -> Breach {
-    let description = format!(
-        "`{}` acknowledged {} ({}) from `{}`, but {} never received it",
-        message.broker.name(),
-        describe(message),
-        message.qos,
-        message.publisher.client,
-        session_name(ledger, &delivery.to),
-    );
+    let (broker, receiver) = (message.machine_name(), session_name(ledger, &delivery.to));
+    let description = if message.is_restored() {
+        format!(
+            "`{broker}` restored a message on {} ({}) from its disk, but did not deliver it to {receiver}",
+            message.topic, delivery.qos
+        )
+    } else {
+        format!(
+            "`{broker}` acknowledged {} ({}) from `{}`, but {receiver} never received it",
+            describe(message),
+            message.qos,
+            message.publisher.client
+        )
+    };
     let mut excerpt = Excerpt::new(ledger);
     excerpt.add_message(message);
     excerpt.add_delivery(delivery);
     excerpt.add_connection_events(&delivery.to);
+    Breach { kind: BreachKind::Lost, description, entries: excerpt.into_entries() }
+}
+
+/// A retained message that only the machine had that has stepped down.
+pub(super) fn set_aside(ledger: &Ledger, message: &Message) -> Breach {
+    let description = format!(
+        "`{}` acknowledged the retained message {}, but set it aside when it stepped down: the other machine never had it",
+        message.machine_name(),
+        describe(message)
+    );
+    let mut excerpt = Excerpt::new(ledger);
+    excerpt.add_message(message);
     Breach { kind: BreachKind::Lost, description, entries: excerpt.into_entries() }
 }
 
@@ -302,7 +320,7 @@ impl<'a> Excerpt<'a> {
 
     /// The collected entries, in order.
     fn into_entries(self) -> Vec<Arc<Entry>> {
-        self.entries.into_values().collect()
+        self.entries.into_values().filter(|entry| !entry.event.is_fact()).collect()
     }
 }
 

@@ -15,6 +15,10 @@ const MIN_TAKEOVERS: u64 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cause {
+    /// Both machines of a broker with a standby serve clients, or have done so.
+    SplitBrain,
+    /// A standby has held messages of text clients, and has not taken over.
+    LinesDropped,
     Refused,
     SameId,
     /// A client has connected again without closing its last connection.
@@ -95,7 +99,6 @@ impl Causes {
     }
 
     /// Marks what this client has caused so far, until it happens again.
-    #[cfg(any(feature = "live", test))]
     pub(super) fn outdate(&mut self, session: &SessionKey) {
         for (_, found) in self.0.iter_mut().filter(|((_, own), _)| own == session) {
             found.is_outdated = true;
@@ -175,12 +178,24 @@ impl Cause {
     pub(crate) fn is_client_mistake(self) -> bool {
         !matches!(
             self,
-            Self::Refused | Self::LeftOpen | Self::Dropped(_) | Self::Echo | Self::OldName
+            Self::SplitBrain
+                | Self::LinesDropped
+                | Self::Refused
+                | Self::LeftOpen
+                | Self::Dropped(_)
+                | Self::Echo
+                | Self::OldName
         )
     }
 
     pub(crate) fn fix(self) -> Option<&'static str> {
         Some(match self {
+            Self::SplitBrain => {
+                "write `without_standby refuse` in both config files; the primary then refuses clients while its standby is away"
+            }
+            Self::LinesDropped => {
+                "let the publisher wait for each ACK, and go back to the primary when the standby answers ERROR"
+            }
             Self::SameId => "give each client an id of its own",
             Self::KeepAlive => {
                 "keep the library's network loop running, and do slow work outside of its callbacks; send DISCONNECT before a sleep"

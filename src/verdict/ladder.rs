@@ -166,6 +166,7 @@ fn row_content(columns: &[Endpoint], entry: &Entry) -> Option<RowContent> {
                 remark: remark(event),
             });
         }
+        event if event.is_fact() => return None,
         Event::Program { .. }
         | Event::Bridges(_)
         | Event::SameBrokers(_)

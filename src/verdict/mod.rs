@@ -166,6 +166,9 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
             }
         }
     }
+    for message in &ledger.retained_set_aside.kept {
+        verdict.add_breach(BreachKind::Lost, || breach::set_aside(ledger, message));
+    }
     let diagnoses = ledger.diagnoses();
     verdict.notes.extend(diagnoses.iter().map(cause_note));
     verdict.add_anomalies(ledger);
@@ -193,7 +196,7 @@ fn count_with_verb(count: u64, noun: &str) -> String {
 fn initial_counts(ledger: &Ledger) -> Counts {
     let anomalies = ledger.anomalies();
     Counts {
-        lost: anomalies.lost.count,
+        lost: anomalies.lost.count + ledger.retained_set_aside.count,
         doubled: anomalies.duplicates.count,
         reordered: anomalies.out_of_order.count,
         forgot: anomalies.forgotten_sessions.count,

@@ -199,7 +199,7 @@ pub fn stale_retained(
     }
     let writes =
         by_topic(ledger.messages().filter(|message| message.retain && !message.topic.is_dollar()));
-    for (broker, retained) in inspection {
+    for (broker, retained) in inspection.iter().filter(|(broker, _)| !ledger.is_diverged(broker)) {
         let is_durable = durable(broker);
         for (&topic, all) in writes.get(broker).into_iter().flatten() {
             let Some(allowed) = allowed(ledger, broker, topic, all) else { continue };

@@ -25,11 +25,17 @@ pub(super) trait WorldBackend {
     /// Takes over another system. Nodes that are the same in both stay as they are. The others must
     /// have ended, and the new ones do not run yet. After an error, nothing has changed.
     async fn replace_system(&mut self, system: Arc<System>) -> Result<(), String>;
-    /// The same for a system that differs only in the clients of the console. The trace says nothing of that.
+    /// The same for a system that differs only in the clients of the console.
     async fn replace_programs(&mut self, system: Arc<System>) -> Result<(), String>;
     /// Adds an event to the trace.
     fn record(&mut self, event: Event);
     fn recorded(&mut self) -> &mut WorldRecord;
+    /// Tells the trace and the history of the system that runs now.
+    fn record_system(&mut self) {
+        let system = Arc::clone(self.system());
+        let event = self.recorded().follow_system(&system);
+        self.record(event);
+    }
 
     fn has_power(&self, host: usize) -> bool;
     /// Switches a host's power. This starts and ends no node.

@@ -2,19 +2,6 @@
 
 use crate::net::{CableEvent, CableEventKind};
 use crate::trace::{CableEnds, Event, ObservedPacket, TraceBuilder};
-use crate::verdict::ledger::Ledger;
-
-/// Tells the ledger what the trace does not say: where a connection comes from, and who closes it first.
-pub(crate) fn note_connection(event: &CableEvent, ledger: &mut Ledger) {
-    match &event.kind {
-        CableEventKind::Opened { peer } => ledger.clients.set_address(event.connection, *peer),
-        CableEventKind::Forwarded { bytes, .. } if bytes.is_empty() => {
-            ledger.clients.note_close(event.connection);
-        }
-        CableEventKind::Closed { .. } => ledger.clients.set_address(event.connection, None),
-        _ => {}
-    }
-}
 
 /// The trace events that follow from one cable event, in order.
 pub(crate) fn events(
@@ -22,12 +9,27 @@ pub(crate) fn events(
     ends: &CableEnds,
     event: CableEvent,
 ) -> Vec<Event> {
+    let connection = event.connection;
+    let mut events = without_address(builder, ends, event);
+    if let Some(address) = builder.take_address(connection) {
+        events.insert(0, address.into());
+    }
+    events
+}
+
+fn without_address(builder: &mut TraceBuilder, ends: &CableEnds, event: CableEvent) -> Vec<Event> {
     let CableEvent { connection, at, kind } = event;
     let event = match kind {
         CableEventKind::Opened { peer } => {
-            let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-            builder.connection_opened(connection, ends, peer);
+            let name = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
+            builder.connection_opened(connection, ends, name);
+            if let Some(peer) = peer {
+                builder.set_peer(connection, peer);
+            }
             None
+        }
+        CableEventKind::Forwarded { bytes, .. } if bytes.is_empty() => {
+            builder.closed_by_dialer(connection).map(Event::from)
         }
         CableEventKind::Forwarded { direction, bytes } => {
             return builder.bytes_forwarded(connection, direction, at, &bytes);

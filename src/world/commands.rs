@@ -15,7 +15,8 @@ use crate::mqtt::{ClientId, Message};
 use crate::program::{ConnectionState, Input};
 use crate::system::{Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName};
 use crate::system::{Broker, Host, NodeIndex, Role, System};
-use crate::trace::{Endpoint, Event};
+use crate::trace::Event;
+use crate::trace::fact::Fact;
 use crate::world::backend::WorldBackend;
 
 /// Carries out a request. An error goes to the snapshots and the trace.
@@ -402,7 +403,7 @@ fn erase_disk<W: WorldBackend>(world: &mut W, name: &HostName) -> Result<(), Str
     }
     world.erase_disk(host)?;
     world.record(Event::Note(format!("the disk of {name} is erased")));
-    world.recorded().ledger.disk_erased(&Endpoint::Board(name.clone()));
+    world.record(Fact::DiskErased { board: name.clone() }.into());
     Ok(())
 }
 

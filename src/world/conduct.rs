@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::snapshot::{ProgramView, RunState, Snapshot};
 use crate::system::NodeName;
+pub(crate) use crate::trace::fact::Attempts;
 
 /// With more attempts to connect in one second, a client makes no pause between them.
 pub(crate) const MAX_ATTEMPTS_PER_SECOND: u32 = 20;
@@ -44,13 +45,6 @@ pub(crate) struct Exit {
     pub is_success: bool,
     /// "ended with exit status 1", with the last line of its output after an error.
     pub how: String,
-}
-
-/// The attempts to connect through a cable while it was cut or silent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Attempts {
-    pub count: u64,
-    pub most_per_second: u32,
 }
 
 impl Attempts {

@@ -1,9 +1,9 @@
 //! Follows messages through a snapshot. The ledger knows only packets, so this adds what the world knows besides them:
-//! cables that hold packets, queues that are gone, and programs and bridges that have no session.
+//! cables that hold packets or are cut silently, and programs and bridges that have no session.
 
 use super::history::What;
 use super::snapshot::Snapshot;
-use crate::cable::CableCommand;
+use crate::cable::{Cable, CableState};
 use crate::mqtt::{ClientId, Filter, QoS};
 use crate::system::{CableName, HostName};
 use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
@@ -22,6 +22,7 @@ struct Reader {
     is_persistent: bool,
     /// Whether it is a plain client, whose user may expect any message.
     is_plain: bool,
+    is_peer: bool,
 }
 
 impl Snapshot {
@@ -37,6 +38,7 @@ impl Snapshot {
                 filters: facts.subscribes.iter().map(|(filter, _)| filter.clone()).collect(),
                 is_persistent: !facts.session.clean_session,
                 is_plain: program.setup.can("received"),
+                is_peer: false,
             })
         });
         let mut readers: Vec<_> = programs.collect();
@@ -62,6 +64,7 @@ impl Snapshot {
                     filters: filters.cloned().collect(),
                     is_persistent: !is_clean,
                     is_plain: false,
+                    is_peer: settings.peer,
                 });
             }
         }
@@ -138,7 +141,7 @@ impl Follower<'_> {
 
     /// `came_by` is the cable that has brought the message to the hop's broker.
     fn update(&self, hop: &mut Hop, visit: &Visit, came_by: Option<&str>) {
-        let cable = hop.to.cable().map(str::to_owned);
+        let cable = self.faulty_balancer_cable(hop, visit).or(hop.to.cable()).map(str::to_owned);
         let is_unseen = matches!(hop.state, HopState::InFlight | HopState::Unknown);
         let is_silenced = hop.delay.is_none()
             && !hop.state.is_unwanted()
@@ -156,13 +159,8 @@ impl Follower<'_> {
         let own = cable.as_deref().filter(|_| is_unseen || hop.state == HopState::Queued);
         let holding = own.into_iter().chain(incoming).find(|cable| self.is_holding(cable));
         hop.state = match holding {
-            _ if hop.state == HopState::Queued && self.has_no_queue(visit) => {
-                HopState::Lost(Loss::QueueGone)
-            }
             Some(cable) => HopState::Held(CableName::new(cable)),
-            None if is_unseen && is_silenced && hop.qos == QoS::AtMostOnce => {
-                HopState::Lost(Loss::OnCable)
-            }
+
             None if is_unseen
                 && cable.as_deref().is_some_and(|cable| self.is_cut_silently(cable, u64::MAX)) =>
             {
@@ -172,12 +170,15 @@ impl Follower<'_> {
         };
     }
 
-    fn has_no_queue(&self, visit: &Visit) -> bool {
-        self.snapshot.brokers().any(|(host, broker)| {
-            visit.broker.as_board() == Some(&host.name)
-                && broker.reports_status
-                && broker.counts.queued == 0
-        })
+    /// For the client of a balancer: the one of its two cables that holds packets or is cut silently.
+    fn faulty_balancer_cable(&self, hop: &Hop, visit: &Visit) -> Option<&str> {
+        let mut forwarded = self.snapshot.lab.forwarded.iter();
+        let connection = forwarded
+            .find(|open| open.client.as_ref() == hop.to.session() && open.target == visit.broker)?;
+        let cables = [&connection.balancer.as_ref()?.1, &connection.cable].map(CableName::as_str);
+        cables
+            .into_iter()
+            .find(|cable| self.is_holding(cable) || self.is_cut_silently(cable, u64::MAX))
     }
 
     pub(crate) fn is_holding(&self, cable: &str) -> bool {
@@ -185,21 +186,17 @@ impl Follower<'_> {
             && self.snapshot.cables.iter().any(|own| own.name.as_str() == cable && own.is_holding())
     }
 
-    /// Whether that was the last fault of a cable before the entry with this number.
+    /// Whether a cable was cut silently before the entry with this number, whatever other faults it had.
     pub(crate) fn is_cut_silently(&self, cable: &str, before: u64) -> bool {
-        let earlier = self
-            .snapshot
-            .lab
-            .history
-            .part(cable)
-            .iter()
-            .rev()
-            .filter(|change| change.number < before);
-        let mut commands = earlier.filter_map(|change| match change.command()? {
-            Event::Cable { command, .. } => Some(command),
-            _ => None,
-        });
-        commands.next() == Some(&CableCommand::cut_silently())
+        let mut state = Cable::default();
+        for change in
+            self.snapshot.lab.history.part(cable).iter().take_while(|change| change.number < before)
+        {
+            if let Some(Event::Cable { command, .. }) = change.command() {
+                state.apply(command.clone());
+            }
+        }
+        state.state() == CableState::Silent
     }
 
     /// Adds the hops to the readers of which the broker had no subscription for the message.
@@ -207,19 +204,31 @@ impl Follower<'_> {
         let visit = &journey.visits[index];
         let is_refused =
             journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_)));
-        if is_refused || visit.message.is_none() && !journey.is_will() {
+        if is_refused || !visit.is_accepted || !visit.is_new() && !journey.is_will() {
             return;
         }
-        let absent = self.readers_at(visit).filter(|reader| {
-            let is_served = |hop: &Hop| {
-                hop.to.session() == reader.to.session() && (!hop.is_retained || hop.delay.is_some())
-            };
-            reader.to.cable() != came_by && !journey.hops_from(index).any(is_served)
-        });
+        // A peer sends its messages to all others itself.
+        let is_from_peer =
+            self.readers.iter().any(|reader| reader.is_peer && reader.to.cable() == came_by);
+        let absent = self
+            .readers_at(visit)
+            .filter(|reader| !(is_from_peer && reader.is_peer))
+            .filter(|reader| {
+                let is_served = |hop: &Hop| {
+                    hop.to.session() == reader.to.session()
+                        && (!hop.is_retained || hop.delay.is_some())
+                };
+                reader.to.cable() != came_by && !journey.hops_from(index).any(is_served)
+            });
         let absent = absent.filter_map(|reader| {
             let state = match reader.filters.iter().find(|filter| filter.matches(&visit.topic)) {
                 None if reader.is_plain && !reader.filters.is_empty() => {
                     HopState::OtherTopics(reader.filters.clone())
+                }
+                // A node of a cluster subscribes only to what its clients want.
+                Some(_) if reader.is_peer && self.is_node(&reader.broker) => return None,
+                Some(_) if reader.is_persistent && !visit.knows_subscribers => {
+                    HopState::UnknownSubscriptions
                 }
                 Some(filter) if filter.group().is_none() && self.was_away(reader, visit) => {
                     HopState::Lost(Loss::NoSession { is_clean: !reader.is_persistent })
@@ -233,13 +242,20 @@ impl Follower<'_> {
         let unwanted = journey
             .hops
             .iter()
-            .position(|hop| hop.visit == Some(index) && hop.state == HopState::NoSubscriber);
-        if let Some((unwanted, wanted)) =
-            unwanted.zip(absent.iter().position(|hop| hop.state.is_loss()))
+            .position(|hop| hop.visit == Some(index) && hop.to == Receiver::Nobody);
+        if let Some((unwanted, wanted)) = unwanted
+            .zip(absent.iter().position(|hop| !matches!(hop.state, HopState::OtherTopics(_))))
         {
             journey.hops[unwanted] = absent.remove(wanted);
         }
         journey.hops.extend(absent);
+    }
+
+    fn is_node(&self, board: &HostName) -> bool {
+        self.snapshot
+            .system
+            .brokers()
+            .any(|(_, host, broker)| host.name == *board && broker.settings.cluster.is_some())
     }
 
     /// A client of the console that has ended, or has not begun, does not miss a message.

@@ -14,6 +14,7 @@ use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
 use crate::trace::{Connection, PacketEvent};
 use crate::verdict::journey::Journeys;
+use crate::verdict::ledger::Totals;
 use crate::verdict::{Breach, Client, Diagnosis};
 
 /// The part of a snapshot that only Twinboard's own windows read.
@@ -37,8 +38,8 @@ pub struct LabView {
     /// The usual mistakes that these clients have made; for a program, since its last start.
     pub(crate) mistakes: Arc<[Diagnosis]>,
     /// All causes, also those in config files and those of earlier processes.
-    #[cfg(feature = "live")]
     pub(crate) causes: Arc<[Diagnosis]>,
+    pub(crate) totals: Arc<Totals>,
     /// The connections that balancers forward now.
     pub(crate) forwarded: Vec<Arc<Connection>>,
     /// The last lines of the console, oldest first.
@@ -54,8 +55,8 @@ pub(crate) struct LiveView {
     #[cfg(not(target_arch = "wasm32"))]
     pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
-    /// Of the cables through which somebody has tried to connect while they were cut or silent.
-    pub attempts: BTreeMap<CableName, Attempts>,
+    /// The messages of text clients that each standby holds now.
+    pub held_lines: BTreeMap<HostName, u64>,
     /// The nodes that start when the user allows what they execute.
     pub awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The clients from outside that are cut off, each with the cable at whose ports it connects.
@@ -110,8 +111,7 @@ impl LabView {
     }
 
     pub(crate) fn attempts(&self, cable: &str) -> Attempts {
-        let live = self.live.as_ref();
-        live.and_then(|live| live.attempts.get(&CableName::new(cable)).copied()).unwrap_or_default()
+        self.totals.attempts.get(&CableName::new(cable)).copied().unwrap_or_default()
     }
 
     /// The client of one of the user's programs: a connected one, or else its last one.

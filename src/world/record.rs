@@ -10,10 +10,12 @@ use time::OffsetDateTime;
 use super::console::Transcript;
 use super::snapshot::{LabView, Snapshot};
 use super::view::{self, HostInfo};
+use crate::broker::status::Role;
 use crate::cable::CableCommand;
 use crate::compat::markers::cause_note;
 use crate::system::System;
 use crate::system::name::CableName;
+use crate::trace::fact::{Conclusion, Fact, SystemFacts};
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
@@ -56,10 +58,11 @@ pub(super) struct WorldRecord {
 }
 
 impl WorldRecord {
-    /// Takes what the packets do not say from the system that runs now.
-    pub(super) fn set_system(&mut self, system: &System) {
-        self.ledger.clients.set_system(system);
-        self.history.set_system(system, &self.ledger);
+    /// Follows the tiles of the system that runs now. Returns the event that tells the trace of that system.
+    #[must_use]
+    pub(super) fn follow_system(&mut self, system: &System) -> Event {
+        self.history.follow_tiles(system, &self.ledger);
+        Fact::System(SystemFacts::of(system)).into()
     }
 
     /// Adds an event to the trace and the ledger.
@@ -78,7 +81,11 @@ impl WorldRecord {
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
         self.history.record(&entry, &self.ledger);
-        self.console.record(&entry, &self.ledger);
+        self.console.record(&self.ledger.as_received(&entry), &self.ledger);
+        if let Some(verdict) = self.ledger.verdict_given_by(&entry) {
+            self.set_verdict(verdict);
+            self.is_final = true;
+        }
         entry
     }
 
@@ -102,30 +109,32 @@ impl WorldRecord {
     /// Gives a preliminary verdict on everything so far. All packets until `known_until` are in the trace.
     pub(super) fn judge(&mut self, known_until: Duration) {
         self.ledger.advance_time(known_until);
-        self.set_verdict(judge(&self.ledger, false));
+        self.set_verdict(Arc::new(judge(&self.ledger, false)));
     }
 
-    /// Gives the final verdict on everything so far. It stands until the next command, so that its
-    /// reader gets it even if more entries come. `inspection` is what the brokers retain,
-    /// `snapshot` what the programs show.
-    pub(super) fn conclude(&mut self, inspection: &RetainedTopics, snapshot: &Snapshot) {
+    /// The event that gives the final verdict on everything so far. That verdict stands until the next command, so that its
+    /// reader gets it even if more entries come. `inspection` is what the brokers retain, `snapshot` what the programs show.
+    #[must_use]
+    pub(super) fn conclusion(&mut self, inspection: &RetainedTopics, snapshot: &Snapshot) -> Event {
         self.ledger.advance_time(snapshot.now);
         // What a cable holds has not arrived yet, but is not lost.
         let is_settled = snapshot.cables.iter().all(|cable| cable.held.is_empty());
-        let mut verdict = judge(&self.ledger, is_settled);
-        let (breaches, notes) = self.compare(inspection, snapshot);
-        verdict.add(breaches);
-        verdict.notes.extend(notes);
+        let (breaches, mut notes) = self.compare(inspection, snapshot);
+        let breaches =
+            breaches.into_iter().map(|breach| (breach.kind, breach.description)).collect();
         let remarks = snapshot.programs().flat_map(|(_, program)| snapshot.remarks_on(program));
-        verdict.notes.extend(remarks.map(cause_note));
-        self.set_verdict(verdict);
-        self.is_final = true;
+        notes.extend(remarks.map(cause_note));
+        Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }
 
-    /// What [`Self::conclude`] would find besides the packets, as far as a snapshot shows it.
+    /// What [`Self::conclusion`] would find besides the packets, as far as a snapshot shows it.
     pub(super) fn inspect(&self, snapshot: &Snapshot) -> Vec<Breach> {
         let is_at_rest = consistency::is_at_rest(snapshot);
-        let brokers = snapshot.brokers().filter(|(_, broker)| is_at_rest && broker.reports_status);
+        let brokers = snapshot.brokers().filter(|(_, broker)| {
+            is_at_rest
+                && broker.reports_status
+                && !matches!(broker.role, Some(Role::Standby { .. } | Role::Waiting))
+        });
         let retained = brokers.filter_map(|(host, broker)| {
             let messages = broker.retained.iter().filter(|message| !message.topic.is_dollar());
             let messages: BTreeMap<_, _> =
@@ -199,8 +208,8 @@ impl WorldRecord {
                 breaches: Vec::new(),
                 clients: self.ledger.clients.iter().cloned().collect(),
                 mistakes: Arc::clone(&self.mistakes),
-                #[cfg(feature = "live")]
                 causes: Arc::clone(&self.causes),
+                totals: Arc::clone(&self.ledger.totals),
                 forwarded: self.observed.forwarded(),
                 console: self.console.runs(),
                 live: None,
@@ -208,7 +217,7 @@ impl WorldRecord {
         }
     }
 
-    fn set_verdict(&mut self, verdict: Verdict) {
+    fn set_verdict(&mut self, verdict: Arc<Verdict>) {
         self.causes = self.ledger.diagnoses().into();
         let diagnoses = self.causes.iter().cloned();
         // A built-in program also ignores its own old message, after the user has changed its sensors.
@@ -218,7 +227,7 @@ impl WorldRecord {
         };
         let mistakes = diagnoses.filter(|own| own.cause.is_client_mistake() && !own.is_outdated);
         self.mistakes = mistakes.filter(is_users).collect();
-        (self.verdict, self.judged) = (Arc::new(verdict), self.trace.last_number());
+        (self.verdict, self.judged) = (verdict, self.trace.last_number());
     }
 
     /// The cable of a bridge that must be cut, because a message has come back over it too often, and the note

@@ -25,7 +25,7 @@ use crate::net::{
 };
 use crate::system::name::CableName;
 use crate::trace::{CableEnds, Endpoint, Entry, Event, TraceBuilder};
-use crate::verdict::ledger::Ledger;
+
 use crate::world::cable_events;
 
 /// The limit for cable events that wait, in bytes.
@@ -131,20 +131,6 @@ impl WatchedBrokers {
         self.clock.now()
     }
 
-    /// Records a cable event in the ledger, and returns its trace entries.
-    pub(crate) fn record(
-        &mut self,
-        event: IndexedCableEvent,
-        ledger: &mut Ledger,
-    ) -> Vec<Arc<Entry>> {
-        cable_events::note_connection(&event.1, ledger);
-        let entries = self.entries(event);
-        for entry in &entries {
-            ledger.record(entry);
-        }
-        entries
-    }
-
     /// The trace entries that follow from one cable event.
     pub fn entries(&mut self, (at, event): IndexedCableEvent) -> Vec<Arc<Entry>> {
         self.waiting.bytes.fetch_sub(size(&event), Ordering::Relaxed);
@@ -214,7 +200,7 @@ impl WatchedBrokers {
         });
     }
 
-    fn entry(&mut self, at: Duration, event: Event) -> Arc<Entry> {
+    pub(crate) fn entry(&mut self, at: Duration, event: Event) -> Arc<Entry> {
         self.number += 1;
         Arc::new(Entry { number: self.number, at, event })
     }

@@ -48,6 +48,19 @@ const HASHES: [(&str, u64, u64); 3] = [
     ("counting", 1, 683_791_658_126_341_482),
 ];
 
+/// The trace as it is numbered without its facts. Links store the checksum of that, so it must not change.
+fn without_facts(trace: &[u8]) -> Vec<u8> {
+    let lines = std::str::from_utf8(trace)
+        .expect("text")
+        .lines()
+        .filter(|line| !line.contains(r#""note":"$fact "#));
+    let renumbered = lines.enumerate().map(|(number, line)| match line.split_once(',') {
+        Some((_, rest)) if number > 0 => format!("{{\"number\":{number},{rest}\n"),
+        _ => format!("{line}\n"),
+    });
+    renumbered.collect::<String>().into_bytes()
+}
+
 #[test]
 fn the_same_seed_gives_the_same_trace_on_every_machine() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -56,7 +69,7 @@ fn the_same_seed_gives_the_same_trace_on_every_machine() {
         let first = trace(&arguments, folder.path());
         assert!(first.len() > 100_000, "{scenario}: the trace is too short");
         assert_eq!(first, trace(&arguments, folder.path()), "{scenario}, seed {seed}");
-        (scenario, seed, hash(&first))
+        (scenario, seed, hash(&without_facts(&first)))
     });
     assert_eq!(now, HASHES, "the traces have changed; the new hashes are on the left");
 }

@@ -43,6 +43,7 @@ const MAP: &[(&str, &[&str])] = &[
         "gui",
         &[
             "standby",
+            "random",
             "report",
             "experiment",
             "saving",
@@ -115,7 +116,7 @@ const MAP: &[(&str, &[&str])] = &[
         ],
     ),
     ("verdict", &["trace", "system", "conf", "broker", "program", "cable", "mqtt"]),
-    ("trace", &["system", "broker", "program", "cable", "mqtt"]),
+    ("trace", &["system", "conf", "broker", "program", "cable", "mqtt"]),
     (
         "lint",
         &[

@@ -152,6 +152,7 @@ impl Broker {
             && self.sessions[key].conn.is_none()
             && self.sessions[key].has_no_store
         {
+            self.note_ended_session(key);
             self.end_old_session(key);
         }
     }
@@ -428,10 +429,23 @@ impl Broker {
         if let Some(conn) = session.conn {
             session.set_expiry(Expiry::Seconds(0), None, &mut self.journal);
             let text = "the client has connected at another node";
+            self.note_ended_session(key);
             self.close_with_reason(conn, Reason::SessionTakenOver, text);
         } else if !session.closing {
             session.set_will(None, &mut self.journal);
+            self.note_ended_session(key);
             self.end_session(key);
         }
+    }
+
+    fn note_ended_session(&mut self, key: SessionKey) {
+        if let Some(ended) = &mut self.ended_sessions {
+            ended.push(self.sessions[key].client.clone());
+        }
+    }
+
+    /// The sessions that have ended since the last call, because their clients have moved or their nodes have left.
+    pub(crate) fn take_ended_sessions(&mut self) -> Vec<ClientId> {
+        self.ended_sessions.replace(Vec::new()).unwrap_or_default()
     }
 }

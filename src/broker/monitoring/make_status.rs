@@ -6,6 +6,8 @@ use bytes::Bytes;
 
 use super::status::{MAX_RETAINED, SessionStatus, Status};
 use crate::broker::Broker;
+#[cfg(test)]
+use crate::broker::sessions::{pending_delivery::PendingDelivery, session::Session};
 use crate::mqtt::{Filter, Topic};
 
 impl Broker {
@@ -14,6 +16,13 @@ impl Broker {
         let messages = Filter::parse("#").map(|all| self.retained.matched_by(&all));
         let messages = messages.into_iter().flatten().map(|retained| retained.numbered.message);
         messages.map(|message| (message.topic.clone(), message.payload.clone())).collect()
+    }
+
+    /// All messages that are queued or in flight, each with its session.
+    #[cfg(test)]
+    pub(crate) fn queued(&self) -> impl Iterator<Item = (&Session, &PendingDelivery)> {
+        let sessions = self.sessions.iter();
+        sessions.flat_map(|session| session.outgoing.items().map(move |item| (session, item)))
     }
 
     pub fn status(&self) -> Status {

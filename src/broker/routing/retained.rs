@@ -156,10 +156,15 @@ impl Retained {
 
     /// At most `most` messages outside `$SYS`, sorted by topic.
     pub(crate) fn some(&self, most: usize) -> Vec<Arc<Message>> {
-        let some = self.tree.some(most).into_iter();
-        let mut messages: Vec<_> = some.map(|one| Arc::clone(&one.numbered.message)).collect();
+        let mut messages: Vec<_> =
+            self.some_numbered(most).map(|one| Arc::clone(&one.message)).collect();
         messages.sort_by(|one, other| one.topic.cmp(&other.topic));
         messages
+    }
+
+    /// The same in any order, with their numbers.
+    pub(crate) fn some_numbered(&self, most: usize) -> impl Iterator<Item = &NumberedMessage> {
+        self.tree.some(most).into_iter().map(|one| &one.numbered)
     }
 
     /// The messages whose topics `filter` matches.

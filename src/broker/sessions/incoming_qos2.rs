@@ -14,6 +14,11 @@ impl Session {
         self.is_repeat(id, publish, Digest::of(publish))
     }
 
+    /// The ids of the received messages that the broker has passed on already.
+    pub(crate) fn forwarded_ids(&self) -> impl Iterator<Item = PacketId> {
+        self.received.keys().copied().filter(|id| !self.held.contains_key(id))
+    }
+
     fn is_repeat(&self, id: PacketId, publish: &Publish, digest: Digest) -> bool {
         self.received.get(&id).is_some_and(|received| {
             received.digest == digest

@@ -21,7 +21,7 @@ mod tabs;
 mod teaching;
 mod testing;
 mod time_bar;
-mod verdict;
+pub(super) mod verdict;
 
 use std::collections::BTreeMap;
 

@@ -9,15 +9,18 @@ use super::tabs::Tab;
 use super::{Lab, missing};
 use crate::conf::scenario::BreachKind;
 use crate::gui::map::Selection;
+use crate::gui::parts::standby::Replication;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::truth::lasts;
 use crate::gui::widgets::{names, text};
 use crate::run::story::Subject;
+use crate::system::CableName;
 use crate::system::NodeName;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
+use crate::verdict::Cause as Finding;
 use crate::world::snapshot::{CableState, RunState};
 use crate::world::truth::Tile;
 use crate::world::{Snapshot, is_at_rest};
@@ -74,7 +77,7 @@ impl Verdict {
     }
 
     /// `wrong` are the tiles that are marked. `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
-    pub(super) fn of(
+    pub(crate) fn of(
         cx: &ViewContext,
         wrong: &[Tile<'_>],
         lasts: impl Fn(&str, bool) -> bool,
@@ -83,6 +86,9 @@ impl Verdict {
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx));
         let has_found = lasts("found", !cx.lab.breaches.is_empty());
         let breach = cx.verdict.breaches.first().or(cx.lab.breaches.first().filter(|_| has_found));
+        if let Some(split) = Self::of_split(cx) {
+            return split;
+        }
         if !wrong.is_empty() {
             return Self::of_wrong(cx, wrong, stays_wrong || breach.is_some());
         }
@@ -95,8 +101,38 @@ impl Verdict {
             )
         });
         (breach.map(|breach| Self::of_breach(cx, breach)).or(incomplete))
+            .or_else(|| Self::of_dropped_lines(cx))
             .or_else(|| Self::of_unknown(cx, tiles))
             .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
+    }
+
+    fn of_split(snapshot: &Snapshot) -> Option<Self> {
+        let mut links =
+            snapshot.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
+        links.find(|link| {
+            Replication::of(snapshot, &CableName::new(&link.cable)) == Some(Replication::Split)
+        })?;
+        let verdict =
+            Self::new(Level::Bad, "Split brain: both machines serve clients", "Split brain");
+        Some(verdict.explained_by(snapshot, Finding::SplitBrain))
+    }
+
+    fn of_dropped_lines(snapshot: &Snapshot) -> Option<Self> {
+        let count =
+            snapshot.lab.totals.dropped_lines.values().copied().reduce(u64::saturating_add)?;
+        let text = format!("The standby has dropped {}", counted(count, "text line"));
+        Some(
+            Self::new(Level::Warn, text, format!("{count} dropped"))
+                .explained_by(snapshot, Finding::LinesDropped),
+        )
+    }
+
+    /// A click shows this finding with its fix, if the ledger has it.
+    fn explained_by(self, snapshot: &Snapshot, finding: Finding) -> Self {
+        match snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == finding) {
+            Some(diagnosis) => self.leading_to(Cause::Breach(diagnosis.to_string(), None)),
+            None => self,
+        }
     }
 
     /// All is not well while a broker is down, even if nothing is lost. A spare board may be switched off.
@@ -164,8 +200,11 @@ impl Verdict {
             BreachKind::Claims => words("A program claims an acknowledgement", "False claim"),
             BreachKind::Conduct => words("The MQTT standard is violated", "Violation"),
         };
+        let split =
+            snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == Finding::SplitBrain);
+        let split = split.map(|diagnosis| format!(". There was a {diagnosis}")).unwrap_or_default();
         let cause = Cause::Breach(
-            breach.description.clone(),
+            breach.description.clone() + &split,
             breach.entries.first().map(|entry| entry.number),
         );
         Self::new(Level::Bad, text, short).leading_to(cause)

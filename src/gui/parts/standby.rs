@@ -3,13 +3,23 @@
 use crate::broker::status::Role;
 use crate::gui::widgets::event_text::Level;
 use crate::system::CableName;
+use crate::text::counted;
 use crate::world::Snapshot;
+use crate::world::snapshot::RunState;
 use crate::world::snapshot::{BrokerView, HostView};
 
 /// What a machine does now, in ever fewer words; none if its broker has no standby and is none.
 pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>, Level)> {
     let options = super::broker(&snapshot.system, &host.name)?.settings.standby.as_ref()?;
+    if let Some(lines) = text_lines(snapshot, host) {
+        return Some((lines, Level::Warn));
+    }
     let (texts, level): (&[&str], _) = match host.broker().and_then(role_now) {
+        _ if Replication::of(snapshot, &CableName::new(&options.cable))
+            == Some(Replication::Split) =>
+        {
+            (&["Split brain: both machines serve clients", "Split brain"], Level::Bad)
+        }
         Some(Role::Primary { is_copied }) => (
             match (options.is_standby, is_copied) {
                 (true, true) => &["Has taken over, and has a standby", "Has taken over"],
@@ -31,6 +41,18 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
     Some((texts.iter().map(|own| (*own).to_owned()).collect(), level))
 }
 
+/// What a standby does with the messages of text clients, in ever fewer words; none if it has got none.
+fn text_lines(snapshot: &Snapshot, host: &HostView) -> Option<Vec<String>> {
+    let Role::Standby { .. } = role_now(host.broker()?)? else { return None };
+    let held = snapshot.lab.live.as_ref().and_then(|live| live.held_lines.get(&host.name));
+    let (count, what) = match held {
+        Some(held @ 1..) => (held, "held"),
+        _ => (snapshot.lab.totals.dropped_lines.get(&host.name)?, "dropped"),
+    };
+    let lines = format!("{} {what}", counted(count, "text line"));
+    Some(vec![format!("Standby: {lines}"), lines])
+}
+
 fn role_now(broker: &BrokerView) -> Option<Role> {
     broker.role.filter(|_| broker.run.is_alive())
 }
@@ -42,6 +64,8 @@ pub(crate) enum Replication {
     InSync,
     /// The standby gets no answer, and takes over unless one comes in time.
     Unanswered,
+    /// Both machines serve clients.
+    Split,
     /// One machine serves clients alone, or none does.
     Broken,
 }
@@ -54,7 +78,14 @@ impl Replication {
                 .and_then(|own| own.settings.standby.as_ref());
             options.is_some_and(|own| own.cable == cable.as_str())
         });
-        let roles: Vec<_> = pair.map(|(_, broker)| role_now(broker)).collect();
+        let pair: Vec<_> = pair.map(|(_, broker)| broker).collect();
+        let serves = |broker: &&BrokerView| {
+            broker.run == RunState::Running && matches!(broker.role, Some(Role::Primary { .. }))
+        };
+        if pair.len() == 2 && pair.iter().all(serves) {
+            return Some(Self::Split);
+        }
+        let roles: Vec<_> = pair.into_iter().map(role_now).collect();
         let has = |role| roles.contains(&Some(role));
         roles.first()?;
         let is_ready = has(Role::Standby { can_take_over: true });
@@ -73,6 +104,7 @@ impl Replication {
         match self {
             Self::InSync => &["alive checks answered", "in sync"],
             Self::Unanswered => &["alive checks fail", "no answer"],
+            Self::Split => &["down: both machines serve", "split brain"],
             Self::Broken => &["down: no copy is made", "down"],
         }
     }

@@ -68,7 +68,8 @@ fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
         journeys.iter().flat_map(|own| own.visits.iter().enumerate().map(move |visit| (own, visit)))
     {
         let Some(message) = &visit.message else { continue };
-        *if message.parent.is_some() { &mut bridged } else { &mut published } += 1;
+        let is_bridged = visit.hop.is_some_and(|hop| journey.hops[hop].visit.is_some());
+        *if is_bridged { &mut bridged } else { &mut published } += 1;
         if journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_))) {
             continue;
         }
@@ -83,7 +84,9 @@ fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
                 }
                 _ if !is_promised => {}
                 HopState::Queued => waiting += 1,
-                HopState::Lost(Loss::Owed) => lost += 1,
+                HopState::Lost(
+                    Loss::Owed | Loss::QueueGone | Loss::SessionLost | Loss::SetAside,
+                ) => lost += 1,
                 _ => open += u64::from(delivery.progress.is_open()),
             }
         }

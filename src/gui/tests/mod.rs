@@ -3,6 +3,7 @@
 mod controls;
 mod devices;
 mod journeys;
+mod judge;
 mod layout;
 mod layout_faults;
 mod map;

@@ -18,6 +18,7 @@ use super::password_checker::PasswordChecker;
 use super::ports::{Listener, Ports, to_tokio};
 use super::tasks::Tasks;
 use crate::balancer::CHECK_CLIENT;
+use crate::broker::StateChange;
 use crate::broker::durable::StoredState;
 use crate::broker::{Event, Input, Settings, Status};
 use crate::mqtt::ClientId;
@@ -27,6 +28,7 @@ use crate::net::handshakes::Translator;
 use crate::net::text::hold::{HoldSwitch, TextHold};
 use crate::net::transport::dial::Route;
 use crate::standby::Replica;
+use crate::standby::StateObserver;
 
 /// Receives the broker's events, each with its time and the address of the client that caused it,
 /// if that is known. It is called in the broker's task, so it must not block.
@@ -113,13 +115,14 @@ impl BrokerHandle {
     /// # Errors
     /// When a listener cannot be used, or the store's thread cannot be started.
     pub fn start(options: StartOptions) -> io::Result<Self> {
-        Self::start_with(options, None)
+        Self::start_with(options, None, None)
     }
 
     /// As [`Self::start`]. `text_hold` is that of the broker's text listeners, which may be in front of a cable.
     pub(crate) fn start_with(
         options: StartOptions,
         text_hold: Option<Arc<TextHold>>,
+        on_change: Option<StateHandler>,
     ) -> io::Result<Self> {
         let addresses = options.listeners.iter().map(TcpListener::local_addr);
         let addresses = addresses.collect::<io::Result<_>>()?;
@@ -154,6 +157,7 @@ impl BrokerHandle {
             bridge_tls,
             store,
             on_event: without_checks(options.on_event),
+            on_change: on_change.map(|handler| (StateObserver::default(), handler)),
             changed,
             inbox,
             internal_sender: internal_sender.clone(),
@@ -263,3 +267,6 @@ impl BrokerHandle {
         }
     }
 }
+
+/// Gets the changes of a broker's state with their times, in one order with its events. It must not block.
+pub(crate) type StateHandler = Box<dyn FnMut(Duration, StateChange) + Send>;

@@ -20,6 +20,7 @@ use super::connection_task::ConnectionTask;
 use super::connections::Connections;
 use super::durable_store::DurableStore;
 use super::handle::EventHandler;
+use super::handle::StateHandler;
 use super::inbox::{Inbox, InternalEvent, InternalSender, NetworkEvent};
 use super::password_checker::PasswordChecker;
 use super::ports::{Listener, Ports};
@@ -37,6 +38,7 @@ use crate::net::transport::dial::Route;
 use crate::net::transport::relay::Relay;
 use crate::net::transport::stream::{ResettableStream, Stream};
 use crate::standby::Replica;
+use crate::standby::StateObserver;
 
 /// How many network events are handled before bytes are sent and other events are handled.
 const MAX_EVENTS_PER_ROUND: usize = 32;
@@ -73,6 +75,7 @@ pub(super) struct Owner {
     pub(super) bridge_tls: Vec<Option<Arc<BridgeTls>>>,
     pub(in crate::net) store: Option<Box<dyn DurableStore>>,
     pub(in crate::net) on_event: EventHandler,
+    pub(super) on_change: Option<(StateObserver, StateHandler)>,
     pub(in crate::net) changed: watch::Sender<u64>,
     pub(in crate::net) inbox: Inbox,
     pub(super) internal_sender: InternalSender,
@@ -104,6 +107,7 @@ impl Owner {
         mut internal_events: mpsc::UnboundedReceiver<InternalEvent>,
         mut control: watch::Receiver<BrokerControl>,
     ) -> Result<(), String> {
+        self.report_changes(self.clock.now());
         self.update_listeners();
         self.handle_time();
         self.finish_round();
@@ -311,6 +315,7 @@ impl Owner {
 
     /// `source` is the connection that the input came from.
     fn apply_outputs(&mut self, now: Duration, source: Option<ConnId>, outputs: &mut Vec<Output>) {
+        self.report_changes(now);
         loop {
             for output in outputs.drain(..) {
                 match output {
@@ -343,6 +348,14 @@ impl Owner {
             }
             let Some(conn) = self.state.stalled.pop() else { return };
             self.broker.handle(now, Input::Stalled { conn }, outputs);
+        }
+    }
+
+    fn report_changes(&mut self, now: Duration) {
+        if let Some((observer, on_change)) = &mut self.on_change {
+            for change in observer.changes(&mut self.broker) {
+                on_change(now, change);
+            }
         }
     }
 

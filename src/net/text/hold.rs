@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use crate::broker::Settings;
@@ -29,6 +29,15 @@ pub(crate) struct TextHold {
     pub(super) time: Duration,
     pub(super) max_line_bytes: usize,
     state: Mutex<State>,
+    messages: watch::Sender<MessageCounts>,
+}
+
+/// The PUBLISH lines of all connections.
+#[derive(Debug, Default)]
+pub(crate) struct MessageCounts {
+    held: u64,
+    /// Since [`TextHold::take_dropped`].
+    dropped: u64,
 }
 
 #[derive(Debug, Default)]
@@ -65,7 +74,31 @@ impl TextHold {
     }
 
     pub(super) fn with_limits(time: Duration, max_line_bytes: usize) -> Arc<Self> {
-        Arc::new(Self { time, max_line_bytes, state: Mutex::default() })
+        Arc::new(Self {
+            time,
+            max_line_bytes,
+            state: Mutex::default(),
+            messages: watch::Sender::default(),
+        })
+    }
+
+    pub(crate) fn held_messages(&self) -> u64 {
+        self.messages.borrow().held
+    }
+
+    /// How many messages were dropped since the last call.
+    pub(crate) fn take_dropped(&self) -> u64 {
+        let mut dropped = 0;
+        self.messages.send_if_modified(|counts| {
+            dropped = std::mem::take(&mut counts.dropped);
+            false
+        });
+        dropped
+    }
+
+    /// Changes when a message is held, passed on or dropped.
+    pub(crate) fn changes(&self) -> watch::Receiver<MessageCounts> {
+        self.messages.subscribe()
     }
 
     /// Gives a new connection a place at the end of the queue; none if the hold is full.
@@ -113,7 +146,34 @@ pub(super) struct Place {
     bytes: usize,
 }
 
+/// Counts one message as held. Unless it is passed on, it counts as dropped at its end.
+#[derive(Debug)]
+pub(super) struct HeldMessage {
+    hold: Arc<TextHold>,
+    is_passed_on: bool,
+}
+
+impl HeldMessage {
+    pub(super) fn pass_on(mut self) {
+        self.is_passed_on = true;
+    }
+}
+
+impl Drop for HeldMessage {
+    fn drop(&mut self) {
+        self.hold.messages.send_modify(|counts| {
+            counts.held -= 1;
+            counts.dropped += u64::from(!self.is_passed_on);
+        });
+    }
+}
+
 impl Place {
+    pub(super) fn count_message(&self) -> HeldMessage {
+        self.hold.messages.send_modify(|counts| counts.held += 1);
+        HeldMessage { hold: Arc::clone(&self.hold), is_passed_on: false }
+    }
+
     /// Gets a turn among the subscribers, too.
     pub(super) fn join_subscribers(&self) {
         let key = (Rank::Subscribe, self.number);

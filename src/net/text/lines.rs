@@ -89,6 +89,16 @@ impl LineReader {
         }
     }
 
+    /// The length of the line that has no end yet.
+    pub(super) fn unfinished_bytes(&self) -> usize {
+        self.buffer.len()
+    }
+
+    /// Frees the memory of the lines that were read or skipped.
+    pub(super) fn shrink(&mut self) {
+        self.buffer = BytesMut::from(&self.buffer[..]);
+    }
+
     /// The error for what is left at the end of the input. It may be a message that was cut off.
     pub(super) fn finish(&self) -> Option<BadLine> {
         (!self.buffer.trim_ascii().is_empty()).then_some(BadLine::Unfinished)

@@ -106,7 +106,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
 
     /// Connects, and passes on what a standby has held. Returns the broker's limits, and the reader for further lines.
     async fn begin(&mut self, held: Option<Held>) -> Result<(Properties, LineReader), End> {
-        let Some(Held { place, reader, filters, lines }) = held else {
+        let Some(Held { place, reader, filters, lines, .. }) = held else {
             let limits = self.connack().await?;
             let reader = LineReader::new(max_bytes(&limits));
             return Ok((limits, reader));
@@ -122,7 +122,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         if !lines.is_empty() {
             let publish = async {
                 for held in lines {
-                    self.answer(held.line, max_bytes(&limits)).await?;
+                    self.answer(held.pass_on(), max_bytes(&limits)).await?;
                 }
                 Ok::<_, End>(())
             };

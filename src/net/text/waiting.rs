@@ -9,6 +9,7 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use super::hold::HeldMessage;
 use super::hold::{Place, TextHold};
 use super::lines::{BadLine, LineReader, Request, error_line};
 use crate::mqtt::Filter;
@@ -25,12 +26,24 @@ pub(in crate::net) struct Held {
     pub(super) filters: Vec<Filter>,
     /// All other lines, the oldest first.
     pub(super) lines: VecDeque<HeldLine>,
+    /// The memory that is reserved for a line without its end, and until when that is held.
+    unfinished: Option<(usize, Instant)>,
 }
 
 pub(super) struct HeldLine {
     pub(super) line: Result<Request, BadLine>,
     until: Instant,
     bytes: usize,
+    message: Option<HeldMessage>,
+}
+
+impl HeldLine {
+    pub(super) fn pass_on(self) -> Result<Request, BadLine> {
+        if let Some(message) = self.message {
+            message.pass_on();
+        }
+        self.line
+    }
 }
 
 /// Why a client is not passed on to the broker.
@@ -57,7 +70,13 @@ pub(in crate::net) async fn wait<S: AsyncRead + AsyncWrite + Unpin>(
     let result = match hold.enter() {
         Some(place) => {
             let reader = LineReader::new(hold.max_line_bytes);
-            let empty = Held { place, reader, filters: Vec::new(), lines: VecDeque::new() };
+            let empty = Held {
+                place,
+                reader,
+                filters: Vec::new(),
+                lines: VecDeque::new(),
+                unfinished: None,
+            };
             empty.fill(client, hold.time).await
         }
         None => Err(NotAdmitted::Full),
@@ -77,13 +96,21 @@ impl Held {
     ) -> Result<Self, NotAdmitted> {
         let mut is_open = true;
         loop {
-            let expiry = self.lines.front().map(|line| line.until);
+            let expiry = self
+                .lines
+                .front()
+                .map(|line| line.until)
+                .or(self.unfinished.map(|(_, until)| until));
             tokio::select! {
                 biased;
                 is_admitted = self.place.admission() => {
                     return if is_admitted { Ok(self) } else { Err(NotAdmitted::Ended) };
                 }
                 () = sleep_until(expiry.unwrap_or_else(Instant::now)), if expiry.is_some() => {
+                    if self.lines.is_empty() {
+                        write_error(client, &NotAdmitted::Expired.to_string()).await;
+                        return Err(NotAdmitted::Expired);
+                    }
                     let is_told = self.drop_oldest(client).await;
                     if is_open && !is_told || !is_open && self.lines.is_empty() {
                         return Err(NotAdmitted::Expired);
@@ -101,6 +128,10 @@ impl Held {
     }
 
     fn keep_lines(&mut self, until: Instant) -> Result<(), NotAdmitted> {
+        let (reserved, mut unfinished_until) = self.unfinished.take().unwrap_or((0, until));
+        self.place.release(reserved);
+        let unread = self.reader.unfinished_bytes();
+        let mut is_full = false;
         while let Some(line) = self.reader.next() {
             let text_bytes = match &line {
                 Ok(Request::Publish(topic, payload)) => topic.as_str().len() + payload.len(),
@@ -109,8 +140,12 @@ impl Held {
                 Ok(Request::Ping) | Err(_) => 0,
             };
             let bytes = LINE_BYTES + text_bytes;
-            if !self.place.reserve(bytes) {
-                return Err(NotAdmitted::Full);
+            let message =
+                matches!(line, Ok(Request::Publish(..))).then(|| self.place.count_message());
+            // The lines that were read with this one must count as dropped, too.
+            is_full = is_full || !self.place.reserve(bytes);
+            if is_full {
+                continue;
             }
             let line = match line {
                 Ok(Request::Subscribe(filter)) => {
@@ -124,8 +159,17 @@ impl Held {
                 }
                 other => other,
             };
-            self.lines.push_back(HeldLine { line, until, bytes });
+            self.lines.push_back(HeldLine { line, until, bytes, message });
         }
+        let rest = self.reader.unfinished_bytes();
+        if rest < unread {
+            self.reader.shrink();
+            unfinished_until = until;
+        }
+        if is_full || !self.place.reserve(rest) {
+            return Err(NotAdmitted::Full);
+        }
+        self.unfinished = (rest > 0).then_some((rest, unfinished_until));
         Ok(())
     }
 
@@ -230,6 +274,45 @@ mod tests {
             assert_eq!(line(&mut open).await, format!("ERROR|{}\n", NotAdmitted::Full));
             assert_eq!(refusal(task).await, Some(NotAdmitted::Full));
         }
+    }
+
+    #[tokio::test]
+    async fn messages_count_as_held_and_then_as_dropped_unless_they_are_passed_on() {
+        let switch = HoldSwitch(TextHold::with_limits(LONG, LINE_LIMIT));
+        let (_open, task) =
+            client(&switch.0, "PUBLISH|a|1\nPING\nPUBLISH|a|2\nPUBLISH|a|3\n").await;
+        assert_eq!((switch.0.held_messages(), switch.0.take_dropped()), (3, 0));
+        switch.set_serving(true);
+        let mut held = task.await.expect("no panic").expect("its turn");
+        assert!(held.lines.pop_front().expect("a line").pass_on().is_ok());
+        drop(held);
+        assert_eq!(
+            (switch.0.held_messages(), switch.0.take_dropped(), switch.0.take_dropped()),
+            (0, 2, 0)
+        );
+    }
+
+    #[tokio::test]
+    async fn lines_without_an_end_count_towards_the_memory_limit() {
+        let switch = HoldSwitch(TextHold::with_limits(LONG, LINE_LIMIT));
+        let (mut clients, mut tasks) = (Vec::new(), tokio::task::JoinSet::new());
+        for _ in 0..9 {
+            let (open, task) = client(&switch.0, &"x".repeat(1_900_000)).await;
+            clients.push(open);
+            tasks.spawn(refusal(task));
+        }
+        let first = timeout(Duration::from_mins(1), tasks.join_next())
+            .await
+            .expect("nine lines do not fit");
+        assert_eq!(first.and_then(Result::ok).flatten(), Some(NotAdmitted::Full));
+    }
+
+    #[tokio::test]
+    async fn a_line_without_an_end_expires() {
+        let switch = HoldSwitch(TextHold::with_limits(Duration::from_millis(10), LINE_LIMIT));
+        let (mut open, task) = client(&switch.0, "PUBLISH|a|1").await;
+        assert_eq!(line(&mut open).await, format!("ERROR|{}\n", NotAdmitted::Expired));
+        assert_eq!(refusal(task).await, Some(NotAdmitted::Expired));
     }
 
     #[tokio::test]

@@ -181,7 +181,7 @@ impl Format for PcapNg {
             | Event::Fresh
             | Event::Missed { .. }
             | Event::Note(_) => {
-                if self.remarks.len() < REMARKS {
+                if self.remarks.len() < REMARKS && !entry.event.is_fact() {
                     self.remarks
                         .push(format!("before this: {}", entry_text::event_text(&entry.event)));
                 }

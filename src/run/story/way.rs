@@ -185,7 +185,7 @@ impl<'a> Way<'a> {
                     2
                 }
                 HopState::NoRule { .. } => 3,
-                HopState::NoSubscriber => 4,
+                HopState::NoSubscriber | HopState::UnknownSubscriptions => 4,
                 HopState::OtherTopics(_) => 5,
                 _ => 0,
             };

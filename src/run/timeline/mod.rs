@@ -25,6 +25,7 @@ use flate2::CrcWriter;
 
 use super::explore::repair_and_judge;
 use super::spec::RunSpec;
+use crate::compat::facts::without_facts;
 use crate::conf::scenario::StepAction;
 use crate::system::command::to_step_action;
 use crate::system::{Command, System};
@@ -160,9 +161,9 @@ impl Timeline {
     /// The checksum of the entries up to the current position: the same on every machine.
     pub fn checksum(&self) -> u32 {
         let mut crc = CrcWriter::new(io::sink());
-        for TimelineEntry { entry, .. } in self.entries() {
+        for entry in without_facts(self.entries().iter().map(|known| &*known.entry)) {
             // Nothing can fail here: see `trace::Entry`.
-            let _ = serde_json::to_writer(&mut crc, entry);
+            let _ = serde_json::to_writer(&mut crc, &entry);
         }
         crc.crc().sum()
     }
@@ -187,13 +188,20 @@ impl Timeline {
     pub fn next_entry(&mut self) {
         let until = self.run.now() + MAX_SEARCH_TIME;
         let known = self.entries().len();
-        while self.entries().len() == known && self.advance(Some(until)) {}
+        while self.entries()[known..].iter().all(|new| new.entry.event.is_fact())
+            && self.advance(Some(until))
+        {}
     }
 
     /// Goes back to the entry before the last one, or to the start.
     pub fn previous_entry(&mut self) {
         let position = self.position();
-        let earlier = self.entries().iter().rev().map(|entry| entry.position);
+        let earlier = self
+            .entries()
+            .iter()
+            .rev()
+            .filter(|known| !known.entry.event.is_fact())
+            .map(|entry| entry.position);
         let earlier = earlier.into_iter().find(|earlier| *earlier < position);
         self.jump_to(earlier.unwrap_or_default());
     }

@@ -201,8 +201,13 @@ impl Pair {
         self.settings.reload(new);
     }
 
+    /// Whether its standby has its whole state.
+    pub(super) fn is_copied(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.is_copied)
+    }
+
     pub(super) fn status(&self) -> Status {
-        let is_copied = self.link.as_ref().is_some_and(|link| link.is_copied);
+        let is_copied = self.is_copied();
         let role = match self.phase {
             Phase::Standby { can_take_over } => Role::Standby { can_take_over },
             Phase::Primary { .. } if self.broker.is_some() => Role::Primary { is_copied },

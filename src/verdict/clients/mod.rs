@@ -41,7 +41,8 @@ use crate::broker::{self, http};
 use crate::cable::{self, CableCommand, Direction};
 use crate::mqtt::packet::{ConnAck, Connect, Publish};
 use crate::mqtt::{Packet, Topic};
-use crate::system::{Action, NodeName, System};
+use crate::system::{Action, NodeName};
+use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 
 /// So many clients are followed. The one that was disconnected first makes room for a new one.
@@ -49,18 +50,9 @@ const MAX_CLIENTS: usize = 200;
 /// A connection that ends within this time after a command may have been ended by it.
 const COMMAND_EFFECT: Duration = Duration::from_secs(1);
 
-/// What the packets do not say about a system.
-#[derive(Debug, Clone, Default)]
-struct Lab {
-    own_programs: BTreeSet<NodeName>,
-    /// The `max_packet_size` of each broker.
-    packet_limits: BTreeMap<Endpoint, usize>,
-    without_persistence: BTreeSet<Endpoint>,
-}
-
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clients {
-    lab: Arc<Lab>,
+    pub(super) lab: Arc<SystemFacts>,
     /// By the numbers of their first connections.
     all: BTreeMap<u64, Followed>,
     /// For each accepted connection, the key of its client in `all`.
@@ -107,21 +99,32 @@ pub(super) struct Accepted<'a> {
 }
 
 impl Clients {
-    /// Takes what the packets do not say from the system that runs now.
-    pub(crate) fn set_system(&mut self, system: &System) {
-        let own = system.programs().filter(|(.., program)| !program.setup.is_built_in());
-        let limits = system.brokers().map(|(_, host, broker)| {
-            (Endpoint::Board(host.name.clone()), broker.settings.limits.max_packet_size)
-        });
-        let own_programs = own.map(|(_, name, _)| name.clone()).collect();
-        // A broker with a standby may get its state back from it.
-        let forgets = system.brokers().filter(|(.., broker)| {
-            !broker.settings.persistence && broker.settings.standby.is_none()
-        });
-        let without_persistence =
-            forgets.map(|(_, host, _)| Endpoint::Board(host.name.clone())).collect();
-        self.lab =
-            Arc::new(Lab { own_programs, packet_limits: limits.collect(), without_persistence });
+    pub(super) fn record_fact(&mut self, fact: &Fact, causes: &mut Causes) {
+        match fact {
+            Fact::System(system) => self.lab = Arc::new(system.clone()),
+            Fact::Address { connection, address } => {
+                self.addresses.insert(*connection, *address);
+            }
+            Fact::ClosedByClient { connection }
+                if self.accepted.contains_key(connection)
+                    || self.takeovers.is_replaced(*connection) =>
+            {
+                self.takeovers.note_end(*connection);
+            }
+            Fact::ProgramStarted { program } => self.program_started(program, causes),
+            // Its next message is no default.
+            Fact::Click { program } => {
+                let all = self.all.values_mut().filter(|own| own.client.belongs_to(program));
+                all.for_each(|own| own.restoring.clicked());
+            }
+            _ => {}
+        }
+    }
+
+    /// What this broker retains is no longer certain, so no client is expected to get it.
+    pub(super) fn forget_retained(&mut self, broker: &Endpoint) {
+        self.retained.restart(broker, true);
+        self.wills.restart(broker);
     }
 
     /// Where a connection comes from, if that was noted.
@@ -129,33 +132,9 @@ impl Clients {
         self.addresses.get(&connection).copied()
     }
 
-    /// Notes where a connection comes from, or forgets it. A trace has no addresses.
-    #[cfg(any(feature = "live", test))]
-    pub(crate) fn set_address(&mut self, connection: u64, address: Option<SocketAddr>) {
-        match address {
-            Some(address) => self.addresses.insert(connection, address),
-            None => self.addresses.remove(&connection),
-        };
-    }
-
-    /// Notes that a client closes its connection before its broker does. A trace does not say that.
-    #[cfg(any(feature = "live", test))]
-    pub(crate) fn note_close(&mut self, connection: u64) {
-        if self.accepted.contains_key(&connection) || self.takeovers.is_replaced(connection) {
-            self.takeovers.note_end(connection);
-        }
-    }
-
     /// Whether the client of a session owes acknowledgements and does nothing, so that its broker must wait.
     pub(super) fn is_stuck(&self, session: &SessionKey, now: Duration) -> bool {
         self.iter().any(|client| client.session == *session && client.is_stuck(now))
-    }
-
-    /// Notes that the user has changed a sensor of a program, so its next message is no default.
-    #[cfg(any(feature = "live", test))]
-    pub(crate) fn note_click(&mut self, program: &NodeName) {
-        let all = self.all.values_mut().filter(|own| own.client.belongs_to(program));
-        all.for_each(|own| own.restoring.note_click());
     }
 
     /// The clients in the order of their first connections.
@@ -291,7 +270,10 @@ impl Clients {
     }
 
     fn restart(&mut self, at: Duration, broker: Endpoint) {
-        self.retained.restart(&broker, !self.lab.without_persistence.contains(&broker));
+        self.retained.restart(
+            &broker,
+            broker.as_board().is_none_or(|board| !self.lab.without_persistence.contains(board)),
+        );
         self.wills.restart(&broker);
         if self.iter().any(|client| client.session.broker == broker) {
             self.restarts.insert(broker, at);
@@ -299,12 +281,11 @@ impl Clients {
     }
 
     /// Notes that a program is a new process, which knows nothing of its earlier state.
-    #[cfg(any(feature = "live", test))]
-    pub(super) fn note_start(&mut self, program: &NodeName, causes: &mut Causes) {
+    fn program_started(&mut self, program: &NodeName, causes: &mut Causes) {
         for own in self.all.values_mut().filter(|own| own.client.belongs_to(program)) {
             own.client.connection.into_iter().for_each(|old| self.takeovers.note_end(old));
             own.client.has_started_clean = false;
-            own.restoring.note_start();
+            own.restoring.started();
             causes.outdate(&own.client.session);
         }
     }
@@ -411,6 +392,7 @@ impl Clients {
     }
 
     fn end(&mut self, at: Duration, connection: &Connection, reason: &str, causes: &mut Causes) {
+        self.addresses.remove(&connection.number);
         self.connecting.remove(&connection.number);
         let is_own_end =
             self.takeovers.end(connection.number, reason != cable::CLOSED_BY_TARGET, causes);
@@ -441,7 +423,13 @@ impl Clients {
         {
             self.wills.publish(&own.client);
         }
-        let limit = self.lab.packet_limits.get(&own.client.session.broker).copied();
+        let limit = own
+            .client
+            .session
+            .broker
+            .as_board()
+            .and_then(|board| self.lab.packet_limits.get(board))
+            .copied();
         own.publishing.end(&own.client, at, (is_by_lab || is_disturbed, limit), causes);
         own.subscribing.end();
         own.retaining.end();

@@ -6,7 +6,9 @@ use crate::broker;
 use crate::cable::{CLOSED_BY_BOTH, CLOSED_BY_TARGET};
 use crate::mqtt::packet::{Connect, Notice, Will};
 use crate::mqtt::{ClientId, Message, Packet, QoS, Topic};
+
 use crate::system::{Action, HostName, NodeName};
+use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;
 use crate::verdict::judge;
@@ -37,7 +39,7 @@ fn a_broker_drops_a_silent_client() {
         let client = trace.client_with("slow", |connect| connect.keep_alive_s = 5);
         trace.wait(silence);
         if closes_first {
-            trace.ledger.clients.note_close(1);
+            trace.add_event(Fact::ClosedByClient { connection: 1 }.into());
         }
         trace.end(client, CLOSED_BY_TARGET);
         assert_eq!(trace.causes(), expected, "{silence} s");
@@ -100,7 +102,7 @@ fn only_a_retained_status_replaces_a_will() {
 #[test]
 fn a_clean_session_misses_what_is_not_retained() {
     for (is_retained, leaves, is_missed) in
-        [(false, false, true), (true, false, false), (false, true, false)]
+        [(false, false, true), (true, false, false), (false, true, true), (true, true, false)]
     {
         let mut trace = TestTrace::outside();
         let (logger, publisher) =
@@ -144,7 +146,7 @@ fn a_device_that_forgets_its_connection_or_closes_it_first_is_not_two_clients() 
         for number in 1..5 {
             let new = trace.clean_client("esp32");
             if closes_first {
-                trace.ledger.clients.note_close(number);
+                trace.add_event(Fact::ClosedByClient { connection: number }.into());
             }
             trace.end(std::mem::replace(&mut old, new), reason);
         }
@@ -210,7 +212,7 @@ fn a_restart_without_persistence_explains_a_missing_retained_message() {
         let mut trace = TestTrace::new();
         Arc::make_mut(&mut trace.ledger.clients.lab)
             .without_persistence
-            .extend((!has_persistence).then(|| board("one")));
+            .extend((!has_persistence).then(|| HostName::new("one")));
         let boiler = trace.clean_client("boiler");
         trace.send(boiler, "status", "online", true);
         trace.add_event(Event::Node { node: NodeName::new("one"), action: Action::Restart });
@@ -236,4 +238,18 @@ fn a_message_that_is_not_retained_does_not_hide_a_retained_command() {
     trace.pass(plug, "cmnd/power", "OFF", true);
     assert_eq!(trace.causes(), [Cause::RetainedCommand]);
     assert_eq!(judge(&trace.ledger, true).notes.len(), 1, "no note calls that message harmless");
+}
+
+#[test]
+fn a_client_that_only_reads_a_retained_state_misses_nothing() {
+    let mut trace = TestTrace::outside();
+    let publisher = trace.client("pub", false);
+    trace.send(publisher, "t", "state", true);
+    for _ in 0..2 {
+        let reader = trace.clean_subscriber("reader", "t");
+        trace.pass(reader, "t", "state", true);
+        trace.leave(reader);
+        trace.send(publisher, "t", "event", false);
+    }
+    trace.expect(None);
 }

@@ -79,13 +79,11 @@ struct Suspect {
 }
 
 impl Restoring {
-    #[cfg(any(feature = "live", test))]
-    pub(super) fn note_start(&mut self) {
+    pub(super) fn started(&mut self) {
         (self.is_restarted, self.is_clicked) = (true, false);
     }
 
-    #[cfg(any(feature = "live", test))]
-    pub(super) fn note_click(&mut self) {
+    pub(super) fn clicked(&mut self) {
         self.is_clicked = true;
     }
 

@@ -25,6 +25,8 @@ pub(super) struct Subscribing {
     forgotten: Option<Forgotten>,
     /// Whether it has published on its present or last connection.
     has_published: bool,
+    /// Whether all that it has received on its present or last connection was retained; none before the first message.
+    has_only_read_state: Option<bool>,
     /// What was not queued while it was offline. A broker may still send it, as a retained message for example.
     missed: BTreeMap<Topic, Missed>,
     /// For the topics that several of its filters match: how many messages the broker has still to send.
@@ -74,11 +76,14 @@ impl Subscribing {
                 missed: 0,
             });
         }
+        if is_other {
+            self.missed.clear();
+        }
         if !is_resumed {
             self.missed.retain(|_, missed| !missed.had_session);
             self.owed.clear();
         }
-        self.last = None;
+        (self.last, self.has_only_read_state) = (None, None);
     }
 
     pub(super) fn end(&mut self) {
@@ -116,8 +121,11 @@ impl Subscribing {
             *self.owed.entry(topic.clone()).or_default() += 1;
         }
         let had_session = client.connect.keeps_session();
-        // A client with a clean session that says DISCONNECT wants no more messages.
-        let sleeps = client.connection.is_none() && (had_session || !client.has_left);
+        // A client with a clean session that says DISCONNECT may want no more messages. If it has a fixed id and asks for QoS 1,
+        // it probably does, except for a retained state, which it reads when it comes back.
+        let expects_all = !client.is_anonymous() && qos > QoS::AtMostOnce && !publish.retain;
+        let sleeps =
+            client.connection.is_none() && (had_session || !client.has_left || expects_all);
         let has_room = self.missed.len() < MAX_TOPICS || self.missed.contains_key(topic);
         let is_unqueued = !had_session || qos.min(publish.qos) == QoS::AtMostOnce;
         if sleeps && is_unqueued && has_room {
@@ -136,6 +144,7 @@ impl Subscribing {
         (topic, publish): (&Topic, &Publish),
         causes: &mut Causes,
     ) {
+        *self.has_only_read_state.get_or_insert(true) &= publish.retain;
         let is_in_time = publish.retain || at < client.since + SUBSCRIBE_TIME;
         if is_in_time
             && self.missed.get(topic).is_some_and(|own| own.last_payload == publish.payload)
@@ -184,6 +193,13 @@ impl Subscribing {
         }
         // A client that is awake only for a moment has had its time when it leaves.
         if connected_for < SUBSCRIBE_TIME && !client.has_left {
+            return;
+        }
+        // It has come only to read a retained state.
+        if client.has_left
+            && !client.connect.keeps_session()
+            && self.has_only_read_state == Some(true)
+        {
             return;
         }
         let mut by_publisher = BTreeMap::new();

@@ -35,7 +35,6 @@ impl Takeovers {
         self.ending.insert(connection);
     }
 
-    #[cfg(any(feature = "live", test))]
     pub(super) fn is_replaced(&self, connection: u64) -> bool {
         self.replaced.contains_key(&connection)
     }

@@ -7,6 +7,7 @@ use crate::cable::CableCommand;
 use crate::mqtt::packet::{FilterAck, Notice, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{Filter, Message, Packet, QoS, Reason, Topic};
 use crate::system::{CableName, NodeName};
+use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;
 use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id, publish};
@@ -167,8 +168,8 @@ fn two_clients_with_one_id_are_named_with_their_addresses() {
     {
         let (mut trace, mut old) = (TestTrace::outside(), None);
         for number in 1..=connections {
-            let address = format!("127.0.0.{}:4000", 1 + number % 2).parse().ok();
-            trace.ledger.clients.set_address(number, address);
+            let address = format!("127.0.0.{}:4000", 1 + number % 2).parse().expect("an address");
+            trace.add_event(Fact::Address { connection: number, address }.into());
             match old.replace(trace.clean_client("twin")) {
                 // Its DISCONNECT was slower than its next CONNECT.
                 Some(old) if leaves => trace.leave(old),
@@ -374,7 +375,7 @@ fn the_mistake_of_a_program_is_outdated_when_a_new_process_does_not_make_it() {
     Arc::make_mut(&mut trace.ledger.clients.lab).own_programs.insert(program.clone());
     let mut outdated = Vec::new();
     for first_payload in ["default", "default", "changed", "default"] {
-        trace.ledger.note_start(&program);
+        trace.add_event(Fact::ProgramStarted { program: program.clone() }.into());
         let dialer = Some(Endpoint::Program(program.clone()));
         let card = trace.connect(program.as_str(), dialer, board("board1"), "card", false);
         trace.subscribe(card, "state");

@@ -46,6 +46,8 @@ pub(crate) enum Origin {
     Client(Endpoint),
     /// A broker has published the will message of a client. Only a native broker says whose it is.
     Will(Option<ClientId>),
+    /// A broker has restored it from its disk at its first start.
+    Restored,
     /// A broker has made it, or had it before all that the ledger remembers.
     Broker,
 }
@@ -64,6 +66,17 @@ pub(crate) struct Visit {
     pub hop: Option<usize>,
     /// None if no client and no bridge has published it there.
     pub message: Option<Arc<Message>>,
+    /// False if the broker may have subscriptions from before the trace that it has not reported.
+    pub knows_subscribers: bool,
+    /// False while it is open whether the broker accepts it, and so who subscribes to it then.
+    pub is_accepted: bool,
+}
+
+impl Visit {
+    /// Whether the trace shows how the message came to this broker.
+    pub(crate) fn is_new(&self) -> bool {
+        self.message.as_ref().is_some_and(|message| !message.is_restored())
+    }
 }
 
 /// The way to one receiver, or the reason why there is none.
@@ -114,6 +127,12 @@ pub(crate) enum HopState {
     InFlight,
     /// In a persistent session without a connection.
     Queued,
+    /// It is a retained copy or a will message with QoS 1 or 2, and its connection ended before it arrived.
+    Interrupted,
+    /// The broker has not accepted the message yet, or has ended before it acknowledged it.
+    Unacknowledged,
+    /// The two machines of the broker have different states, and perhaps only one has the message.
+    Diverged,
     /// This cable holds the message, or a packet that it waits for.
     Held(CableName),
     /// This cable has dropped a packet. MQTT sends it again only on a new connection.
@@ -126,6 +145,8 @@ pub(crate) enum HopState {
         local: Endpoint,
     },
     NoSubscriber,
+    /// No subscription is known, but the broker may have one from before the trace.
+    UnknownSubscriptions,
     /// The client subscribes only to these filters.
     OtherTopics(Vec<Filter>),
     /// The broker has not accepted the message.
@@ -143,6 +164,8 @@ pub(crate) enum Refusal {
     Code(Reason),
     /// A peer has sent a retained message that is not newer than the one there.
     Outdated,
+    /// It has QoS 2, and the broker had received it before the trace began.
+    Repeated,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -156,6 +179,10 @@ pub(crate) enum Loss {
     SessionEnded,
     /// It was queued, and the broker no longer has that queue.
     QueueGone,
+    /// The broker had lost the persistent session of the receiver before the message came.
+    SessionLost,
+    /// It was queued at the machine of a pair that has given up its state.
+    SetAside,
     /// The broker owed it. That is a breach.
     Owed,
 }
@@ -283,7 +310,13 @@ impl Receiver {
 impl HopState {
     /// Whether no subscription and no rule asks for the message.
     pub(crate) fn is_unwanted(&self) -> bool {
-        matches!(self, Self::NoRule { .. } | Self::NoSubscriber | Self::OtherTopics(_))
+        matches!(
+            self,
+            Self::NoRule { .. }
+                | Self::NoSubscriber
+                | Self::UnknownSubscriptions
+                | Self::OtherTopics(_)
+        )
     }
 
     /// Whether somebody wanted the message, and does not get it.

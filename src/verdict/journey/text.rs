@@ -53,6 +53,26 @@ fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &
                 "It is delivered when {to} connects again, because its session there is persistent."
             ),
         ),
+        HopState::Unacknowledged => Words::new(
+            format!("not acknowledged by {broker}"),
+            "The broker may not have saved it, so its sender is still responsible for it.",
+        ),
+        HopState::Interrupted => Words::new(
+            format!("not delivered to {to}"),
+            "The connection ended first. Only a persistent session gets it again.",
+        ),
+        HopState::Diverged => Words::new(
+            format!("not delivered to {to} yet"),
+            "The broker's two machines have different states. It is lost if only the one that steps down has it.",
+        ),
+        HopState::UnknownSubscriptions => Words::new(
+            if hop.to == Receiver::Nobody {
+                format!("not known to be delivered by {broker}")
+            } else {
+                format!("not known to be queued for {to}")
+            },
+            "The broker may have subscriptions from an earlier start, and does not report them.",
+        ),
         HopState::Held(cable) => held(cable.as_str(), system),
         HopState::Stalled(cable) => {
             let is_own =
@@ -98,14 +118,7 @@ fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &
                 filters.iter().map(Filter::as_str).collect::<Vec<_>>().join(", ")
             ),
         ),
-        HopState::Refused(refusal) => Words::new(
-            format!("refused by {broker}"),
-            match refusal {
-                Refusal::Reported(reason) => drop_reason(*reason, "the client"),
-                Refusal::Code(reason) => format!("Its answer: {reason}."),
-                Refusal::Outdated => "It has a newer retained message.".to_owned(),
-            },
-        ),
+        HopState::Refused(refusal) => refusal_words(*refusal, &broker),
         HopState::Dropped(reason) => {
             Words::new(format!("dropped by {broker}"), drop_reason(*reason, to))
         }
@@ -115,6 +128,20 @@ fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &
             "The trace has no packet with it, and the broker has not said why.",
         ),
     }
+}
+
+fn refusal_words(refusal: Refusal, broker: &str) -> Words {
+    let (what, why) = match refusal {
+        Refusal::Reported(reason) => ("refused", drop_reason(reason, "the client")),
+        Refusal::Code(reason) => ("refused", format!("Its answer: {reason}.")),
+        Refusal::Outdated => {
+            ("ignored", "It retains this message already, or a newer one.".to_owned())
+        }
+        Refusal::Repeated => {
+            ("ignored", "It had received this QoS 2 message before its start.".to_owned())
+        }
+    };
+    Words::new(format!("{what} by {broker}"), why)
 }
 
 pub(crate) fn held(cable: &str, system: &System) -> Words {
@@ -147,10 +174,13 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
             ),
             if hop.qos == QoS::AtMostOnce { NEVER_AGAIN } else { CLEAN_SESSION },
         ),
-        Loss::NoSession { is_clean } => {
-            let session = if is_clean { "has a clean session" } else { "has no session there yet" };
-            let why =
-                format!("The broker queues nothing for {to}, which is offline and {session}.");
+        Loss::NoSession { .. } | Loss::SessionLost => {
+            let session = match loss {
+                Loss::NoSession { is_clean: true } => "which is offline and has a clean session",
+                Loss::SessionLost => "whose session the broker has lost",
+                _ => "which has no session with a subscription there yet",
+            };
+            let why = format!("The broker queues nothing for {to}, {session}.");
             if visit.is_some_and(|visit| visit.retain) {
                 let why = format!("{why} The retained message is sent at the next subscription.");
                 Words::new(format!("not queued for {to}"), why)
@@ -165,6 +195,10 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
         Loss::QueueGone => Words::new(
             format!("lost at {broker}"),
             format!("It was queued for {to}, but the broker has not kept that session."),
+        ),
+        Loss::SetAside => Words::new(
+            format!("set aside by {broker}"),
+            format!("Only the machine that has stepped down had it, so {to} does not get it."),
         ),
         Loss::Owed => Words::new(
             format!("lost at {broker}"),
@@ -270,8 +304,10 @@ fn arrival(journey: &Journey, visit: &Visit, system: &System) -> String {
     let came = match (before, &journey.origin) {
         (Some(before), _) if before.topic == visit.topic => format!("A bridge took it to {broker}"),
         (Some(_), _) => format!("A bridge took it as {} to {broker}", visit.topic),
+        (None, Origin::Client(_)) if !visit.is_accepted => return format!("Sent to {broker}."),
         (None, Origin::Client(_)) => format!("Accepted by {broker}"),
         (None, Origin::Will(_)) => format!("Published as a will message by {broker}"),
+        (None, Origin::Restored) => return format!("Restored from its disk by {broker}."),
         (None, Origin::Broker) => return format!("Its way to {broker} is not known."),
     };
     let retains = retains(journey, visit).map(|what| format!(", which {what}"));
@@ -338,6 +374,23 @@ pub(crate) fn label(state: &HopState) -> String {
         HopState::Delivered => "delivered".to_owned(),
         HopState::InFlight => "not delivered yet".to_owned(),
         HopState::Queued => "queued".to_owned(),
+        HopState::Interrupted => "not delivered: the connection ended first".to_owned(),
+        HopState::Unacknowledged => {
+            "perhaps not saved: the broker has not acknowledged it".to_owned()
+        }
+        HopState::Diverged => {
+            "not delivered yet: the broker's machines have different states".to_owned()
+        }
+        HopState::UnknownSubscriptions => {
+            "no subscription is known, but there may be one from before this trace".to_owned()
+        }
+        HopState::Refused(Refusal::Repeated) => {
+            "ignored: the broker had received it already".to_owned()
+        }
+        HopState::Lost(Loss::SessionLost) => {
+            "not queued: the broker has lost the session".to_owned()
+        }
+        HopState::Lost(Loss::SetAside) => "set aside by the machine that stepped down".to_owned(),
         HopState::Held(cable) => format!("held on the cable `{cable}`"),
         HopState::Stalled(cable) => {
             format!("stalled, because the cable `{cable}` has dropped a packet")
@@ -348,7 +401,9 @@ pub(crate) fn label(state: &HopState) -> String {
         HopState::OtherTopics(_) => "not subscribed".to_owned(),
         HopState::Refused(Refusal::Reported(reason)) => format!("refused: {reason}"),
         HopState::Refused(Refusal::Code(reason)) => format!("refused: {reason}"),
-        HopState::Refused(Refusal::Outdated) => "refused: the broker has a newer one".to_owned(),
+        HopState::Refused(Refusal::Outdated) => {
+            "ignored: it is not newer than the one there".to_owned()
+        }
         HopState::Dropped(DropReason::Away) => "lost: QoS 0 messages are not queued".to_owned(),
         HopState::Dropped(reason) => format!("dropped: {reason}"),
         HopState::Lost(Loss::OnCable) => "lost on the way".to_owned(),

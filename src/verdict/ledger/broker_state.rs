@@ -55,6 +55,16 @@ impl BrokerState {
         self.publish_counts.get(content) == Some(&1) && !self.wills.contains_key(content)
     }
 
+    /// The broker does not forward so many messages with this content, or the ledger has forgotten them.
+    pub(super) fn uncount(&mut self, content: &Content, messages: usize) {
+        if let Some(count) = self.publish_counts.get_mut(content) {
+            *count = count.saturating_sub(messages);
+            if *count == 0 {
+                self.publish_counts.remove(content);
+            }
+        }
+    }
+
     /// Adds the will of a new connection. Returns whether other wills were forgotten.
     pub fn add_will(&mut self, will: Content, connection: u64) -> bool {
         self.wills.entry(will).or_default().connections.insert(connection);

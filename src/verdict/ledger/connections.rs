@@ -7,15 +7,21 @@ use std::time::Duration;
 use super::Ledger;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
+use super::session::DeliveryKey;
 use super::session::{Content, Session, Subscription};
+use crate::broker::Event as BrokerEvent;
 use crate::broker::peer;
 use crate::cable::Direction;
 use crate::mqtt::packet::{
     ConnAck, Connect, FilterAck, Notice, Subscribe, SubscribeOptions, Unsubscribe,
 };
 use crate::mqtt::{ClientId, Filter, Packet, QoS, Reason};
+use crate::system::HostName;
+use crate::trace::BridgeFacts;
+use crate::trace::Event;
 use crate::trace::{Connection, Endpoint, Entry, PacketEvent};
 use crate::verdict::causes::Cause;
+use crate::verdict::journey::Loss;
 use crate::verdict::tracker::{SessionKey, TrackedConnection, Transition};
 
 /// The time by which a broker's clock and the trace may differ.
@@ -109,6 +115,9 @@ impl Ledger {
         packet: &PublishPacket<'_>,
     ) {
         let delivery = sender.and_then(|end| self.sent_publish(&end.session, packet));
+        if sender.is_some() && packet.arrived {
+            self.await_forward(packet);
+        }
         if let Some((message, _)) = delivery {
             self.tag_with_message(packet.entry, message);
         }
@@ -117,7 +126,10 @@ impl Ledger {
             (None, Some(end)) => self.follow_attempt(&end.session, packet),
             _ => {}
         }
-        if !packet.arrived && packet.publish.qos == QoS::AtMostOnce {
+        // A client that has just left does not miss what was on its way.
+        let has_left = self.unread_entry == Some(packet.entry.number)
+            && matches!(&packet.entry.event, Event::Packet(event) if event.received_at == packet.entry.at);
+        if !packet.arrived && packet.publish.qos == QoS::AtMostOnce && !has_left {
             self.counts.lost_on_the_way += 1;
         }
     }
@@ -139,7 +151,7 @@ impl Ledger {
             if let Some(session) = broker.and_then(|broker| broker.sessions.get_mut(&key.client))
                 && session.connection == Some(number)
             {
-                session.queue.update(open, self.now);
+                session.queue.update(open && session.is_online(), self.now);
             }
         }
     }
@@ -152,6 +164,14 @@ impl Ledger {
     }
 
     fn connect(&mut self, key: &SessionKey, connection: &Connection, connect: &Connect) {
+        // The broker may have lost messages with its power before it numbered them.
+        if let Some(session) = self
+            .brokers
+            .get_mut(&key.broker)
+            .and_then(|broker| broker.sessions.get_mut(&key.client))
+        {
+            session.unnumbered.clear();
+        }
         let old = self
             .find_session(key)
             .and_then(|session| self.tracker().connection(session.connection?));
@@ -203,6 +223,10 @@ impl Ledger {
         let (session_present, has_id) =
             (connection.may_be_resumed(), connection.ends.client.is_some());
         let requests = connection.requests.clone();
+        let lost = self.lost_sessions.remove(key);
+        // The other machine may have the session. And one that the broker has lost is new, even if an unanswered CONNECT has begun it.
+        let may_be_elsewhere = self.is_diverged(&key.broker) && !connect.clean_start;
+        let session_present = (session_present || may_be_elsewhere) && lost.is_none();
         let session = self.session(key);
         let forgotten = !connect.clean_start
             && !session_present
@@ -211,15 +235,18 @@ impl Ledger {
         let forgotten =
             forgotten && !std::mem::take(&mut session.may_be_forgotten) && self.saw_all_packets();
         if forgotten {
-            let owed = self.session(key).pending.len() + self.session(key).outgoing.len();
+            let owed =
+                lost.unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
             self.anomalies.forgotten_sessions.add(owed, key, entry);
         }
         if !session_present {
             // A client may publish before CONNACK arrives.
             let mut incoming = std::mem::take(&mut self.session(key).incoming);
             incoming.retain(|_, publish| publish.connection == number);
+            let unnumbered = std::mem::take(&mut self.session(key).unnumbered);
             self.end_session(key, forgotten);
             self.session(key).incoming = incoming;
+            self.session(key).unnumbered = unnumbered;
             for request in &requests {
                 if let Packet::Subscribe(subscribe) = request {
                     self.subscribe(key, number, subscribe, entry.number);
@@ -243,8 +270,9 @@ impl Ledger {
         session.away_since = None;
         if let Some(dialer) = dialer {
             let session = self.session(&dialer);
-            (session.peer, session.connection) = (peer, Some(number));
+            (session.peer, session.connection, session.away_since) = (peer, Some(number), None);
             session.queue.connect(answer.properties.receive_maximum(), entry.at);
+            session.unnumbered.clear();
             if !session_present {
                 // The remote broker has forgotten the packet ids.
                 session.incoming.clear();
@@ -255,9 +283,17 @@ impl Ledger {
 
     /// Ends a session and its open deliveries. If the broker has `forgotten` it, these are lost.
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
+        self.lost_sessions.remove(key);
         let session = self.session(key);
         let rules = session.rules.take();
         let ended = std::mem::replace(session, Session { rules, ..Session::default() });
+        if ended.persistent {
+            self.lose_wills(
+                key,
+                if forgotten { Loss::QueueGone } else { Loss::SessionEnded },
+                |_| false,
+            );
+        }
         let end = if forgotten { DeliveryProgress::Lost } else { DeliveryProgress::SessionEnded };
         for delivery in ended.pending.iter().chain(ended.outgoing.values()) {
             self.messages.close(*delivery, end, &ended, self.now);
@@ -317,6 +353,41 @@ impl Ledger {
         }
     }
 
+    /// Follows whether a native broker has given up a connection that its cable still shows as open.
+    pub(super) fn follow_presence(&mut self, board: &HostName, event: &BrokerEvent) {
+        let session = match event {
+            BrokerEvent::Disconnected { client, .. } => Some(SessionKey {
+                broker: self.broker_of(&Endpoint::Board(board.clone())),
+                client: client.clone(),
+            }),
+            BrokerEvent::BridgeDown { bridge, .. } => self
+                .bridges
+                .all
+                .iter()
+                .find(|known| known.cable.as_str() == bridge)
+                .map(BridgeFacts::local_key),
+            _ => None,
+        };
+        if let Some(session) = session {
+            self.hang_up(board, &session);
+        }
+    }
+
+    /// This machine has no connection for the session any more.
+    pub(super) fn hang_up(&mut self, board: &HostName, key: &SessionKey) {
+        let connection = self
+            .find_session(key)
+            .and_then(|session| self.tracker().connection(session.connection?));
+        if connection.is_some_and(|open| {
+            [&open.ends.dialer, &open.ends.target].iter().any(|end| end.as_board() == Some(board))
+        }) {
+            let now = self.now;
+            let session = self.session(key);
+            session.away_since.get_or_insert(now);
+            session.queue.update(false, now);
+        }
+    }
+
     pub(super) fn connection_ended(&mut self, connection: &TrackedConnection, at: Duration) {
         let number = connection.ends.number;
         self.end_will(&connection.session, will_of(&connection.connect), number, None);
@@ -325,12 +396,14 @@ impl Ledger {
             if session.connection != Some(number) {
                 continue;
             }
-            (session.connection, session.away_since) = (None, Some(at));
+            (session.connection, session.away_since) = (None, session.away_since.or(Some(at)));
             session.expected.clear();
             session.queue.update(false, at);
             if !session.persistent && session.rules.is_none() {
                 self.end_session(key, false);
                 self.brokers.entry(key.broker.clone()).or_default().sessions.remove(&key.client);
+            } else {
+                self.lose_unsaved(key, Loss::QueueGone);
             }
         }
     }
@@ -349,6 +422,13 @@ impl Ledger {
     }
 
     fn subscribe(&mut self, key: &SessionKey, number: u64, subscribe: &Subscribe, at: u64) {
+        // The broker reads nothing on a connection that it has given up.
+        if self
+            .find_session(key)
+            .is_some_and(|session| session.connection == Some(number) && !session.is_online())
+        {
+            return;
+        }
         for (filter, options) in self.filters_of(number, subscribe) {
             let session = self.session(key);
             session.add_subscription(&filter, options, at);
@@ -362,7 +442,12 @@ impl Ledger {
         }
     }
 
-    fn set_subscription(&mut self, key: &SessionKey, filter: &Filter, subscription: Subscription) {
+    pub(super) fn set_subscription(
+        &mut self,
+        key: &SessionKey,
+        filter: &Filter,
+        subscription: Subscription,
+    ) {
         if self.session(key).subscriptions.insert(filter.clone(), subscription).is_none() {
             let subscribers =
                 Arc::make_mut(self.subscribers.entry(key.broker.clone()).or_default());
@@ -396,11 +481,33 @@ impl Ledger {
                 }
                 // MQTT does not say whether the earlier subscription stays.
                 None => {
-                    if let Some(refused) = subscriptions.get_mut(&filter) {
-                        refused.since = None;
+                    if subscriptions
+                        .get_mut(&filter)
+                        .is_some_and(|refused| refused.since.take().is_none())
+                    {
+                        subscriptions.remove(&filter);
+                        self.withdraw_deliveries(key);
                     }
                 }
             }
+        }
+    }
+
+    /// Ends the deliveries that were expected for a subscription which the broker has refused.
+    fn withdraw_deliveries(&mut self, key: &SessionKey) {
+        let Some(session) = self.find_session(key) else { return };
+        let is_void = |(message, index): &&DeliveryKey| {
+            self.messages.get(*message).is_some_and(|message| {
+                !message.deliveries[*index].owed && session.count_matching(&message.topic) == 0
+            })
+        };
+        for delivery in session.pending.iter().filter(is_void).copied().collect::<Vec<_>>() {
+            self.end_delivery(
+                key,
+                delivery,
+                DeliveryProgress::SessionEnded,
+                Loss::NoSession { is_clean: false },
+            );
         }
     }
 

@@ -1,10 +1,13 @@
 //! Whether a broker delivered what it owes.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::message::{Delivery, DeliveryProgress, Message};
+use super::session::DeliveryKey;
 use super::{Ledger, Session};
 use crate::broker::event::DropReason;
+use crate::trace::Endpoint;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeliveryStatus {
@@ -22,6 +25,15 @@ pub enum DeliveryStatus {
     Lost,
 }
 
+/// What is not certain about open deliveries. Snapshots share it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Doubts {
+    /// The open deliveries that their broker may not have saved before it ended, and whether it is known to lack them.
+    pub unsaved: BTreeMap<DeliveryKey, bool>,
+    /// The brokers whose two machines have different states.
+    pub diverged: BTreeSet<Endpoint>,
+}
+
 impl Ledger {
     /// The status now, while more packets may come.
     pub fn delivery_status(&self, message: &Message, delivery: &Delivery) -> DeliveryStatus {
@@ -30,12 +42,18 @@ impl Ledger {
             delivery.progress.is_open().then(|| self.find_session(&delivery.to)).flatten();
         let is_stalled =
             |connection| self.tracker().connection(connection).is_some_and(|own| own.dropped);
-        status(message, delivery, session, is_stalled, self.now)
+        self.doubts.status(message, delivery, session, is_stalled, self.now)
     }
 
     /// The status when no more packets are expected.
     pub fn final_delivery_status(&self, message: &Message, delivery: &Delivery) -> DeliveryStatus {
-        let status = self.delivery_status(message, delivery);
+        let mut status = self.delivery_status(message, delivery);
+        // The run ends before two machines have met again, and the one that serves this client does not have the message.
+        if status == DeliveryStatus::Waiting
+            && self.find_session(&delivery.to).is_some_and(Session::is_online)
+        {
+            status = DeliveryStatus::UnderWay;
+        }
         // For a broker outside the system, it is not certain that no more packets come.
         if status != DeliveryStatus::UnderWay || delivery.to.broker.as_board().is_none() {
             return status;
@@ -47,31 +65,43 @@ impl Ledger {
     }
 }
 
-/// `is_stalled` says whether a packet was dropped on the connection with a number.
-pub(super) fn status(
-    message: &Message,
-    delivery: &Delivery,
-    session: Option<&Session>,
-    is_stalled: impl Fn(u64) -> bool,
-    now: Duration,
-) -> DeliveryStatus {
-    match delivery.progress {
-        _ if !delivery.owed => return DeliveryStatus::Fulfilled,
-        DeliveryProgress::Refused(reason) => return DeliveryStatus::Dropped(reason),
-        progress if progress.is_fulfilled() => return DeliveryStatus::Fulfilled,
-        _ if !message.promised => return DeliveryStatus::Fulfilled,
-        DeliveryProgress::Lost => return DeliveryStatus::Lost,
-        _ => {}
-    }
-    if message.expires_at.is_some_and(|at| at <= now) {
-        return DeliveryStatus::Dropped(DropReason::Expired);
-    }
-    let Some(session) = session else { return DeliveryStatus::Fulfilled };
-    match session.connection {
-        _ if session.is_late(message, delivery, now) => missing(session, delivery),
-        None => DeliveryStatus::Waiting,
-        Some(connection) if is_stalled(connection) => DeliveryStatus::Stalled,
-        Some(_) => DeliveryStatus::UnderWay,
+impl Doubts {
+    /// `is_stalled` says whether a packet was dropped on the connection with a number.
+    pub(super) fn status(
+        &self,
+        message: &Message,
+        delivery: &Delivery,
+        session: Option<&Session>,
+        is_stalled: impl Fn(u64) -> bool,
+        now: Duration,
+    ) -> DeliveryStatus {
+        match delivery.progress {
+            _ if !delivery.owed => return DeliveryStatus::Fulfilled,
+            DeliveryProgress::Refused(reason) => return DeliveryStatus::Dropped(reason),
+            progress if progress.is_fulfilled() => return DeliveryStatus::Fulfilled,
+            _ if !message.promised => return DeliveryStatus::Fulfilled,
+            DeliveryProgress::Lost => return DeliveryStatus::Lost,
+            _ => {}
+        }
+        if message.expires_at.is_some_and(|at| at <= now) {
+            return DeliveryStatus::Dropped(DropReason::Expired);
+        }
+        let Some(session) = session else { return DeliveryStatus::Fulfilled };
+        match session.connection {
+            _ if session.is_late(message, delivery, now) => {
+                if self.diverged.contains(&delivery.to.broker) {
+                    DeliveryStatus::Waiting
+                } else {
+                    missing(session, delivery)
+                }
+            }
+            // The broker has ended this session, but the cable does not show that yet.
+            Some(_) if !session.is_online() && !session.persistent => DeliveryStatus::Fulfilled,
+            Some(_) if !session.is_online() => DeliveryStatus::Waiting,
+            None => DeliveryStatus::Waiting,
+            Some(connection) if is_stalled(connection) => DeliveryStatus::Stalled,
+            Some(_) => DeliveryStatus::UnderWay,
+        }
     }
 }
 

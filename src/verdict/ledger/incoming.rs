@@ -12,15 +12,18 @@ use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger, Loop};
 use crate::broker::MessageId;
 use crate::broker::acl::Action;
+use crate::broker::cluster::all_retained;
 use crate::broker::event::{DropReason, IncomingPacket};
 use crate::broker::http;
 use crate::broker::http::is_for_bridge;
 use crate::broker::peer::Version;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
+use crate::trace::Event;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::causes::Cause;
 use crate::verdict::clients::Accepted;
+use crate::verdict::journey::{HopState, Refusal};
 use crate::verdict::tracker::SessionKey;
 
 /// The number of looping topics that are told apart.
@@ -31,6 +34,9 @@ const OVERHEAD: usize = 16;
 
 /// If a broker does not say which message it refused, this many of the newest ones are searched.
 const RECENT: usize = 1000;
+
+/// A broker that nothing holds up accepts a message within this time.
+const ACCEPT_TIME: Duration = Duration::from_millis(100);
 
 impl Ledger {
     /// Records a PUBLISH that arrives at a broker. `delivery` is set if a bridge delivered it from
@@ -55,7 +61,9 @@ impl Ledger {
             let known = IncomingPublish { connection, ..known.clone() };
             let message = known.message;
             session.incoming.insert(id, known);
-            if publish.qos == QoS::AtLeastOnce {
+            let was_refused =
+                self.messages.get(message).is_some_and(|earlier| earlier.passed_on == 0);
+            if publish.qos == QoS::AtLeastOnce || was_refused {
                 self.count_forward(message);
             }
             self.add_packet(message, entry);
@@ -142,12 +150,16 @@ impl Ledger {
         }
         let is_allowed = self.may(from, Action::Write, topic);
         let deliveries =
-            if is_allowed { self.deliveries_for(from, topic, qos) } else { Vec::new() };
+            if is_allowed { self.deliveries_for(from, topic, (qos, retain)) } else { Vec::new() };
         if is_allowed {
             self.clients.message(entry.at, &Accepted { publisher: from, topic, publish });
         }
-        self.counts.bridged += u64::from(parent.is_some());
-        self.counts.published += u64::from(parent.is_none());
+        if self.is_diverged(&at) {
+            self.clients.forget_retained(&at);
+        }
+        let is_bridged = parent.is_some()
+            || matches!(&entry.event, Event::Packet(packet) if packet.sender().as_board().is_some());
+        *if is_bridged { &mut self.counts.bridged } else { &mut self.counts.published } += 1;
         let key = self.messages.add(Message {
             key: MessageKey(0),
             broker: at.clone(),
@@ -177,7 +189,7 @@ impl Ledger {
             self.forget(&gone);
         }
         self.count_forward(key);
-        self.queue_deliveries(key);
+        self.queue_deliveries(key, 0);
         if retain {
             self.allow_resending_retained(key);
         }
@@ -197,11 +209,23 @@ impl Ledger {
     }
 
     /// Counts that the broker may forward a message once more.
-    fn count_forward(&mut self, key: MessageKey) {
+    pub(super) fn count_forward(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get_mut(key) else { return };
         message.passed_on += 1;
         let broker = self.brokers.entry(message.broker.clone()).or_default();
         *broker.publish_counts.entry(message.content()).or_default() += 1;
+    }
+
+    /// Notes that the broker has not accepted a message.
+    pub(super) fn count_no_forward(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get_mut(key) else { return };
+        let passed_on = std::mem::take(&mut message.passed_on);
+        if let Some(broker) = self.brokers.get_mut(&message.broker) {
+            broker.uncount(&message.content(), passed_on);
+            if let Some(session) = broker.sessions.get_mut(&message.publisher.client) {
+                session.unnumbered.pop_front_if(|first| *first == key);
+            }
+        }
     }
 
     /// The QoS with which a bridge brings in a message on this topic of the remote broker.
@@ -219,30 +243,52 @@ impl Ledger {
         &self,
         from: &SessionKey,
         topic: &Topic,
-        qos: QoS,
+        (qos, retain): (QoS, bool),
     ) -> Vec<Delivery> {
         let Some(broker) = self.brokers.get(&from.broker) else { return Vec::new() };
         let mut deliveries = Vec::new();
         let mut groups: BTreeMap<&Filter, QoS> = BTreeMap::new();
         let from_peer = broker.sessions.get(&from.client).is_some_and(|session| session.peer);
         // A topic that names a bridge needs no rule.
-        let clients = match self.subscribers.get(&from.broker) {
+        let mut clients = match self.subscribers.get(&from.broker) {
             Some(subscribers) if !http::is_for_bridge(topic) => subscribers.candidates(topic),
             _ => broker.sessions.keys().collect(),
         };
+        let is_for_all_nodes = retain && !topic.is_dollar();
+        if is_for_all_nodes && self.bridges.remotes.contains(&from.broker) {
+            let bridges = self.bridges.all.iter().filter(|bridge| bridge.remote == from.broker);
+            clients.extend(bridges.map(|bridge| &bridge.remote_session));
+        }
         for (client, session) in
             clients.into_iter().filter_map(|client| broker.sessions.get_key_value(client))
         {
-            if from_peer && session.peer {
+            let has_ended =
+                !session.persistent && session.rules.is_none() && session.away_since.is_some();
+            if from_peer && session.peer || has_ended {
                 continue;
             }
-            let reachable = session.persistent || session.connection.is_some();
-            for (sent_topic, qos, rule, since) in session.routes(topic, qos, *client == from.client)
+            let mut routes = session.routes(topic, qos, *client == from.client);
+            // A node of a cluster gets all retained messages, also those that it owes to none of its clients.
+            if routes.is_empty()
+                && is_for_all_nodes
+                && session.peer
+                && session.subscriptions.keys().any(|filter| all_retained(filter).is_some())
             {
+                routes.push((topic.clone(), qos, None, None));
+            }
+            let reachable = session.persistent || session.connection.is_some();
+            for (sent_topic, qos, rule, since) in routes {
                 let to = SessionKey { broker: from.broker.clone(), client: client.clone() };
                 let owed = since.is_some() && reachable && self.saw_all_packets();
                 let owed = owed && qos > QoS::AtMostOnce && self.may(&to, Action::Read, topic);
-                deliveries.push(Delivery { rule, owed, ..Delivery::new(to, sent_topic, qos) });
+                // Peers must retain the same, so they queue a retained message whatever its QoS is.
+                let qos = if session.peer && retain { qos.max(QoS::AtLeastOnce) } else { qos };
+                let mut delivery = Delivery { rule, owed, ..Delivery::new(to, sent_topic, qos) };
+                if self.lost_sessions.contains_key(&delivery.to) {
+                    // A retained message still comes with the next subscription.
+                    (delivery.progress, delivery.owed) = (DeliveryProgress::Lost, owed && !retain);
+                }
+                deliveries.push(delivery);
             }
             for (filter, subscribed) in &session.subscriptions {
                 if filter.group().is_some() && filter.matches(topic) {
@@ -259,9 +305,37 @@ impl Ledger {
         deliveries
     }
 
-    fn queue_deliveries(&mut self, key: MessageKey) {
+    /// A broker has a message for a session whose subscription the ledger did not know when the message came.
+    pub(super) fn add_unforeseen_delivery(
+        &mut self,
+        key: MessageKey,
+        to: &SessionKey,
+    ) -> Option<DeliveryKey> {
+        let message = self.messages.get(key)?;
+        let is_group = |delivery: &Delivery| delivery.to.client.as_str().starts_with("$share/");
+        if message.deliveries.iter().any(|delivery| delivery.to == *to || is_group(delivery)) {
+            return None;
+        }
+        let session = self.find_session(to);
+        let route =
+            session.and_then(|session| session.routes(&message.topic, message.qos, false).pop());
+        let (topic, qos) = match route {
+            _ if session.is_some_and(|session| session.rules.is_some()) => return None,
+            Some((topic, qos, ..)) => (topic, qos),
+            None if session.is_some_and(|session| session.seen_from_start) => return None,
+            None => (message.topic.clone(), message.qos),
+        };
+        let index = message.deliveries.len();
+        self.messages.get_mut(key)?.deliveries.push(Delivery::new(to.clone(), topic, qos));
+        self.queue_deliveries(key, index);
+        Some((key, index))
+    }
+
+    /// Adds the deliveries of a message, from the index `first` on, to their sessions.
+    pub(super) fn queue_deliveries(&mut self, key: MessageKey, first: usize) {
         let Some(message) = self.messages.get_mut(key) else { return };
-        for (at, delivery) in message.deliveries.iter_mut().enumerate() {
+        let deliveries = message.deliveries.iter_mut().enumerate().skip(first);
+        for (at, delivery) in deliveries.filter(|(_, delivery)| delivery.progress.is_open()) {
             let broker = self.brokers.entry(delivery.to.broker.clone()).or_default();
             let session = broker.sessions.entry(delivery.to.client.clone()).or_default();
             session.add_pending((key, at), (delivery.topic.clone(), message.payload.clone()));
@@ -287,6 +361,7 @@ impl Ledger {
     /// Removes the state that sessions and brokers have of a message.
     fn forget(&mut self, message: &Message) {
         self.journeys.forget(message.key);
+        self.mark_saved(message.key);
         for (at, delivery) in message.deliveries.iter().enumerate() {
             match self.delivery_status(message, delivery) {
                 DeliveryStatus::Lost => self.anomalies.lost.push((message.clone(), at)),
@@ -303,13 +378,7 @@ impl Ledger {
             }
         }
         let Some(broker) = self.brokers.get_mut(&message.broker) else { return };
-        let content = message.content();
-        if let Some(count) = broker.publish_counts.get_mut(&content) {
-            *count = count.saturating_sub(message.passed_on);
-            if *count == 0 {
-                broker.publish_counts.remove(&content);
-            }
-        }
+        broker.uncount(&message.content(), message.passed_on);
         if let Some(session) = broker.sessions.get_mut(&message.publisher.client)
             && session.unnumbered.front() == Some(&message.key)
         {
@@ -409,10 +478,38 @@ impl Ledger {
         }
         if accepted {
             message.promised = true;
+            self.settle_promise(key, entry);
         } else {
             self.reject_message(key, Some(reason));
         }
         accepted
+    }
+
+    /// A broker has acknowledged a message for the first time in this trace.
+    fn settle_promise(&mut self, key: MessageKey, entry: &Entry) {
+        let Some(message) = self.messages.get(key) else { return };
+        let opening =
+            self.openings.get_mut(&message.broker).filter(|opening| !opening.received.is_empty());
+        let was_received = opening.zip(message.packet_id).is_some_and(|(opening, id)| {
+            opening.received.remove(&(message.publisher.client.clone(), id))
+        });
+        if was_received
+            && message.number.is_none()
+            && message.last_publish().is_some_and(|packet| {
+                packet.publish().is_some_and(|publish| publish.qos == QoS::ExactlyOnce)
+            })
+        {
+            self.note_refusal(key, Refusal::Repeated, entry);
+            self.reject_message(key, None);
+        }
+    }
+
+    /// No delivery of this message is in doubt any more.
+    fn mark_saved(&mut self, key: MessageKey) {
+        let own = (key, 0)..=(key, usize::MAX);
+        if self.doubts.unsaved.range(own.clone()).next().is_some() {
+            Arc::make_mut(&mut self.doubts).unsaved.extract_if(own, |_, _| true).for_each(drop);
+        }
     }
 
     /// The handshake with the publisher is finished, so the broker must deliver the message. It
@@ -421,7 +518,9 @@ impl Ledger {
         let Some(message) = self.messages.get(key) else { return };
         let mut due = Vec::new();
         for (at, delivery) in
-            message.deliveries.iter().enumerate().filter(|(_, delivery)| delivery.owed)
+            message.deliveries.iter().enumerate().filter(|(_, delivery)| {
+                delivery.owed && delivery.progress != DeliveryProgress::Lost
+            })
         {
             let Some(session) = self.find_session(&delivery.to) else { continue };
             let owed = session.is_owed(message, delivery);
@@ -439,8 +538,10 @@ impl Ledger {
 
     /// The broker refused the message, or has a newer one. So no session gets it.
     fn reject_message(&mut self, key: MessageKey, reason: Option<Reason>) {
+        self.count_no_forward(key);
         let Some(message) = self.messages.get_mut(key) else { return };
         message.refused = reason;
+
         let deliveries = message
             .deliveries
             .iter_mut()
@@ -457,7 +558,7 @@ impl Ledger {
         }
     }
 
-    fn close_delivery(&mut self, to: &SessionKey, key: DeliveryKey) {
+    pub(super) fn close_delivery(&mut self, to: &SessionKey, key: DeliveryKey) {
         let Some(message) = self.messages.get(key.0) else { return };
         let content = message.sent_content(key.1);
         self.session(to).remove_pending(key, &content);
@@ -467,7 +568,7 @@ impl Ledger {
     pub(super) fn numbered(
         &mut self,
         broker: &Endpoint,
-        number: MessageId,
+        (number, topic): (MessageId, &Topic),
         packet: Option<&IncomingPacket>,
         client: Option<&ClientId>,
     ) -> Option<MessageKey> {
@@ -476,10 +577,44 @@ impl Ledger {
         let session = self.session(&key);
         let message = match packet.packet_id {
             Some(id) => session.incoming.get(&id).map(|incoming| incoming.message),
+            // The ledger has no messages on these topics.
+            None if super::is_brokers_own(topic) && !is_for_bridge(topic) => None,
             None => session.unnumbered.pop_front(),
         }?;
         self.messages.set_number(message, number);
+        self.mark_saved(message);
+        self.renew_deliveries(message);
         Some(message)
+    }
+
+    /// A broker accepts a message. If it had to be repeated or had to wait, other sessions may subscribe to it by now.
+    fn renew_deliveries(&mut self, key: MessageKey) {
+        let has_ended = |delivery: &Delivery| {
+            matches!(delivery.progress, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
+        };
+        let is_late = |message: &&Message| !matches!(&message.incoming_packets[..], [first] if self.now < first.at + ACCEPT_TIME);
+        let Some(message) = self.messages.get(key).filter(is_late) else { return };
+        let renewed = self.deliveries_for(
+            &message.publisher_key(),
+            &message.topic,
+            (message.qos, message.retain),
+        );
+        for new in renewed.into_iter().filter(|new| !has_ended(new)) {
+            let Some(message) = self.messages.get_mut(key) else { return };
+            let to = new.to.clone();
+            let index = match message.deliveries.iter().position(|old| old.to == to) {
+                Some(index) if has_ended(&message.deliveries[index]) => index,
+                Some(_) => continue,
+                None => {
+                    message.deliveries.push(new);
+                    message.deliveries.len() - 1
+                }
+            };
+            message.deliveries[index].progress = DeliveryProgress::NotSent;
+            let content = message.sent_content(index);
+            self.session(&to).add_pending((key, index), content);
+            self.note_hop(key, &to.client, HopState::InFlight);
+        }
     }
 
     /// Records that a native broker got a retained message from a peer that is not newer than its
@@ -508,17 +643,31 @@ impl Ledger {
         topic: &Topic,
         reason: Option<Reason>,
     ) {
-        let recent = self.messages.iter().rev().take(RECENT);
-        let rejected = recent.filter(|message| {
-            message.number.is_none()
-                && message.refused.is_none()
-                && message.broker == *broker
-                && message.publisher.client == *client
-                && message.topic == *topic
-        });
-        if let Some(key) = rejected.last().map(|message| message.key) {
+        if let Some(key) = self.next_unreported(broker, client, topic) {
             self.reject_message(key, reason);
         }
+    }
+
+    /// The message that a broker means when it refuses one. It handles those of a connection in their order, so this is the
+    /// oldest one that it has said nothing about.
+    pub(super) fn next_unreported(
+        &self,
+        broker: &Endpoint,
+        client: &ClientId,
+        topic: &Topic,
+    ) -> Option<MessageKey> {
+        let unreported = self.messages.iter().rev().take(RECENT).filter(|message| {
+            message.number.is_none()
+                && message.passed_on > 0
+                && message.topic == *topic
+                && message.publisher.client == *client
+                && message.broker == *broker
+        });
+        // Of equal ones, `max_by_key` returns the last.
+        let oldest = unreported.max_by_key(|message| {
+            (!message.promised, message.last_publish().map(|packet| packet.connection.number))
+        });
+        Some(oldest?.key)
     }
 
     /// Records that a native broker refused a message for one session.
@@ -568,7 +717,7 @@ impl Ledger {
 }
 
 impl Delivery {
-    fn new(to: SessionKey, topic: Topic, qos: QoS) -> Self {
+    pub(super) fn new(to: SessionKey, topic: Topic, qos: QoS) -> Self {
         Self {
             to,
             topic,

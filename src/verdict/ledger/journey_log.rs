@@ -7,14 +7,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::DeliveryProgress;
 use super::bridges::Bridges;
 use super::message::{Delivery, Message, MessageKey};
 use super::outgoing::PublishPacket;
 use super::shared_map::SharedMap;
 use super::{Ledger, SessionKey};
 use crate::broker::event::{DropReason, WaitReason};
+use crate::broker::inventory::PayloadDigest;
 use crate::broker::{Event as BrokerEvent, MessageId};
+use crate::cable::Direction;
 use crate::mqtt::{ClientId, Filter, PacketId, QoS, Topic};
+use crate::trace::Connection;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
 
@@ -35,6 +39,8 @@ pub(super) struct JourneyLog {
     /// By the key of the message.
     pub of_message: SharedMap<JourneyKey>,
     pub will_topics: Arc<BTreeSet<Topic>>,
+    /// By the number of the entry: each PUBLISH that has reached a balancer, but not its client.
+    pub at_balancer: SharedMap<()>,
 }
 
 /// The part that only the recording needs.
@@ -46,6 +52,8 @@ pub(super) struct Pending {
     unsent: BTreeMap<(SessionKey, PacketId), JourneyKey>,
     /// The journeys that began without a message, oldest first. They are forgotten with their entries.
     loose: VecDeque<JourneyKey>,
+    /// The newest entries of [`JourneyLog::at_balancer`], each with its connection and its payload.
+    to_forward: VecDeque<(u64, Arc<Connection>, PayloadDigest)>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -72,6 +80,8 @@ pub(super) struct Record {
     /// The sessions that could not get it at once. Of two notes for one session, the later one counts.
     pub delays: Vec<(Option<MessageKey>, ClientId, HopState)>,
     pub refusals: Vec<(MessageKey, Refusal)>,
+    /// The brokers at which it may have had subscribers that the ledger does not know.
+    pub uncertain: Vec<Endpoint>,
     pub is_complete: bool,
 }
 
@@ -82,8 +92,8 @@ pub(super) struct Will {
     pub payload: Bytes,
     pub qos: QoS,
     pub retain: bool,
-    /// The sessions that should get it. Their packets are among the copies.
-    pub deliveries: Vec<Delivery>,
+    /// The sessions that should get it, each with its connection at that time. Their packets are among the copies.
+    pub deliveries: Vec<(Delivery, Option<u64>)>,
 }
 
 /// A PUBLISH of a broker that belongs to no delivery.
@@ -143,6 +153,7 @@ impl Ledger {
             copies: Vec::new(),
             delays: Vec::new(),
             refusals: Vec::new(),
+            uncertain: Vec::new(),
             is_complete: true,
         };
         self.journeys.records.insert(entry.number, Arc::new(record));
@@ -159,6 +170,7 @@ impl Ledger {
     pub(super) fn forget_old_journeys(&mut self) {
         let first = self.entries.first_number();
         self.journeys.tags.forget_before(first);
+        self.journeys.at_balancer.forget_before(first);
         while let Some(key) = self.pending.loose.pop_front_if(|key| key.0 < first) {
             if self.journeys.records.get(key.0).is_some_and(|record| record.messages.is_empty()) {
                 self.journeys.records.remove(key.0);
@@ -196,10 +208,12 @@ impl Ledger {
         let Some(message) = self.messages.get(key).filter(|_| known.is_none()) else { return };
         let delays: Vec<_> = self.delays(Some(key), &message.deliveries).collect();
         self.journeys.of_message.insert(key.0, journey);
+        let uncertain = (!self.knows_all_subscriptions(&from.broker)).then(|| from.broker.clone());
         let Some(record) = self.journeys.record(journey) else { return };
         if record.messages.len() < MAX_PER_JOURNEY {
             record.messages.push(key);
             record.delays.extend(delays);
+            record.uncertain.extend(uncertain);
         } else {
             record.is_complete = false;
         }
@@ -222,8 +236,11 @@ impl Ledger {
         deliveries: &'a [Delivery],
     ) -> impl Iterator<Item = (Option<MessageKey>, ClientId, HopState)> {
         deliveries.iter().filter_map(move |delivery| {
-            let session = self.find_session(&delivery.to).filter(|own| own.connection.is_none())?;
+            let session = self.find_session(&delivery.to).filter(|own| !own.is_online())?;
             let state = match delivery.qos {
+                _ if delivery.progress == DeliveryProgress::Lost => {
+                    HopState::Lost(Loss::SessionLost)
+                }
                 _ if Filter::parse(delivery.to.client.as_str())
                     .is_ok_and(|own| own.group().is_some()) =>
                 {
@@ -283,13 +300,13 @@ impl Ledger {
                     number.and_then(|number| self.pending.wills.get(&(number, to.broker.clone())));
                 let reported =
                     reported.copied().filter(|key| self.journeys.records.get(key.0).is_some());
-                let journey = reported
-                    .unwrap_or_else(|| self.journey_by_content(to, packet, number.is_some()));
+                let journey =
+                    reported.unwrap_or_else(|| self.journey_by_content(to, packet, number));
                 let is_will = self
                     .journeys
                     .records
                     .get(journey.0)
-                    .is_some_and(|own| own.origin != Origin::Broker);
+                    .is_some_and(|own| matches!(own.origin, Origin::Will(_)));
                 self.journeys.tag(entry, journey, if is_will { journey.0 } else { 0 });
                 journey
             });
@@ -321,10 +338,16 @@ impl Ledger {
         &mut self,
         to: &SessionKey,
         packet: &PublishPacket<'_>,
-        is_numbered: bool,
+        number: Option<MessageId>,
     ) -> JourneyKey {
+        if number
+            .zip(self.openings.get(&to.broker))
+            .is_some_and(|(number, opening)| opening.retained.contains(&number))
+        {
+            return self.begin_loose_journey(packet.entry, Origin::Restored, packet.topic);
+        }
         let content = (packet.topic.clone(), packet.publish.payload.clone());
-        let broker = self.brokers.get(&to.broker).filter(|_| !is_numbered);
+        let broker = self.brokers.get(&to.broker).filter(|_| number.is_none());
         if !broker.is_some_and(|broker| broker.wills.contains_key(&content)) {
             return self.begin_loose_journey(packet.entry, Origin::Broker, packet.topic);
         }
@@ -380,10 +403,14 @@ impl Ledger {
                 }
             }
             BrokerEvent::Dropped { message: None, client, topic, reason, .. } => {
-                self.note_refusal(broker, client, topic, Refusal::Reported(*reason), entry);
+                if let Some(key) = self.next_unreported(broker, client, topic) {
+                    self.note_refusal(key, Refusal::Reported(*reason), entry);
+                }
             }
             BrokerEvent::Outdated { client, topic, newest: None } => {
-                self.note_refusal(broker, client, topic, Refusal::Outdated, entry);
+                if let Some(key) = self.next_unreported(broker, client, topic) {
+                    self.note_refusal(key, Refusal::Outdated, entry);
+                }
             }
             _ => {}
         }
@@ -401,11 +428,19 @@ impl Ledger {
         let fitting =
             wills.filter(|((own, payload), _)| own == topic && payload.len() == *size_bytes);
         let Some(((_, payload), _)) = fitting.max_by_key(|(_, will)| will.is_due) else { return };
-        let mut deliveries = self.deliveries_for(owner, topic, *qos);
+        let mut deliveries = self.deliveries_for(owner, topic, (*qos, *retain));
         // The broker may report the will before the cable reports the end of that connection.
         let is_gone = |session: &super::Session| !session.persistent;
         deliveries.retain(|own| own.to != *owner || !self.find_session(owner).is_some_and(is_gone));
         let delays = self.delays(None, &deliveries).collect();
+        let deliveries = deliveries
+            .into_iter()
+            .map(|delivery| {
+                let connection =
+                    self.find_session(&delivery.to).and_then(|session| session.connection);
+                (delivery, connection)
+            })
+            .collect();
         let will = Will {
             broker: owner.broker.clone(),
             payload: payload.clone(),
@@ -448,29 +483,92 @@ impl Ledger {
         }
     }
 
-    /// A broker handles the messages of a client in their order, so this is the oldest one that it has said nothing about.
-    fn note_refusal(
+    /// The will messages that were queued for a session are lost, except those for which `is_kept` is true.
+    pub(super) fn lose_wills(
         &mut self,
-        broker: &Endpoint,
-        client: &ClientId,
-        topic: &Topic,
-        refusal: Refusal,
-        entry: &Entry,
+        session: &SessionKey,
+        loss: Loss,
+        is_kept: impl Fn(MessageId) -> bool,
     ) {
-        let is_noted = |key: MessageKey| {
-            let record = self
-                .journeys
-                .of_message
-                .get(key.0)
-                .and_then(|own| self.journeys.records.get(own.0));
-            record.is_some_and(|record| record.refusals.iter().any(|(own, _)| *own == key))
+        let wills =
+            || self.pending.wills.iter().filter(|((_, broker), _)| *broker == session.broker);
+        let kept: BTreeSet<_> = wills()
+            .filter(|((number, _), _)| is_kept(*number))
+            .map(|(_, journey)| *journey)
+            .collect();
+        let is_queued = |record: &Arc<Record>| {
+            let last = record
+                .delays
+                .iter()
+                .rfind(|(message, client, _)| message.is_none() && *client == session.client);
+            last.is_some_and(|(.., state)| *state == HopState::Queued)
+                && record.copies.iter().all(|copy| copy.to != *session)
         };
-        let recent = self.messages.iter().rev().take(RECENT);
-        let own = recent.filter(|own| own.broker == *broker && own.publisher.client == *client);
-        let open = own.take_while(|own| own.number.is_none() && !is_noted(own.key));
-        let Some(key) = open.filter(|own| own.topic == *topic).last().map(|own| own.key) else {
-            return;
-        };
+        for (_, journey) in wills() {
+            if !kept.contains(journey)
+                && self.journeys.records.get(journey.0).is_some_and(is_queued)
+                && let Some(record) = self.journeys.record(*journey)
+            {
+                record.delays.push((None, session.client.clone(), HopState::Lost(loss)));
+            }
+        }
+    }
+
+    /// Notes why a message does not reach a session.
+    pub(super) fn note_hop(&mut self, key: MessageKey, client: &ClientId, state: HopState) {
+        let journey = self.journeys.of_message.get(key.0).copied();
+        if let Some(record) = journey.and_then(|journey| self.journeys.record(journey)) {
+            record.delays.push((Some(key), client.clone(), state));
+        }
+    }
+
+    /// A message from before the trace gets its journey when it is first sent.
+    pub(super) fn follow_restored(&mut self, key: MessageKey, sent: &PublishPacket<'_>) {
+        let journey = self.begin_journey(sent.entry, Origin::Restored, sent.topic);
+        self.journeys.of_message.insert(key.0, journey);
+        if let Some(record) = self.journeys.record(journey) {
+            record.messages.push(key);
+        }
+    }
+
+    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not have it yet.
+    pub(super) fn await_forward(&mut self, sent: &PublishPacket<'_>) {
+        if let Event::Packet(event) = &sent.entry.event
+            && event.connection.balancer.is_some()
+            && event.direction == Direction::In
+            && self.has_facts
+        {
+            let waiting = &mut self.pending.to_forward;
+            // With so many on their way, the oldest is taken to have arrived.
+            if waiting.len() == MAX_WAITING
+                && let Some((oldest, ..)) = waiting.pop_front()
+            {
+                self.journeys.at_balancer.remove(oldest);
+            }
+            waiting.push_back((
+                sent.entry.number,
+                Arc::clone(&event.connection),
+                PayloadDigest::of(&sent.publish.payload),
+            ));
+            self.journeys.at_balancer.insert(sent.entry.number, ());
+        }
+    }
+
+    /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest connection.
+    pub(super) fn follow_forward(&mut self, client: Option<&ClientId>, payload: PayloadDigest) {
+        let waiting = self.pending.to_forward.iter().enumerate().rev();
+        let fitting = waiting.filter(|(_, (_, connection, digest))| {
+            *digest == payload && connection.client.as_ref() == client
+        });
+        if let Some((index, &(entry, ..))) =
+            fitting.max_by_key(|(_, (_, connection, _))| connection.number)
+        {
+            self.pending.to_forward.remove(index);
+            self.journeys.at_balancer.remove(entry);
+        }
+    }
+
+    pub(super) fn note_refusal(&mut self, key: MessageKey, refusal: Refusal, entry: &Entry) {
         let journey = self.tag_with_message(entry, key);
         if let Some(record) = journey.and_then(|journey| self.journeys.record(journey)) {
             push_bounded(&mut record.refusals, (key, refusal));

@@ -1,10 +1,10 @@
 //! The journeys of all messages at one moment. A journey is built only when somebody asks for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::delivery_status::status;
+use super::delivery_status::Doubts;
 use super::journey_log::{Copy, JourneyLog, Record};
 use super::shared_map::SharedMap;
 use super::{
@@ -30,6 +30,10 @@ pub(crate) struct Journeys {
     sessions: Arc<BTreeMap<SessionKey, Session>>,
     /// The open connections on which a packet was dropped.
     stalled: BTreeMap<u64, CableName>,
+    doubts: Arc<Doubts>,
+    /// The brokers that report each message that they accept.
+    reporting: BTreeSet<Endpoint>,
+    open_connections: BTreeSet<u64>,
     now: Duration,
 }
 
@@ -64,6 +68,9 @@ impl Ledger {
             entries: self.entries.clone(),
             sessions: Arc::new(sessions.collect()),
             stalled: self.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
+            doubts: Arc::clone(&self.doubts),
+            reporting: self.brokers.keys().filter(|broker| self.reports(broker)).cloned().collect(),
+            open_connections: self.tracker().connections().map(|open| open.ends.number).collect(),
             now: self.now,
         }
     }
@@ -76,7 +83,7 @@ impl Ledger {
             Some((packet, &packet.publish()?.payload))
         };
         let (broker, client, payload, retain) = match (&record.origin, &record.will) {
-            (Origin::Broker, _) => return None,
+            (Origin::Broker | Origin::Restored, _) => return None,
             (Origin::Will(_), Some(will)) => (&will.broker, None, &will.payload, will.retain),
             (Origin::Will(_), None) => {
                 let (packet, payload) = carried()?;
@@ -197,6 +204,7 @@ impl Journeys {
         for message in messages {
             builder.add_message(message);
         }
+        builder.stop_at_balancers();
         builder.add_dead_ends();
         Some(builder.journey)
     }
@@ -236,7 +244,8 @@ impl Builder<'_> {
     fn begin(&mut self, first: Option<&Message>) {
         match self.record.origin {
             Origin::Client(_) => self.add_first_hop(first.filter(|own| own.parent.is_none())),
-            Origin::Will(_) | Origin::Broker => self.add_first_visit(),
+            Origin::Restored if first.is_some_and(Message::is_restored) => {}
+            Origin::Will(_) | Origin::Broker | Origin::Restored => self.add_first_visit(),
         }
     }
 
@@ -281,9 +290,11 @@ impl Builder<'_> {
             at,
             hop: None,
             message: None,
+            knows_subscribers: record.will.is_some(),
+            is_accepted: true,
         });
         self.add_copies(None);
-        for delivery in record.will.iter().flat_map(|will| &will.deliveries) {
+        for (delivery, connection) in record.will.iter().flat_map(|will| &will.deliveries) {
             let delay = self.delay(None, &delivery.to);
             let mut sent = self
                 .journey
@@ -295,7 +306,14 @@ impl Builder<'_> {
             {
                 (hop.delay, hop.is_retained) = (delay, false);
             } else {
-                let state = delay.clone().unwrap_or_else(|| self.without_news(at));
+                let is_open =
+                    connection.is_some_and(|number| self.all.open_connections.contains(&number));
+                let state = match delay.clone() {
+                    Some(state) => state,
+                    None if is_open => self.without_news(at),
+                    None if delivery.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
+                    None => HopState::Interrupted,
+                };
                 let hop = self.hop(delivery, state);
                 self.journey.hops.push(Hop { delay, ..hop });
             }
@@ -314,8 +332,16 @@ impl Builder<'_> {
             at: first.at,
             hop: self.journey.hops.iter().rposition(brought),
             message: Some(Arc::clone(message)),
+            is_accepted: self.is_accepted(message),
+            knows_subscribers: !message.is_restored()
+                && !self.record.uncertain.contains(&message.broker),
         });
-        let reported = self.record.refusals.iter().find(|(key, _)| *key == message.key);
+        // A broker may accept a message when it is repeated.
+        let reported = self
+            .record
+            .refusals
+            .iter()
+            .find(|(key, _)| *key == message.key && message.number.is_none());
         let refusal = reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code));
         self.journey.hops.extend(
             refusal.map(|refusal| self.dead_end(Receiver::Nobody, HopState::Refused(refusal))),
@@ -395,7 +421,7 @@ impl Builder<'_> {
                     (true, _) => HopState::Delivered,
                     (false, _) if publish.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
                     (false, Some(cable)) => HopState::Stalled(cable.clone()),
-                    (false, None) => HopState::Unknown,
+                    (false, None) => HopState::Interrupted,
                 };
             let entries = vec![Arc::clone(entry)];
             let to = self.receiver(to, &entries);
@@ -417,13 +443,32 @@ impl Builder<'_> {
     fn state(&self, message: &Message, delivery: &Delivery, delay: Option<&HopState>) -> HopState {
         let session = self.all.sessions.get(&delivery.to);
         let is_stalled = |connection| self.all.stalled.contains_key(&connection);
-        match (status(message, delivery, session, is_stalled, self.all.now), delivery.progress) {
+        match (
+            self.all.doubts.status(message, delivery, session, is_stalled, self.all.now),
+            delivery.progress,
+        ) {
             (_, DeliveryProgress::Arrived | DeliveryProgress::Done) => HopState::Delivered,
+            // Its sender may repeat it, and then a new session gets it.
+            (_, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
+                if !message.promised
+                    && (message.packet_id.is_some() || self.is_unread(message)) =>
+            {
+                HopState::Unacknowledged
+            }
+            (_, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
+                if matches!(
+                    delay,
+                    Some(HopState::Lost(Loss::QueueGone | Loss::SetAside | Loss::SessionLost))
+                ) =>
+            {
+                delay.cloned().unwrap_or(HopState::Unknown)
+            }
             (DeliveryStatus::Lost, _) | (_, DeliveryProgress::Lost) => HopState::Lost(Loss::Owed),
             (DeliveryStatus::Dropped(reason), _) | (_, DeliveryProgress::Refused(reason)) => {
                 HopState::Dropped(reason)
             }
             (_, DeliveryProgress::Unknown) => HopState::Unknown,
+
             (_, progress) => {
                 match delay.filter(|delay| delay.is_loss() && delivery.packets.is_empty()) {
                     Some(loss) => loss.clone(),
@@ -438,6 +483,23 @@ impl Builder<'_> {
                 }
             }
         }
+    }
+
+    /// A broker may have lost an unacknowledged message with its connection, and accept it again when it is repeated.
+    fn is_accepted(&self, message: &Message) -> bool {
+        let is_connected = || {
+            message
+                .last_publish()
+                .is_some_and(|packet| self.all.open_connections.contains(&packet.connection.number))
+        };
+        message.promised
+            || message.packet_id.is_none()
+            || !self.is_unread(message) && is_connected()
+    }
+
+    /// Whether its broker would have reported it if it had accepted it.
+    fn is_unread(&self, message: &Message) -> bool {
+        message.number.is_none() && self.all.reporting.contains(&message.broker)
     }
 
     /// The state of a delivery that has not arrived, and that no broker has given up.
@@ -460,23 +522,73 @@ impl Builder<'_> {
         let own = session.connection.filter(|_| delivery.qos > QoS::AtMostOnce);
         let mut connections =
             own.into_iter().chain(incoming.map(|packet| packet.connection.number));
+        let came = self.journey.visits[self.visit()].at;
+        let index = message.deliveries.iter().position(|one| std::ptr::eq(one, delivery));
+        let is_unsaved =
+            index.is_some_and(|index| self.all.doubts.unsaved.contains_key(&(message.key, index)));
+        let is_unread = self.is_unread(message);
         match connections.find_map(|number| self.all.stalled.get(&number)) {
             _ if is_sent && !is_kept => HopState::Lost(Loss::OnCable),
             _ if message.expires_at.is_some_and(|at| at <= self.all.now) => {
                 HopState::Dropped(DropReason::Expired)
             }
-            _ if session.connection.is_none() && (is_kept || was_queued) => HopState::Queued,
+            _ if !message.promised
+                && (is_unsaved
+                    || is_unread
+                        && (is_kept && !session.is_online()
+                            || self.all.now >= came + LOST_AFTER)) =>
+            {
+                HopState::Unacknowledged
+            }
+            _ if self.all.doubts.diverged.contains(&message.broker) => HopState::Diverged,
+            // Only a cable has it any more.
+            _ if is_unsaved && session.connection.is_some() => HopState::InFlight,
+            _ if !session.is_online() && (is_kept || was_queued) => HopState::Queued,
             // The broker has sent it into a connection that has ended since.
             _ if session.connection.is_none() => HopState::Lost(Loss::OnCable),
+            _ if !is_kept && !was_queued && session.queue.connected_at() > came => {
+                HopState::Lost(Loss::OnCable)
+            }
             Some(cable) => HopState::Stalled(cable.clone()),
-            None if delivery.owed => HopState::InFlight,
-            None => self.without_news(self.journey.visits[self.visit()].at),
+            None if delivery.owed || was_queued => HopState::InFlight,
+            None => self.without_news(came),
         }
     }
 
     /// The state of a message that came at this time, that nobody owes, and of which no packet was seen.
     fn without_news(&self, came: Duration) -> HopState {
         if self.all.now < came + LOST_AFTER { HopState::InFlight } else { HopState::Unknown }
+    }
+
+    /// The trace has the packets between a broker and a balancer, which may not have reached the client.
+    fn stop_at_balancers(&mut self) {
+        for hop in self.journey.hops.iter_mut().filter(|hop| hop.state == HopState::Delivered) {
+            let mut arrived = hop.publishes().filter(|(_, packet)| packet.outcome.arrived());
+            let is_stopped =
+                arrived.all(|(entry, _)| self.all.log.at_balancer.get(entry.number).is_some());
+            drop(arrived);
+            let Some((_, last)) = hop.publishes().next_back() else { continue };
+            if !is_stopped {
+                continue;
+            }
+            let connection = &last.connection;
+            let session = connection
+                .client
+                .clone()
+                .map(|client| SessionKey { broker: connection.target.clone(), client });
+            let is_kept = hop.qos > QoS::AtMostOnce
+                && session
+                    .and_then(|key| self.all.sessions.get(&key))
+                    .is_some_and(|session| session.persistent);
+            hop.state = match self.all.stalled.get(&connection.number) {
+                Some(cable) => HopState::Stalled(cable.clone()),
+                None if self.all.open_connections.contains(&connection.number) => {
+                    HopState::InFlight
+                }
+                None if is_kept => HopState::Queued,
+                None => HopState::Lost(Loss::OnCable),
+            };
+        }
     }
 
     fn dead_end(&self, to: Receiver, state: HopState) -> Hop {
@@ -500,11 +612,22 @@ impl Builder<'_> {
         for (index, visit) in visits.iter().enumerate() {
             let is_refused = self.journey.hops_from(index).any(|hop| hop.to == Receiver::Nobody);
             // Of other visits, only the packets are known.
-            if is_refused || visit.message.is_none() && self.record.will.is_none() {
+            if is_refused || !visit.is_new() && self.record.will.is_none() {
                 continue;
             }
-            if self.journey.hops_from(index).all(|hop| hop.is_retained && hop.delay.is_none()) {
-                ends.push(self.dead_end_at(index, Receiver::Nobody, HopState::NoSubscriber));
+            let has_deliveries =
+                visit.message.as_ref().is_some_and(|message| !message.deliveries.is_empty());
+            if !has_deliveries
+                && self.journey.hops_from(index).all(|hop| hop.is_retained && hop.delay.is_none())
+            {
+                let state = if !visit.is_accepted {
+                    HopState::Unacknowledged
+                } else if visit.knows_subscribers {
+                    HopState::NoSubscriber
+                } else {
+                    HopState::UnknownSubscriptions
+                };
+                ends.push(self.dead_end_at(index, Receiver::Nobody, state));
             }
             for bridge in &self.record.bridges.all {
                 let (direction, to, session) = match counted_broker(visit) {

@@ -12,7 +12,9 @@ use super::shared_map::SharedMap;
 use crate::broker::MessageId;
 use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
+use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
+use crate::trace::{Event, PacketEvent};
 use crate::verdict::tracker::SessionKey;
 
 /// The number of messages that are remembered. Up to twice as many are kept if their deliveries are
@@ -146,6 +148,29 @@ impl Message {
         SessionKey { broker: self.broker.clone(), client: self.publisher.client.clone() }
     }
 
+    /// Whether its broker had it in a queue before the trace began. Its publisher is not known, and its payload only once it
+    /// is sent.
+    pub(crate) fn is_restored(&self) -> bool {
+        self.incoming_packets.first().is_some_and(|entry| entry.event.is_fact())
+    }
+
+    /// The last PUBLISH with which it came.
+    pub(super) fn last_publish(&self) -> Option<&PacketEvent> {
+        self.incoming_packets.iter().rev().find_map(|entry| match &entry.event {
+            Event::Packet(packet) if packet.publish().is_some() => Some(packet),
+            _ => None,
+        })
+    }
+
+    /// The board to which that came. A broker with a standby has two.
+    pub(super) fn machine(&self) -> Option<&HostName> {
+        self.last_publish()?.receiver().as_board()
+    }
+
+    pub(in crate::verdict) fn machine_name(&self) -> &str {
+        self.machine().map_or(self.broker.name(), HostName::as_str)
+    }
+
     pub(super) fn content(&self) -> Content {
         (self.topic.clone(), self.payload.clone())
     }
@@ -241,7 +266,8 @@ impl Messages {
     /// Sets the number that the native broker gave to the message.
     pub(crate) fn set_number(&mut self, key: MessageKey, number: MessageId) {
         if let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) {
-            message.number = Some(number);
+            // A repeated PUBLISH gets another number, and the broker may still have the first.
+            message.other_numbers.extend(message.number.replace(number));
             self.numbers.insert((number, message.broker.clone()), key);
         }
     }
@@ -253,6 +279,20 @@ impl Messages {
         {
             message.other_numbers.push(other);
             self.numbers.insert((other, at.clone()), key);
+        }
+    }
+
+    /// A broker that has lost its disk uses the numbers of an earlier start again.
+    pub(super) fn forget_numbers_from(&mut self, broker: &Endpoint, next: MessageId) {
+        let start = |number: MessageId| number.0 >> MessageId::START_SHIFT;
+        self.numbers.retain(|(number, at), _| start(*number) != start(next) || at != broker);
+    }
+
+    /// Sets the payload of a restored message.
+    pub(super) fn set_payload(&mut self, key: MessageKey, payload: Bytes) {
+        if let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) {
+            self.bytes += payload.len();
+            message.payload = payload;
         }
     }
 

@@ -1,5 +1,5 @@
-//! Records which broker owes which message to which session. It reads only the packets on cables,
-//! so it works for every kind of broker.
+//! Records which broker owes which message to which session. It judges by the packets on cables, so it
+//! works for every kind of broker. The facts of the trace add what no packet shows, such as what a broker has restored.
 //!
 //! ```text
 //! trace ---> Ledger::record(entry)
@@ -20,13 +20,17 @@ mod broker_state;
 mod connections;
 mod delivery_status;
 mod duplicates;
+mod facts;
 mod handshakes;
 mod incoming;
 mod journey_log;
 pub(super) mod journeys;
 mod message;
+mod opening;
 mod outgoing;
+mod pairs;
 mod queue;
+mod restarts;
 mod session;
 mod shared_map;
 mod subscribers;
@@ -44,9 +48,16 @@ pub use message::{Delivery, DeliveryProgress, Message, MessageKey, Publisher};
 pub use session::Session;
 pub use wrong_delivery::WrongDeliveryKind;
 
+pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
 
+use self::anomalies::CappedList;
+use self::delivery_status::Doubts;
+use self::opening::Opening;
+use self::pairs::Pair;
 use self::session::{ExpectedPublish, OutgoingRules};
+use crate::system::{self, HostName};
+use crate::verdict::Verdict;
 
 use self::bridges::Bridges;
 use self::journey_log::{JourneyLog, Pending};
@@ -77,7 +88,26 @@ pub struct Ledger {
     bridges: Arc<Bridges>,
     access_lists: BTreeMap<Endpoint, Acl>,
     entries: EntryLog,
-    /// The number of the last entry before a broker's disk was erased.
+    /// Of the brokers that have reported what they had at their first start.
+    openings: BTreeMap<Endpoint, Opening>,
+    /// The machines that have reported a start, and serve clients now.
+    running: BTreeSet<HostName>,
+    /// The node that the last command restarts.
+    restarting: Option<NodeName>,
+    pairs: BTreeMap<Endpoint, Pair>,
+    /// The sessions that a broker has lost, until their clients come back; each with the number of its lost messages.
+    lost_sessions: BTreeMap<SessionKey, usize>,
+    doubts: Arc<Doubts>,
+    /// The retained messages that a split brain has cost, besides those with a lost delivery.
+    pub(super) retained_set_aside: CappedList<Message>,
+    pub(crate) totals: Arc<Totals>,
+    /// False for the trace of an older version.
+    has_facts: bool,
+    /// The last PUBLISH whose receiver had closed its connection.
+    unread_entry: Option<u64>,
+    /// The final verdict with the number of its entry, until a command follows.
+    conclusion: Option<(u64, Arc<Verdict>)>,
+    /// The number of the last entry before a broker's disk was erased, or its state was replaced.
     pub(super) erased_after: BTreeMap<Endpoint, u64>,
     anomalies: Anomalies,
     causes: Causes,
@@ -92,16 +122,14 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// The broker need no longer retain what it has received so far. This is told beside the trace, because `Event` is
-    /// released.
-    pub(crate) fn disk_erased(&mut self, broker: &Endpoint) {
-        self.erased_after.insert(self.broker_of(broker), self.entries.last_number());
-    }
-
     pub fn record(&mut self, entry: &Arc<Entry>) {
+        let entry = &self.as_received(entry);
         self.entries.push(entry);
         self.forget_old_journeys();
         self.advance_time(entry.at);
+        if let Some(fact) = entry.event.fact() {
+            return self.record_fact(fact, entry);
+        }
         let transition = self.protocol.follow(entry);
         self.clients.record(entry, &self.protocol.tracker.same_brokers, &mut self.causes);
         match &entry.event {
@@ -113,6 +141,7 @@ impl Ledger {
             }
             Event::Broker { board, event } => {
                 let broker = self.broker_of(&Endpoint::Board(board.clone()));
+                self.follow_presence(board, event);
                 self.follow_broker_event(&broker, event, entry);
                 self.record_broker_event(&broker, event, entry);
             }
@@ -133,6 +162,11 @@ impl Ledger {
             | Event::Disk { .. }
             | Event::Power { .. } => {
                 self.update_all_queues();
+                (self.conclusion, self.restarting) = (None, None);
+                if let Event::Node { node, action } = &entry.event {
+                    self.restarting = (*action == system::Action::Restart).then(|| node.clone());
+                    self.follow_freezing(node, *action);
+                }
             }
             Event::Fresh => {
                 let Self { bridges, access_lists, protocol, clients, .. } = std::mem::take(self);
@@ -140,7 +174,11 @@ impl Ledger {
                 self.set_bridges(&bridges.all);
             }
             Event::Bridges(bridges) => {
-                for broker in self.brokers.values_mut() {
+                // A broker that goes on running has no reason to forget anything.
+                let is_running = |name: &Endpoint| {
+                    name.as_board().is_some_and(|board| self.running.contains(board))
+                };
+                for (_, broker) in self.brokers.iter_mut().filter(|(name, _)| !is_running(name)) {
                     broker
                         .sessions
                         .values_mut()
@@ -189,16 +227,17 @@ impl Ledger {
         });
     }
 
-    /// Notes that one of the user's programs is a new process.
-    #[cfg(any(feature = "live", test))]
-    pub(crate) fn note_start(&mut self, program: &NodeName) {
-        self.clients.note_start(program, &mut self.causes);
+    /// Whether a broker's events say what it does with each message.
+    fn reports(&self, broker: &Endpoint) -> bool {
+        self.brokers.get(broker).is_some_and(|state| state.reports_refusals)
     }
 
     /// Why something does not work as its owner expects.
     pub(crate) fn diagnoses(&self) -> Vec<Diagnosis> {
         let mut causes = self.causes.clone();
         self.clients.add_open(self.now, &mut causes);
+        self.add_split_causes(&mut causes);
+        self.totals.add_causes(&mut causes);
         causes.into_diagnoses()
     }
 
@@ -304,24 +343,32 @@ impl Ledger {
                     ExpectedPublish { number, packet_id, topic: topic.clone(), cause: *cause };
                 broker.sessions.entry(client.clone()).or_default().expected.push_back(expected);
             }
-            BrokerEvent::Connected { client, .. } => {
-                // The last PUBLISH of the connection before may not have been sent, and the broker
-                // may have lost messages with its power before it numbered them.
-                if let Some(session) = broker.sessions.get_mut(client) {
-                    session.expected.clear();
-                    session.unnumbered.clear();
+            BrokerEvent::Queued {
+                message,
+                client,
+                cause: crate::broker::event::Cause::Live,
+                ..
+            } => {
+                if let Some(key) = self.messages.key_by_number(board, *message) {
+                    self.add_unforeseen_delivery(key, &session(client));
                 }
             }
-            BrokerEvent::Published { message, packet, client, .. } => {
+            BrokerEvent::Connected { client, .. } => {
+                // The last PUBLISH of the connection before may not have been sent.
+                if let Some(session) = broker.sessions.get_mut(client) {
+                    session.expected.clear();
+                }
+            }
+            BrokerEvent::Published { message, packet, client, topic, .. } => {
                 broker.first_number.get_or_insert(*message);
                 if let Some(key) =
-                    self.numbered(board, *message, packet.as_deref(), client.as_ref())
+                    self.numbered(board, (*message, topic), packet.as_deref(), client.as_ref())
                 {
                     self.tag_with_message(entry, key);
                 }
             }
-            BrokerEvent::Dropped { reason: DropReason::Away, .. } => {
-                self.counts.lost_on_the_way += 1;
+            BrokerEvent::Dropped { reason: DropReason::Away, client, topic, .. } => {
+                self.counts.lost_on_the_way += u64::from(self.is_wanted(&session(client), topic));
             }
             // MQTT allows it: the settings of the broker do not let this client publish this.
             BrokerEvent::Dropped {
@@ -340,12 +387,31 @@ impl Ledger {
                     });
                 }
                 self.refused(board, *message, client, topic, *reason, entry);
+                if message.is_none()
+                    && let Some(key) = self.next_unreported(board, client, topic)
+                {
+                    self.count_no_forward(key);
+                }
             }
             BrokerEvent::Outdated { client, topic, newest } => {
                 self.outdated(board, client, topic, *newest);
             }
             BrokerEvent::SessionExpired { client } => self.session_ended(board, client, entry),
             _ => {}
+        }
+    }
+
+    /// Whether a client misses a message that this session does not get. A peer is sent all messages, also those to which
+    /// none of its clients subscribes.
+    fn is_wanted(&self, session: &SessionKey, topic: &Topic) -> bool {
+        let is_peer = self.find_session(session).is_some_and(|session| session.peer);
+        match self.behind_bridge(session) {
+            Some((peer, _)) if is_peer && self.knows_all_subscriptions(peer) => {
+                let mut sessions =
+                    self.brokers.get(peer).into_iter().flat_map(|state| state.sessions.values());
+                sessions.any(|client| !client.peer && client.count_matching(topic) > 0)
+            }
+            _ => true,
         }
     }
 

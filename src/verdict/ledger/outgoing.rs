@@ -52,11 +52,15 @@ impl Ledger {
         }
         self.session(to).connection.get_or_insert(connection);
         let expected = self.session(to).take_expected(publish.packet_id, topic);
+        if let Some(expected) = &expected {
+            self.learn_payload(&to.broker, expected.number, sent);
+        }
         if let Some(id) = publish.packet_id
             && let Some(delivery) = self.session(to).outgoing.get(&id).copied()
             && let Some(message) = self.messages.get(delivery.0)
             && message.deliveries[delivery.1].topic == *topic
             && message.payload == publish.payload
+            && message.deliveries[delivery.1].progress != DeliveryProgress::Lost
         {
             self.add_delivery_packet(delivery, sent);
             return Some(delivery);
@@ -78,9 +82,16 @@ impl Ledger {
         };
         if let Some(kind) = self.check_publish(to, sent, &found, report)
             && self.saw_all_packets()
+            && !self.is_diverged(&to.broker)
         {
             self.anomalies.wrong_deliveries.add(kind, to, entry);
         }
+        let found = match found {
+            PublishMatch::Unknown | PublishMatch::Retained => self
+                .match_unknown_subscription(to, sent, report)
+                .map_or(found, PublishMatch::Pending),
+            found => found,
+        };
         match found {
             PublishMatch::Pending(delivery) => {
                 self.sent_first(to, delivery, sent, exact);
@@ -113,6 +124,41 @@ impl Ledger {
                 None
             }
         }
+    }
+
+    /// A session from before the trace may get a new message by a subscription that the ledger does not know.
+    fn match_unknown_subscription(
+        &mut self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        report: Option<ReportedPublish>,
+    ) -> Option<DeliveryKey> {
+        let session = self.find_session(to)?;
+        if session.seen_from_start
+            || session.count_matching(sent.topic) > 0
+            || self.knows_all_subscriptions(&to.broker)
+        {
+            return None;
+        }
+        let key = match report {
+            Some(ReportedPublish { cause: Cause::Live, message }) => message?,
+            Some(_) => return None,
+            None => {
+                let recent = self.messages.iter().rev().take(MAX_SEARCHED_DELIVERIES);
+                let equal = recent.filter(|message| {
+                    message.topic == *sent.topic
+                        && message.payload == sent.publish.payload
+                        && message.broker == to.broker
+                });
+                equal
+                    .take_while(|message| {
+                        message.deliveries.iter().all(|delivery| delivery.to != *to)
+                    })
+                    .last()?
+                    .key
+            }
+        };
+        self.add_unforeseen_delivery(key, to)
     }
 
     /// Records the first PUBLISH of a delivery.
@@ -153,7 +199,9 @@ impl Ledger {
         let Some(message) = self.messages.get(message) else { return true };
         let (came, _) = message.accepted_between();
         let mut later = session.history.iter().filter(|period| period.renewed >= came);
-        session.may_resend_retained || later.any(|period| period.filter.matches(&message.topic))
+        session.may_resend_retained
+            || message.is_restored()
+            || later.any(|period| period.filter.matches(&message.topic))
     }
 
     /// Finds the delivery by the event of a native broker.
@@ -185,7 +233,15 @@ impl Ledger {
             && session.is_some_and(|session| !session.keeps_retain_flag(sent.topic));
         let refused = delivery
             .is_some_and(|at| matches!(deliveries[at].progress, DeliveryProgress::Refused(_)));
+        let has_ended = delivery.is_some_and(|at| {
+            matches!(
+                deliveries[at].progress,
+                DeliveryProgress::Lost | DeliveryProgress::SessionEnded
+            )
+        });
         Some(match (key, expected.cause) {
+            // What is lost stays lost: the copy for a later subscription is a delivery of its own.
+            _ if has_ended && sent.publish.retain && !is_pending => PublishMatch::Retained,
             // A retained message replaces one that a full queue refused.
             (_, Cause::Subscribed | Cause::BridgeConnected) if refused => PublishMatch::Retained,
             (Some(key), _) if is_pending || !arrived => PublishMatch::Pending(key),
@@ -342,6 +398,7 @@ impl Ledger {
         let Some(message) = self.messages.get(key.0) else { return };
         let delivery = &message.deliveries[key.1];
         if delivery.as_retained
+            || message.is_restored()
             || matches!(delivery.progress, DeliveryProgress::Refused(_))
             || delivery.to != *to
         {

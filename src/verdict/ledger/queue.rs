@@ -52,6 +52,8 @@ pub struct Queue {
     busy_at: Option<Duration>,
     /// The bytes that were sent since the client's last packet. The client may not have read them.
     unread: usize,
+    /// Whether a fault may delay or drop its packets. A newer message then says nothing about an older one.
+    is_disturbed: bool,
 }
 
 impl Queue {
@@ -77,13 +79,13 @@ impl Queue {
     /// Records that a QoS 1 or 2 message is sent, which came to the broker at `received_at`. The
     /// messages behind it have waited until now.
     pub fn mark_sent(&mut self, position: u64, received_at: Duration) {
-        if self.last - position + self.unknown >= MIN_FULL_QUEUE {
+        if self.last.saturating_sub(position) + self.unknown >= MIN_FULL_QUEUE {
             self.was_full(position.min(self.sent + 1));
         }
         self.sent = self.sent.max(position);
         // Messages that waited for room are sent within this time.
         let empty_since = self.connected_at.max(self.busy_at.unwrap_or_default()) + EMPTY_AFTER;
-        if empty_since <= received_at {
+        if empty_since <= received_at && !self.is_disturbed {
             self.sent_until = self.sent_until.max(received_at);
         }
     }
@@ -91,7 +93,7 @@ impl Queue {
     /// Records a QoS 1 or 2 message that the trace does not know. It also waited in the queue.
     pub fn send_unknown(&mut self) {
         self.unknown += 1;
-        if self.last - self.sent + self.unknown >= MIN_FULL_QUEUE {
+        if self.last.saturating_sub(self.sent) + self.unknown >= MIN_FULL_QUEUE {
             self.was_full(self.sent + 1);
         }
     }
@@ -107,6 +109,15 @@ impl Queue {
         if self.full.len() > MAX_FULL_PERIODS {
             self.full.pop_front();
         }
+    }
+
+    /// The session was served by another machine than the one that has its queue now. So nothing is late yet.
+    pub(super) fn forget_progress(&mut self) {
+        self.sent_until = Duration::ZERO;
+    }
+
+    pub(super) fn connected_at(&self) -> Duration {
+        self.connected_at
     }
 
     /// Whether the window may have been full at or after `since`.
@@ -149,6 +160,7 @@ impl Queue {
     /// Updates whether the broker could send more. `open` says that the session is connected and
     /// that no fault delays its packets.
     pub fn update(&mut self, open: bool, now: Duration) {
+        self.is_disturbed = !open;
         let busy = !open || self.in_flight.len() >= self.busy;
         if busy {
             self.busy_at = Some(now);

@@ -32,7 +32,7 @@ pub struct Session {
     pub persistent: bool,
     /// Session Expiry Interval, in seconds; none if it never expires.
     pub expires_s: Option<u32>,
-    /// When its connection ended; none while it is connected.
+    /// When its connection ended for the broker; none while it is connected.
     pub away_since: Option<Duration>,
     /// Whether the broker reported that it drops messages for this session.
     pub drops_messages: bool,
@@ -137,11 +137,17 @@ impl Session {
             persistent: self.persistent,
             drops_messages: self.drops_messages,
             connection: self.connection,
+            away_since: self.away_since,
             subscriptions: self.subscriptions.clone(),
             rules: self.rules.clone(),
             queue: self.queue.clone(),
             ..Self::default()
         }
+    }
+
+    /// Whether it has a connection that the broker has not given up. Behind a silent cable, a connection outlasts that.
+    pub(super) fn is_online(&self) -> bool {
+        self.connection.is_some() && self.away_since.is_none()
     }
 
     /// Its open deliveries are not judged any more.
@@ -292,6 +298,9 @@ impl Session {
     /// Whether it subscribed before the message came, and is still subscribed. After UNSUBSCRIBE,
     /// the broker may drop messages that it has not begun to send. [MQTT-3.10.4-3]
     pub fn is_owed(&self, message: &Message, delivery: &Delivery) -> bool {
+        if message.is_restored() {
+            return true;
+        }
         let (came, _) = message.accepted_between();
         let own = delivery.to.client == message.publisher.client;
         let routes = self.routes(&message.topic, message.qos, own);

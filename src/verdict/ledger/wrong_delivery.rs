@@ -10,6 +10,7 @@ use super::outgoing::{PublishMatch, PublishPacket};
 use super::session::{Session, SubscriptionPeriod};
 use crate::broker::cluster::all_retained;
 use crate::broker::event::Cause;
+use crate::broker::inventory::PayloadDigest;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::verdict::tracker::SessionKey;
@@ -199,7 +200,11 @@ impl Ledger {
             .map_or(0, |connection| connection.connect_entry);
         let wills = &self.brokers.get(&to.broker)?.wills;
         let will = wills.get(&(sent.topic.clone(), payload.clone()));
-        if will.is_some_and(|will| will.may_be_sent(began)) {
+        let is_restored = self.openings.get(&to.broker).is_some_and(|opening| {
+            !opening.is_complete
+                || opening.contents.contains(&(sent.topic.clone(), PayloadDigest::of(payload)))
+        });
+        if is_restored || will.is_some_and(|will| will.may_be_sent(began)) {
             return None;
         }
         let mut equal = self.equal_messages(to, sent).peekable();

@@ -10,6 +10,7 @@ use super::session_key::SessionKey;
 use crate::cable::Direction;
 use crate::mqtt::packet::{ConnAck, Connect, FilterAck, ProtocolLevel, Publish};
 use crate::mqtt::{Packet, PacketId, QoS};
+use crate::trace::Endpoint;
 use crate::trace::{Connection, Entry, PacketEvent, PacketOutcome};
 
 #[derive(Debug, Clone)]
@@ -76,6 +77,11 @@ impl TrackedConnection {
     pub(crate) fn may_be_resumed(&self) -> bool {
         let is_unknown = self.connect.level == ProtocolLevel::V31;
         self.connack.as_ref().is_some_and(|(_, present)| *present || is_unknown)
+    }
+
+    /// The brokers at its ends.
+    pub(super) fn brokers(&self) -> impl Iterator<Item = &Endpoint> {
+        self.bridge.iter().chain([&self.session]).map(|session| &session.broker)
     }
 
     /// Whether CONNACK began a new session.

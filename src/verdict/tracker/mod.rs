@@ -14,7 +14,7 @@ mod handshakes;
 mod rule;
 mod session_key;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(super) use self::connection::TrackedConnection;
@@ -43,6 +43,8 @@ pub(super) struct Tracker {
     known_clients: BTreeMap<Arc<SessionKey>, bool>,
     /// Whether packets are missing in the trace. No rule is certain from then on.
     has_gap: bool,
+    /// The brokers whose two machines have different states. No rule is certain for their connections.
+    unchecked: BTreeSet<Endpoint>,
 }
 
 #[derive(Debug, Clone)]
@@ -111,6 +113,23 @@ impl Tracker {
             _ => {}
         }
         None
+    }
+
+    /// Forgets the handshakes at a broker, and sets whether its new connections are checked.
+    pub(crate) fn set_checked(&mut self, broker: &Endpoint, is_checked: bool) {
+        if is_checked {
+            self.unchecked.remove(broker)
+        } else {
+            self.unchecked.insert(broker.clone())
+        };
+        let connections = self
+            .connections
+            .values_mut()
+            .filter(|connection| connection.brokers().any(|one| one == broker));
+        connections.for_each(TrackedConnection::stop_checking);
+        for (_, session) in self.sessions.iter_mut().filter(|(key, _)| key.broker == *broker) {
+            session.kept = None;
+        }
     }
 
     pub(crate) fn connection(&self, number: u64) -> Option<&TrackedConnection> {
@@ -188,7 +207,7 @@ impl Tracker {
         let earlier = self.handshakes_mut(&key).and_then(Option::take);
         let bridge = self.bridges.get(&event.connection.cable).cloned();
         let mut new = TrackedConnection::new(entry, event, connect, (key, bridge), earlier);
-        if self.has_gap {
+        if self.has_gap || new.brokers().any(|broker| self.unchecked.contains(broker)) {
             new.stop_checking();
         }
         self.connections.insert(event.connection.number, new);

@@ -35,6 +35,19 @@ impl SameBrokers {
         Self(same.iter().map(|(one, as_other)| (board(one), board(as_other))).collect())
     }
 
+    /// The boards that count as this broker, including its own.
+    pub(crate) fn machines<'a>(
+        &'a self,
+        broker: &'a Endpoint,
+    ) -> impl Iterator<Item = &'a HostName> {
+        let others = self
+            .0
+            .iter()
+            .filter(move |(one, same)| *same == broker && *one != broker)
+            .map(|(one, _)| one);
+        std::iter::once(broker).chain(others).filter_map(Endpoint::as_board)
+    }
+
     /// The broker that an endpoint counts as.
     pub fn broker(&self, endpoint: &Endpoint) -> Endpoint {
         self.0.get(endpoint).unwrap_or(endpoint).clone()

@@ -138,7 +138,7 @@ impl History {
     }
 
     /// Follows the tiles of the system that runs now.
-    pub(super) fn set_system(&mut self, system: &System, ledger: &Ledger) {
+    pub(super) fn follow_tiles(&mut self, system: &System, ledger: &Ledger) {
         self.readings = Arc::new(self.readings.of(system, ledger));
     }
 

@@ -11,6 +11,7 @@ use futures_util::StreamExt;
 use super::cables::NamedCable;
 use super::host::{Host, Node};
 use super::{World, WorldContext, probe};
+use crate::broker::StateChange;
 use crate::broker::{self, status::Role};
 use crate::cable::{CableCommand, CableState};
 use crate::conf::Engine;
@@ -20,8 +21,10 @@ use crate::net::{DiskState, Target};
 use crate::program::{ConnectionState, Input, driver};
 use crate::system;
 use crate::system::DiskFault;
+use crate::system::HostName;
 use crate::system::name::CableName;
 use crate::system::{NodeIndex, System};
+use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::{LOST_AFTER, RetainedTopics, is_quiet};
 use crate::world::backend::WorldBackend;
@@ -50,7 +53,9 @@ impl WorldBackend for World {
     }
 
     async fn replace_programs(&mut self, system: Arc<System>) -> Result<(), String> {
-        self.place_nodes(system).await.map_err(|error| error.to_string())
+        self.place_nodes(system).await.map_err(|error| error.to_string())?;
+        self.record_system();
+        Ok(())
     }
 
     fn public_port(&self, index: NodeIndex) -> Option<u16> {
@@ -117,7 +122,8 @@ impl WorldBackend for World {
             }
             (Node::Command(command), system::Role::Program(settings)) => {
                 if command.start(settings, &context, board_port) {
-                    self.record.ledger.note_start(&node.name);
+                    let started = Fact::ProgramStarted { program: node.name.clone() };
+                    self.record_now(started.into());
                 }
             }
             (Node::Broker(_) | Node::Program(_) | Node::Command(_) | Node::Balancer(_), _) => {
@@ -144,7 +150,13 @@ impl WorldBackend for World {
         self.awaiting_consent.remove(&self.system.node(index).name);
         self.set_target(index, &Target::Nowhere);
         match self.node_mut(index) {
-            Node::Broker(broker) => broker.end(cleanly).await,
+            Node::Broker(broker) => {
+                let had_run = broker.running.is_some();
+                broker.end(cleanly).await;
+                if had_run {
+                    self.record_stop(index);
+                }
+            }
             Node::Program(program) => program.end(cleanly).await,
             Node::Command(command) => command.end(cleanly).await,
             Node::Balancer(balancer) => balancer.end(cleanly).await,
@@ -187,7 +199,7 @@ impl WorldBackend for World {
             for event in command.click(now, &input)? {
                 self.add(now, Event::Program { program: program.clone(), event });
             }
-            self.record.ledger.clients.note_click(&program);
+            self.add(now, Fact::Click { program }.into());
         }
         let Some(handle) = self.program_handle(index) else { return Ok(()) };
         handle.send(driver::Command::Input(input)).map_err(|error| error.to_string())
@@ -252,7 +264,9 @@ impl WorldBackend for World {
             // The programs go on meanwhile. A message that was acknowledged only now needs its time to arrive, or the
             // final verdict would call it lost.
             if is_quiet(&self.record.ledger) || Instant::now() >= deadline {
-                return self.record.conclude(&inspection, &snapshot);
+                let conclusion = self.record.conclusion(&inspection, &snapshot);
+                let at = self.record.ledger.now();
+                return self.add(at, conclusion);
             }
         }
     }
@@ -275,6 +289,14 @@ impl WorldBackend for World {
 }
 
 impl World {
+    /// Records the last reports of a broker that has ended, and then its end.
+    fn record_stop(&mut self, broker: NodeIndex) {
+        self.catch_up(usize::MAX);
+        self.record_totals();
+        let board = HostName::new(self.system.node(broker).name.as_str());
+        self.record_now(Fact::Broker { board, change: StateChange::Stopped }.into());
+    }
+
     /// Asks each broker that can answer what it retains.
     async fn read_retained(&self) -> RetainedTopics {
         let (mut inspection, mut probes) = (RetainedTopics::new(), Vec::new());

@@ -11,6 +11,8 @@ use tokio::runtime::Handle;
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
+use crate::broker::StateChange;
+use crate::broker::inventory::Inventory;
 use crate::broker::status::TopicTable;
 use crate::broker::{Access, Address, BridgeNumber, Settings, StoredState};
 use crate::conf::Engine;
@@ -24,6 +26,7 @@ use crate::store::Store;
 use crate::system::HostName;
 use crate::system::{Broker, Host, System};
 use crate::trace::Endpoint;
+use crate::trace::fact::Fact;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::{BrokerCounts, RunState};
 
@@ -50,6 +53,8 @@ pub(crate) struct BrokerNode {
     target: Target,
     /// For the cables of the user's programs that send lines of text. Each start has its own.
     pub text: Arc<Translator>,
+    /// That of its last start, if it holds text clients as a standby.
+    pub text_hold: Option<Arc<TextHold>>,
     observers: ObserverFactory,
     /// Runs the broker and its cables.
     thread: Handle,
@@ -94,6 +99,7 @@ impl BrokerNode {
                 .with_text(&broker.conf.origins.text_listeners),
             target: Target::Nowhere,
             text: Translator::for_text(None),
+            text_hold: None,
             observers,
             thread,
         })
@@ -153,10 +159,20 @@ impl BrokerNode {
             translator.report_answers(|| self.observers.answer_handler(self.host.as_str()));
         }
         self.text = Translator::for_text(hold.clone());
+        self.text_hold.clone_from(&hold);
+        if let Some(hold) = &hold {
+            context.reports.follow(hold.changes());
+        }
         let running = match &broker.engine {
             Engine::Native => RunningBroker::Native(self.open_native(broker, disk, hold, context)?),
             Engine::Remote(address) => RunningBroker::Remote(Target::Host(address.clone())),
             engine => {
+                if self.starts_empty(broker, context) {
+                    self.change_reporter(context)(
+                        context.clock.now(),
+                        StateChange::Restored(Inventory::default()),
+                    );
+                }
                 let (process, addresses) = match engine {
                     Engine::Mosquitto => self.open_mosquitto(broker, public.len(), context).await,
                     Engine::Nats => self.open_nats(broker, context).await,
@@ -172,6 +188,24 @@ impl BrokerNode {
             .open(public, &translators, |port| running.target(port), &self.observers)
             .map_err(|error| error.to_string())?;
         Ok(running)
+    }
+
+    /// Whether a broker that is another program is known to have no state. What it restores otherwise is not known.
+    fn starts_empty(&self, broker: &Broker, context: &WorldContext<'_>) -> bool {
+        match broker.engine {
+            Engine::Rumqttd => true,
+            // The other nodes of its cluster have the state, too.
+            Engine::Nats if broker.settings.cluster.is_some() => false,
+            _ => !context.data.engine(&self.host, broker.engine.name()).exists(),
+        }
+    }
+
+    fn change_reporter(&self, context: &WorldContext<'_>) -> net::StateHandler {
+        let (board, reports) = (self.host.clone(), context.reports.clone());
+        Box::new(move |at, change| {
+            let fact = Box::new(Fact::Broker { board: board.clone(), change });
+            reports.send(WorldReport::Fact { at, fact });
+        })
     }
 
     async fn open_mosquitto(
@@ -236,7 +270,8 @@ impl BrokerNode {
             }),
         };
         let _within = self.thread.enter();
-        BrokerHandle::start_with(start, text_hold).map_err(|error| error.to_string())
+        BrokerHandle::start_with(start, text_hold, Some(self.change_reporter(context)))
+            .map_err(|error| error.to_string())
     }
 
     /// Lets bridges dial the listeners of their cables instead of the configured addresses.

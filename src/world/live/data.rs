@@ -117,6 +117,12 @@ impl Data {
         self.state().join(folder_name(board.as_str())).join(engine)
     }
 
+    /// What a board's own broker has in its file. It must not run.
+    #[cfg(test)]
+    pub(crate) fn stored_state(&self, board: &HostName) -> crate::broker::StoredState {
+        crate::store::Store::open(&self.store(board)).expect("the store opens").1
+    }
+
     /// Gives a board an empty state. The old one stays in the folder `erased`, until that of this board is erased again.
     ///
     /// # Errors

@@ -51,6 +51,7 @@ use self::host::{Host, Node};
 use self::host_thread::HostThread;
 use self::ports::PublicPorts;
 use self::reports::{ReportSender, WorldReport};
+use super::backend::WorldBackend;
 use super::commands::{execute, start_everything, stop_everything};
 use super::lab_view::HttpAnswer;
 use super::record::WorldRecord;
@@ -323,6 +324,7 @@ impl World {
             self.record_now(Event::AccessLists(lists));
         }
         self.record_now(Event::Bridges(BridgeFacts::of(&system)));
+        self.record_system();
         self.left_sessions = &(&self.left_sessions | &sessions(&old_system)) - &sessions(&system);
         self.open_boards.retain(|board| system.host_index(board).is_ok());
         Ok(())
@@ -375,7 +377,7 @@ impl World {
         self.observers.cables.lock().retain(|name, _| cables.contains(name));
         let commands = system.programs().filter(|(.., program)| program.setup.command().is_some());
         self.commands = commands.map(|(index, name, _)| (name.clone(), index)).collect();
-        self.record.set_system(&system);
+
         self.system = system;
         for index in self.system.indexes() {
             if let Some(target) = self.node(index).target() {

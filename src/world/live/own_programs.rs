@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::World;
 use super::host::Node;
 use crate::system::{CableName, HostName, NodeIndex, NodeName, Role, Target};
+use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::world::console;
 use crate::world::snapshot::RunState;
@@ -33,7 +34,9 @@ impl World {
             if let Node::Command(command) = self.node_mut(index)
                 && let Some(how) = command.check_exit(now).await
             {
+                let is_success = command.run == RunState::Stopped;
                 self.record_now(Event::Note(format!("{name} {how}")));
+                self.record_now(Fact::ProgramEnded { program: name, is_success }.into());
             }
         }
         self.follow_brokers().await;

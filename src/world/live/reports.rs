@@ -17,6 +17,7 @@ use crate::net::{CableEvent, CableEventKind};
 use crate::program;
 use crate::system::{HostName, NodeName};
 use crate::trace::CableEnds;
+use crate::trace::fact::Fact;
 
 /// So many reports may wait. Further ones are only counted, and the trace says how many were lost.
 const MAX_WAITING: usize = 50_000;
@@ -28,6 +29,10 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(15);
 /// `EngineLog` is a line in the log of a broker that is another program.
 #[derive(Debug)]
 pub(crate) enum WorldReport {
+    Fact {
+        at: Duration,
+        fact: Box<Fact>,
+    },
     Broker {
         at: Duration,
         board: HostName,

@@ -13,6 +13,7 @@ use crate::mqtt::ClientId;
 use crate::net::{CableEvent, CableEventKind, DiskState, Target};
 use crate::system::DiskFault;
 use crate::system::{NodeIndex, Role};
+use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Event};
 use crate::world::backend::WorldBackend;
 use crate::world::commands::watch_fuse;
@@ -31,6 +32,7 @@ const REPORT_DELAY: Duration = Duration::from_secs(1);
 impl World {
     pub(super) fn record_report(&mut self, report: WorldReport) {
         match report {
+            WorldReport::Fact { at, fact } => self.add(at, (*fact).into()),
             WorldReport::Broker { at, board, event } => {
                 self.add(at, Event::Broker { board, event });
             }
@@ -53,7 +55,7 @@ impl World {
 
     fn record_cable_event(&mut self, ends: &CableEnds, event: CableEvent) {
         let at = event.at;
-        cable_events::note_connection(&event, &mut self.record.ledger);
+
         if let CableEventKind::Forwarded { bytes, .. } = &event.kind {
             self.report_sender.release(bytes);
         }
@@ -117,10 +119,9 @@ impl World {
             };
             Some((host.name.clone(), view))
         });
-        let attempts = self.hosts.iter().flat_map(Host::cables).filter_map(|named| {
-            let (count, most_per_second) = named.cable.attempts();
-            (count > 0)
-                .then(|| (named.cable_ends.cable.clone(), Attempts { count, most_per_second }))
+        let held_lines = self.system.brokers().filter_map(|(index, host, _)| {
+            let Node::Broker(broker) = self.node(index) else { return None };
+            Some((host.name.clone(), broker.text_hold.as_ref()?.held_messages()))
         });
         let ports = self.system.brokers().filter_map(|(index, host, _)| {
             let Node::Broker(broker) = self.node(index) else { return None };
@@ -129,7 +130,7 @@ impl World {
         LiveView {
             ports: ports.collect(),
             http_answer: self.http_answer.lock().clone(),
-            attempts: attempts.collect(),
+            held_lines: held_lines.collect(),
             requests: self.requests.clone(),
             programs: programs.collect(),
             awaiting_consent: self.awaiting_consent.clone(),
@@ -142,7 +143,33 @@ impl World {
         self.add(self.clock.now(), event);
     }
 
+    /// Records what can happen too often for an entry each time.
+    pub(super) fn record_totals(&mut self) {
+        let mut facts = Vec::new();
+        for named in self.hosts.iter().flat_map(Host::cables) {
+            let (cable, (count, most_per_second)) =
+                (&named.cable_ends.cable, named.cable.attempts());
+            let attempts = Attempts { count, most_per_second };
+            if attempts
+                != self.record.ledger.totals.attempts.get(cable).copied().unwrap_or_default()
+            {
+                facts.push(Fact::Attempts { cable: cable.clone(), attempts });
+            }
+        }
+        for (index, host, _) in self.system.brokers() {
+            if let Node::Broker(broker) = self.node(index)
+                && let Some(count @ 1..) = broker.text_hold.as_ref().map(|hold| hold.take_dropped())
+            {
+                facts.push(Fact::LinesDropped { board: host.name.clone(), count });
+            }
+        }
+        for fact in facts {
+            self.record_now(fact.into());
+        }
+    }
+
     pub(super) async fn snapshot(&mut self) -> Snapshot {
+        self.record_totals();
         let lost = self.report_sender.take_lost();
         if lost > 0 {
             self.record_now(Event::Missed { packets: lost });

@@ -37,6 +37,7 @@ impl WorldBackend for World {
 
     async fn replace_programs(&mut self, system: Arc<System>) -> Result<(), String> {
         self.place_nodes(&system);
+        self.record_system();
         Ok(())
     }
 
@@ -197,7 +198,8 @@ impl WorldBackend for World {
             inspection.insert(Endpoint::Board(host.name.clone()), broker.retained_messages());
         }
         let snapshot = self.snapshot();
-        self.sim.recorded().record.conclude(&inspection, &snapshot);
+        let conclusion = self.recorded().conclusion(&inspection, &snapshot);
+        self.record(conclusion);
     }
 
     fn archive_state(&mut self) -> Result<String, String> {

@@ -55,7 +55,7 @@ pub enum PacketFault {
 pub(super) struct SimConnection {
     pub(super) dialer: ConnectionEnd,
     pub(super) target: ConnectionEnd,
-    cable: CableName,
+    pub(super) cable: CableName,
     /// From the first CONNECT.
     level: Option<ProtocolLevel>,
     /// Whether a CONNECT has had the bridge flag.
@@ -90,6 +90,11 @@ struct Stream {
 impl SimConnection {
     pub(super) fn other(&self, end: ConnectionEnd) -> ConnectionEnd {
         if end == self.dialer { self.target } else { self.dialer }
+    }
+
+    /// Whether the end that packets in this direction go to has closed the connection.
+    pub(super) fn is_closed_towards(&self, direction: Direction) -> bool {
+        self.closed_end.is_some_and(|end| self.towards(end) == direction)
     }
 
     /// The direction of packets to that end.
@@ -318,6 +323,8 @@ impl Sim {
             return;
         }
         let direction = connection.towards(to) as usize;
+        #[cfg(test)]
+        self.witness_packet(number, to, bytes);
         if let Some(connection) = self.connections.all.get_mut(&number) {
             connection.streams[direction].unread.push_back(bytes.clone());
         }

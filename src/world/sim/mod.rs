@@ -52,6 +52,8 @@ mod tests;
 mod view;
 mod watch;
 mod wiring;
+#[cfg(test)]
+pub(crate) mod witness;
 mod world;
 
 pub use connections::{ConnectionEnd, PacketFault};
@@ -111,6 +113,8 @@ pub struct Sim {
     faults: BTreeMap<u64, PacketFault>,
     /// The trace, if it is recorded.
     record: Option<watch::Recorded>,
+    #[cfg(test)]
+    sightings: Option<Vec<witness::Sighting>>,
 }
 
 #[derive(Debug, Clone)]

@@ -7,13 +7,16 @@ use std::time::Duration;
 use super::balancer::Balancer;
 use super::disk::Disk;
 use super::{NodeNumber, Sim, SimEvent};
+use crate::broker::StateChange;
 use crate::broker::reasons::ConnectFailure;
 use crate::broker::{Address, BridgeNumber, ConnId, Input, Output, Settings};
 use crate::cable::CableState;
+use crate::standby::StateObserver;
 use crate::standby::{LINK, Replica};
 use crate::system::DiskFault;
 use crate::system::name::{CableName, HostName, NodeName};
 use crate::trace::Event;
+use crate::trace::fact::Fact;
 use crate::world::sim::connections::ConnectionEnd;
 
 /// The limit for the last commit of a clean stop.
@@ -31,6 +34,7 @@ pub(super) struct Node {
     pub(super) name: HostName,
     settings: Settings,
     pub(super) broker: Option<Replica>,
+    observer: StateObserver,
     /// Only nodes that are balancers have one.
     pub(super) balancer: Option<Balancer>,
     pub(super) disk: Disk,
@@ -51,6 +55,7 @@ impl Node {
             name,
             settings,
             broker: None,
+            observer: StateObserver::default(),
             balancer: None,
             disk: Disk::default(),
             is_dark: false,
@@ -134,6 +139,9 @@ impl Sim {
     /// Cuts a broker's power. It closes no connection and saves nothing.
     pub fn power_off(&mut self, node: NodeNumber) {
         let reached = self.latency_model.reaches_disk();
+        if self.nodes[node.0].broker.is_some() {
+            self.record_change(node, StateChange::Stopped);
+        }
         let state = &mut self.nodes[node.0];
         (state.broker, state.frozen, state.wake) = (None, None, None);
         if let Some(balancer) = &mut state.balancer {
@@ -210,6 +218,7 @@ impl Sim {
         }
         let seed = state.start ^ self.latency_model.seed();
         let stored_state = state.disk.open();
+        state.observer = StateObserver::default();
         state.broker = Some(Replica::new(now, state.settings.clone(), stored_state, seed));
         self.apply_outputs(node, Vec::new());
         if self.nodes[node.0].disk.full().is_some() {
@@ -258,6 +267,8 @@ impl Sim {
 
     /// Gives an input to a broker, if it runs.
     pub fn input(&mut self, node: NodeNumber, input: Input) {
+        #[cfg(test)]
+        self.witness_input(node, &input);
         let now = self.now;
         let state = &mut self.nodes[node.0];
         if let Some(waiting) = &mut state.frozen {
@@ -274,6 +285,13 @@ impl Sim {
     /// Carries out the outputs of a broker.
     pub(super) fn apply_outputs(&mut self, node: NodeNumber, outputs: Vec<Output>) {
         let start = self.nodes[node.0].start;
+        if let (Some(_), Node { broker: Some(replica), observer, .. }) =
+            (&self.record, &mut self.nodes[node.0])
+        {
+            for change in observer.changes(replica) {
+                self.record_change(node, change);
+            }
+        }
         let mut stalled = Vec::new();
         for output in outputs {
             match output {
@@ -315,6 +333,13 @@ impl Sim {
         {
             state.wake = Some(at);
             self.schedule(at.saturating_sub(now), SimEvent::Wake { node, start });
+        }
+    }
+
+    fn record_change(&mut self, node: NodeNumber, change: StateChange) {
+        if self.record.as_ref().is_some_and(|recorded| !recorded.has_raw_clients) {
+            let board = self.nodes[node.0].name.clone();
+            self.record_event(Fact::Broker { board, change }.into());
         }
     }
 

@@ -8,6 +8,7 @@ use super::{ClientNumber, NodeNumber, Sim};
 use crate::cable::Direction;
 use crate::program;
 use crate::system::name::{CableName, NodeName};
+use crate::trace::fact::Fact;
 use crate::trace::{BridgeFacts, CableEnds, Endpoint, Entry, Event, ObservedPacket, PacketOutcome};
 use crate::verdict::ledger::Ledger;
 use crate::world::record::WorldRecord;
@@ -18,6 +19,8 @@ use crate::world::sim::connections::ConnectionEnd;
 pub(super) struct Recorded {
     pub(super) record: WorldRecord,
     pub(super) entries: Vec<Arc<Entry>>,
+    /// Whether raw clients may connect. The trace does not have their packets, so it must not have their sessions either.
+    pub(super) has_raw_clients: bool,
 }
 
 impl Sim {
@@ -32,7 +35,7 @@ impl Sim {
                 bridges.push(BridgeFacts::new(settings, self.endpoint(NodeNumber(at)), remote));
             }
         }
-        self.record = Some(Recorded::default());
+        self.record = Some(Recorded { has_raw_clients: true, ..Recorded::default() });
         self.record_event(Event::Bridges(bridges));
     }
 
@@ -97,11 +100,17 @@ impl Sim {
     }
 
     pub(super) fn record_observed(&mut self, connection: u64, packet: ObservedPacket) {
-        let event = self
-            .record
-            .as_mut()
-            .and_then(|recorded| recorded.record.trace_builder.packet(connection, packet));
-        if let Some(event) = event {
+        let Some(recorded) = &mut self.record else { return };
+        let is_unread = self
+            .connections
+            .get(connection)
+            .is_some_and(|open| open.is_closed_towards(packet.direction));
+        let Some(event) = recorded.record.trace_builder.packet(connection, packet) else { return };
+        if is_unread && event.is_arrived_publish() {
+            self.record_event(Fact::ReceiverClosed.into());
+        }
+        // The only fact about a packet says that a balancer's client has got it.
+        if !(is_unread && event.is_fact()) {
             self.record_event(event);
         }
     }

@@ -79,7 +79,7 @@ impl World {
     /// # Errors
     /// If a broker is not native, or a program connects to a broker outside the system.
     pub fn new(system: Arc<System>, seed: u64) -> Result<Self, String> {
-        Self::begin(system, LatencyModel::seeded(seed))
+        Self::switched_off(system, LatencyModel::seeded(seed)).map(Self::switched_on)
     }
 
     /// As [`World::new`], but all packets have the same latency, and all commits the same duration.
@@ -87,10 +87,13 @@ impl World {
     /// # Errors
     /// As [`World::new`].
     pub fn with_fixed_latency(system: Arc<System>, seed: u64) -> Result<Self, String> {
-        Self::begin(system, LatencyModel::fixed(seed))
+        Self::switched_off(system, LatencyModel::fixed(seed)).map(Self::switched_on)
     }
 
-    fn begin(system: Arc<System>, latency_model: LatencyModel) -> Result<Self, String> {
+    pub(super) fn switched_off(
+        system: Arc<System>,
+        latency_model: LatencyModel,
+    ) -> Result<Self, String> {
         let system = simulated(system);
         let mut world = Self {
             system: Arc::default(),
@@ -99,8 +102,12 @@ impl World {
             wiring: Arc::default(),
         };
         world.place(&system)?;
-        world.recorded().last_error = ready(start_everything(&mut world)).err();
         Ok(world)
+    }
+
+    pub(super) fn switched_on(mut self) -> Self {
+        self.recorded().last_error = ready(start_everything(&mut self)).err();
+        self
     }
 
     /// Takes over a system. Nodes that were in the old one, and are the same, stay as they are. The
@@ -126,6 +133,7 @@ impl World {
             self.sim.record_event(Event::SameBrokers(same));
         }
         self.sim.record_event(Event::Bridges(BridgeFacts::of(system)));
+        self.record_system();
         Ok(())
     }
 
@@ -146,7 +154,6 @@ impl World {
             self.hosts.push(Host { power: power.contains(&host.name), nodes });
         }
         self.wiring = Arc::new(Wiring::of(system));
-        self.recorded().set_system(system);
     }
 
     /// The state of a node that has never run.
@@ -327,7 +334,7 @@ fn check_can_simulate(system: &System) -> Result<(), String> {
 }
 
 /// The result of a future that never waits: virtual time passes inside its calls.
-fn ready<T>(work: impl Future<Output = T>) -> T {
+pub(super) fn ready<T>(work: impl Future<Output = T>) -> T {
     let mut work = std::pin::pin!(work);
     match work.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(done) => done,

@@ -66,7 +66,7 @@ impl RowFilter {
             | Event::SameBrokers(_)
             | Event::AccessLists(_)
             | Event::Broker { event: broker::Event::Committed { .. }, .. } => return false,
-            Event::Missed { .. } | Event::Fresh | Event::Note(_) => return true,
+            Event::Missed { .. } | Event::Fresh | Event::Note(_) => return !event.is_fact(),
             // Commands explain what happens to the packets after them.
             event if event.is_command() => return true,
             Event::Packet(packet) => !packet.outcome.arrived() || self.shows_kind(packet),

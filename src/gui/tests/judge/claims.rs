@@ -1,0 +1,249 @@
+//! Compares what a snapshot says with the truth: each hop of each journey, the counts, and the header.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::truth::{Item, Truth};
+use crate::broker::event::DropReason;
+use crate::broker::status::SessionStatus;
+use crate::cable::CableState;
+use crate::conf::scenario::BreachKind;
+use crate::gui::lab::verdict::Verdict as Header;
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::event_text::Level;
+use crate::program::console;
+use crate::trace::Entry;
+use crate::verdict::Verdict;
+use crate::verdict::journey::Origin;
+use crate::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Visit};
+use crate::verdict::ledger::Ledger;
+use crate::world::Snapshot;
+use crate::world::snapshot::RunState;
+
+#[derive(Debug)]
+pub(super) struct Falsehood {
+    pub kind: &'static str,
+    pub details: String,
+}
+
+fn ensure(holds: bool, kind: &'static str, details: impl std::fmt::Debug) -> Result<(), Falsehood> {
+    if holds { Ok(()) } else { Err(Falsehood { kind, details: format!("{details:?}") }) }
+}
+
+#[derive(Default)]
+pub(super) struct Claims {
+    /// What was called lost at some time, and how.
+    called_lost: BTreeMap<Item, HopState>,
+}
+
+impl Claims {
+    pub(super) fn check(
+        &mut self,
+        snapshot: Arc<Snapshot>,
+        truth: &Truth,
+    ) -> Result<(), Falsehood> {
+        let cx = ViewContext::new(snapshot);
+        check_breaches(&cx.verdict, truth)?;
+        check_header(&cx, truth)?;
+        // The packets that a frozen node has not read are still in flight.
+        if cx.hosts.iter().flat_map(|host| &host.nodes).any(|node| *node.run() == RunState::Frozen)
+        {
+            return Ok(());
+        }
+        let (mut said, mut known) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        let mut copied = BTreeSet::new();
+        for journey in journeys(&cx) {
+            let content = journey.payload.clone();
+            for (hop, visit) in
+                journey.hops.iter().filter_map(|hop| Some((hop, journey.visit_of(hop)?)))
+            {
+                let item = hop.to.session().map(|client| (client.clone(), content.clone()));
+                let details = (visit.broker.name(), hop.to.session(), &content, &hop.state);
+                if let Some(kind) = false_claim(&cx, truth, (&journey, visit, hop), item.as_ref()) {
+                    return ensure(false, kind, details);
+                }
+                let Some(item) = item else { continue };
+                // The judge takes this from the journey, but only for a message that was published to be retained.
+                let is_copy = journey.way_to(hop).iter().any(|hop| hop.is_retained);
+                if is_copy && truth.retained.contains(&content) {
+                    copied.insert(item.clone());
+                }
+                said.entry(item).or_default().push(hop.state.clone());
+            }
+            if truth.is_unique(&content)
+                && journey
+                    .hops
+                    .iter()
+                    .any(|hop| hop.visit.is_none() && hop.state == HopState::Delivered)
+            {
+                known.insert(content);
+            }
+        }
+        for (item, states) in said.iter().filter(|(item, _)| known.contains(&item.1)) {
+            if states.iter().all(HopState::is_loss) {
+                self.called_lost.insert(item.clone(), states[0].clone());
+            }
+        }
+        for (item, flags) in truth.received.iter().filter(|(item, _)| known.contains(&item.1)) {
+            let is_said = said.get(item).is_some_and(|all| all.contains(&HopState::Delivered));
+            ensure(is_said, "received, but not called delivered", (item, said.get(item)))?;
+            let is_copy = copied.contains(item) || flags.iter().all(|retain| *retain);
+            let loss = self.called_lost.get(item);
+            ensure(loss.is_none() || is_copy, "called lost, and then received", (item, loss))?;
+        }
+        for held in truth.held.iter().filter(|held| known.contains(&held.item.1)) {
+            let states = said.get(&held.item).map_or(&[][..], Vec::as_slice);
+            let is_said = states.iter().any(|state| match state {
+                // A dropped packet is sent again only on a new connection, and a clean session ends before that.
+                HopState::InFlight | HopState::Silenced | HopState::Lost(Loss::OnCable) => {
+                    !held.is_offline
+                }
+                state => !state.is_loss() && !state.is_unwanted(),
+            });
+            let may_be_copy = held.may_be_copy
+                || truth.retained.contains(&held.item.1) && truth.may_have_lost_state;
+            let holds = is_said || may_be_copy || !truth.serving.contains(&held.broker);
+            ensure(holds, "in a queue, but not called queued", (held, states))?;
+        }
+        check_counts(&cx, truth)
+    }
+}
+
+/// Those of the console, and the newest others. The older ones were checked before.
+pub(super) fn journeys(cx: &ViewContext) -> impl Iterator<Item = Journey> {
+    let beginnings = cx.lab.journeys.since(0).rev().filter(Beginning::is_message).enumerate();
+    let is_of_console = |origin: &Origin| matches!(origin, Origin::Client(client) if console::is_client(client.name()));
+    let chosen =
+        beginnings.filter(move |(age, beginning)| *age < 60 || is_of_console(beginning.origin));
+    chosen.filter_map(|(_, beginning)| cx.follower().journey(beginning.key))
+}
+
+/// What is false about the state of a hop.
+fn false_claim(
+    cx: &ViewContext,
+    truth: &Truth,
+    (journey, visit, hop): (&Journey, &Visit, &Hop),
+    item: Option<&Item>,
+) -> Option<&'static str> {
+    let (broker, content) = (visit.broker.as_board()?, journey.payload.clone());
+    // Whether the broker had such a session each time when it read the message.
+    let always_had = |fits: &dyn Fn(&SessionStatus) -> bool| {
+        let reads = truth.read.get(&(broker.clone(), content.clone())).into_iter().flatten();
+        let mut reads = reads.filter(|(at, _)| *at >= visit.at).peekable();
+        reads.peek().is_some() && reads.all(|(_, sessions)| sessions.iter().any(fits))
+    };
+    let is_receiver = |session: &SessionStatus| Some(&session.client) == hop.to.session();
+    let subscribes = |session: &SessionStatus| {
+        session.subscriptions.iter().any(|(filter, _)| filter.matches(&visit.topic))
+    };
+    let cable = |name| cx.cables.iter().find(|cable| Some(cable.name.as_str()) == name);
+    let is_silent = || cable(hop.to.cable()).is_some_and(|cable| cable.state == CableState::Silent);
+    let is_silent_behind_balancer = || {
+        cx.hosts
+            .iter()
+            .flat_map(crate::world::snapshot::HostView::balancers)
+            .flat_map(|balancer| &balancer.targets)
+            .any(|target| target.host == *broker && target.state == CableState::Silent)
+    };
+    let (is_false, kind) = match &hop.state {
+        HopState::Delivered => {
+            (!truth.received.contains_key(item?), "called delivered, but not received")
+        }
+        HopState::Queued => (!truth.holds(item?), "called queued, but in no queue"),
+        HopState::NoSubscriber => (
+            always_had(&|session| !session.is_link && subscribes(session)),
+            "there was a subscriber",
+        ),
+        HopState::Diverged => (
+            !truth.is_pair_apart && truth.both_serve().is_none(),
+            "the machines have the same state",
+        ),
+        HopState::Unacknowledged => (
+            truth.is_unique(&content)
+                && journey.visits.iter().filter(|other| other.broker == visit.broker).count() == 1
+                && truth.has_acknowledged(broker, &content),
+            "it was acknowledged",
+        ),
+        HopState::Lost(Loss::NoSession { .. } | Loss::SessionLost) => (
+            always_had(&|session| is_receiver(session) && subscribes(session)),
+            "there was a session",
+        ),
+        HopState::Dropped(DropReason::Away) => (
+            always_had(&|session| is_receiver(session) && session.connected && subscribes(session)),
+            "the receiver was not offline",
+        ),
+        HopState::Silenced => {
+            (!is_silent() && !is_silent_behind_balancer(), "the cable is not cut")
+        }
+        HopState::Held(name) => {
+            (!cable(Some(name.as_str()))?.is_holding(), "the cable holds nothing")
+        }
+        HopState::InFlight => (is_silent(), "a silent cut is not named"),
+        HopState::Unknown | HopState::UnknownSubscriptions => (true, "called unknown"),
+        _ => return None,
+    };
+    is_false.then_some(kind)
+}
+
+fn check_counts(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
+    let counts = cx.verdict.counts;
+    let held: Vec<_> = truth.owed().filter(|item| truth.holds(item)).collect();
+    let gone: Vec<_> = truth.owed().filter(|item| !truth.may_still_arrive(item)).collect();
+    let pending = counts.waiting + counts.under_way + counts.stalled;
+    // What a pair has lost is certain only when its machines meet again.
+    let undecided = if truth.is_pair_apart { pending } else { 0 };
+    ensure(
+        counts.lost + undecided >= gone.len() as u64,
+        "lost, but not counted",
+        (&gone, counts.lost),
+    )?;
+    ensure(pending >= held.len() as u64, "queued, but not counted", (&held, pending))?;
+    let holds =
+        counts.waiting <= (truth.held.len() + truth.in_cables.len()) as u64 || truth.is_pair_apart;
+    ensure(holds, "more are counted than are queued", counts.waiting)
+}
+
+fn check_header(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
+    let header = Header::of(cx, &[], |_, holds| holds);
+    if header.level != Level::Good {
+        return Ok(());
+    }
+    ensure(truth.both_serve().is_none(), "green while both machines serve", &header.text)?;
+    let broken = truth.owed().find(|item| !truth.may_still_arrive(item));
+    ensure(broken.is_none(), "green with a broken promise", broken)
+}
+
+/// Twinboard's broker violates no rule of MQTT, and keeps its promises as long as it has its state.
+pub(super) fn check_breaches(verdict: &Verdict, truth: &Truth) -> Result<(), Falsehood> {
+    for breach in &verdict.breaches {
+        let (holds, kind) = match breach.kind {
+            // A client of the console may have overwritten the state of a board.
+            BreachKind::Shows | BreachKind::Disagree => continue,
+            BreachKind::Conduct | BreachKind::Claims | BreachKind::Loop => {
+                (false, "a false violation")
+            }
+            BreachKind::Lost | BreachKind::Forgot => (truth.may_have_lost_state, "a false loss"),
+            BreachKind::Doubled | BreachKind::Reordered => {
+                (truth.may_have_lost_state, "a false duplicate or order")
+            }
+        };
+        ensure(holds, kind, &breach.description)?;
+    }
+    Ok(())
+}
+
+/// A trace that is written and read again gives the verdict of its run.
+pub(super) fn check_saved_trace(trace: &[Arc<Entry>], verdict: &Verdict) -> Result<(), Falsehood> {
+    let mut ledger = Ledger::default();
+    for entry in trace {
+        let line = serde_json::to_string(entry).expect("JSON");
+        ledger.record(&Arc::new(serde_json::from_str(&line).expect("an entry")));
+    }
+    let summary = |verdict: &Verdict| {
+        let breaches: Vec<_> =
+            verdict.breaches.iter().map(|breach| breach.description.clone()).collect();
+        (verdict.counts, breaches, verdict.notes.clone())
+    };
+    let (saved, of_run) = (ledger.final_verdict().as_deref().map(summary), Some(summary(verdict)));
+    ensure(saved == of_run, "the saved trace has another verdict", (&saved, &of_run))
+}

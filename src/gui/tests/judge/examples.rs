@@ -1,0 +1,176 @@
+//! Schedules with known results. The judge checks them, too.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::schedule::{Action, Lab, Step};
+use super::{Run, claims, play_steps};
+use crate::conf::scenario::BreachKind;
+use crate::gui::lab::verdict::Verdict as Header;
+use crate::gui::widgets::context::ViewContext;
+use crate::system::Command;
+use crate::verdict::Cause;
+use crate::verdict::journey::{HopState, Loss, Origin};
+use crate::verdict::ledger::Ledger;
+
+const CUT: &str = "cut = 'bridge_to_broker1'";
+const CLICK: &str = "toggle = { program = 'card1_monitor', sensor = 2 }";
+const ERASE: [&str; 2] = ["stop = { broker = 'board1' }", "erase_disk = 'board1'"];
+
+/// Plays steps of a script, six seconds apart. `close` and `kill` end the whole lab, and start it again.
+fn play(system: &str, texts: &[&str]) -> Run {
+    let step = |text: &&str| {
+        let action = match *text {
+            "close" | "kill" => Action::RestartLab { cleanly: *text == "close" },
+            _ => Action::Script((*text).to_owned()),
+        };
+        Step { action, pause: Duration::from_secs(6) }
+    };
+    let lab = Lab::builtin(system);
+    let mut run = Run::first(&lab, 1);
+    play_steps(&mut run, &lab, 1, &texts.iter().map(step).collect::<Vec<_>>())
+        .expect("all is true");
+    run
+}
+
+fn view(system: &str, texts: &[&str]) -> ViewContext {
+    let mut world = play(system, texts).world;
+    world.execute(Command::Judge);
+    ViewContext::new(Arc::new(world.snapshot()))
+}
+
+fn header(cx: &ViewContext) -> String {
+    Header::of(cx, &[], |_, holds| holds).text
+}
+
+/// Where the newest message has stopped.
+fn stops(cx: &ViewContext) -> Vec<HopState> {
+    let newest = claims::journeys(cx).next().expect("a message");
+    newest.stops().map(|hop| hop.state.clone()).collect()
+}
+
+#[test]
+fn a_click_is_queued_for_the_cut_bridge_at_every_start() {
+    for start in [&[][..], &["close"], &["kill"], &["kill", "close"]] {
+        let cx = view("dual-board", &[start, &[CUT, CLICK]].concat());
+        assert_eq!(
+            (stops(&cx), cx.verdict.counts.waiting),
+            (vec![HopState::Queued], 1),
+            "{start:?}"
+        );
+        let cx = view("dual-board", &[start, &[CUT, CLICK, CLICK], &ERASE].concat());
+        assert_eq!(
+            (stops(&cx), cx.verdict.counts.lost),
+            (vec![HopState::Lost(Loss::QueueGone)], 2)
+        );
+    }
+}
+
+#[test]
+fn a_message_in_a_restored_queue_is_still_owed() {
+    let queued = [
+        "console = 'mosquitto_sub -h board1 -t a -q 1 -i phone -c -E'",
+        "console = 'mosquitto_pub -h board1 -t a -q 1 -m hunter2'",
+        "kill",
+    ];
+    let cx = view("dual-board", &queued);
+    assert_eq!((cx.verdict.counts.waiting, cx.verdict.counts.lost), (1, 0));
+    assert!(cx.entries.iter().all(|entry| !format!("{entry:?}").contains("hunter2")));
+    assert_eq!(view("dual-board", &[&queued[..], &ERASE].concat()).verdict.counts.lost, 1);
+
+    let back = "console = 'mosquitto_sub -h board1 -t a -q 1 -i phone -c'";
+    let cx = view("dual-board", &[&queued[..], &[back]].concat());
+    let journey = claims::journeys(&cx).next().expect("a message");
+    assert_eq!((&journey.origin, &journey.payload[..]), (&Origin::Restored, &b"hunter2"[..]));
+    assert_eq!(
+        (stops(&cx), cx.verdict.counts.waiting, cx.verdict.counts.unexplained),
+        (vec![], 0, 0)
+    );
+}
+
+/// Another engine reports neither events nor facts.
+#[test]
+fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
+    for (steps, expected) in [
+        (&["close", CUT, CLICK][..], HopState::UnknownSubscriptions),
+        (&["close", CUT, CLICK, "mend = 'bridge_to_broker1'"], HopState::Delivered),
+    ] {
+        let (mut snapshot, mut ledger) =
+            (play("dual-board", steps).world.snapshot(), Ledger::default());
+        let is_reported = |event: &crate::trace::Event| {
+            event.is_fact() || matches!(event, crate::trace::Event::Broker { .. })
+        };
+        snapshot
+            .entries
+            .iter()
+            .filter(|entry| !is_reported(&entry.event))
+            .for_each(|entry| ledger.record(entry));
+        snapshot.lab.journeys = ledger.journeys();
+        let cx = ViewContext::new(Arc::new(snapshot));
+        let click = claims::journeys(&cx)
+            .find(|journey| journey.topic.as_str() == "sensors/card1")
+            .expect("the click");
+        let bridge = click.hops.iter().find(|hop| hop.to.cable() == Some("bridge_to_broker1"));
+        assert!(matches!(click.origin, Origin::Client(_)));
+        assert_eq!(bridge.map(|hop| &hop.state), Some(&expected));
+    }
+}
+
+#[test]
+fn a_second_fault_does_not_hide_a_silent_cut() {
+    let delay = "fault = { cable = 'bridge_to_broker1', delay = { ms = 10 } }";
+    assert_eq!(
+        stops(&view("dual-board", &["cut_silently = 'bridge_to_broker1'", delay, CLICK])),
+        [HopState::Silenced]
+    );
+}
+
+#[test]
+fn a_split_brain_is_named_and_its_cost_is_counted() {
+    let split = [
+        "stop = { program = 'sensor' }",
+        "cut = 'backup_to_primary'",
+        "console = 'mosquitto_pub -h primary -q 1 -r -t cfg -m x'",
+        "mend = 'backup_to_primary'",
+        "console = 'mosquitto_sub -h backup -t cfg'",
+    ];
+    assert_eq!(
+        header(&view("primary-backup", &split[..2])),
+        "Split brain: both machines serve clients"
+    );
+    let cx = view("primary-backup", &split);
+    let kinds: Vec<_> = cx.verdict.breaches.iter().map(|breach| breach.kind).collect();
+    assert_eq!((kinds, cx.verdict.counts.lost), (vec![BreachKind::Lost], 1));
+    let [cause] = &cx.lab.causes[..] else { panic!("{:?}", cx.lab.causes) };
+    assert_eq!(cause.cause, Cause::SplitBrain);
+    assert!(
+        cause.to_string().contains("1 acknowledged message. Fix: write `without_standby refuse`"),
+        "{cause}"
+    );
+}
+
+#[test]
+fn nodes_that_join_and_leave_lose_nothing() {
+    let round = ["power_on = 'node4'", "stop = { broker = 'node4' }", "power_off = 'node4'", CLICK];
+    let cx = view("cluster", &round.repeat(6));
+    assert!(cx.verdict.is_kept(), "{:?}", cx.verdict.counts);
+}
+
+#[test]
+fn a_copy_for_a_dead_peer_is_missing_only_if_a_client_there_wants_it() {
+    for (topic, missing) in [("test/topic", 0), ("local/x", 1)] {
+        let publish = format!("console = 'mosquitto_pub -h child1 -t {topic} -m hello'");
+        let cx = view("redundant-tree", &["kill = { broker = 'parent' }", &publish]);
+        assert_eq!(cx.verdict.counts.lost_on_the_way, missing, "{topic}");
+    }
+}
+
+#[test]
+fn the_last_message_of_a_lesson_is_not_an_earlier_one_with_the_same_payload() {
+    let cx = view(
+        "dual-board",
+        &["console = 'mosquitto_pub -t a -m on'", "console = 'mosquitto_pub -t b -m on'"],
+    );
+    let first = crate::run::lesson::last_message(&cx, 0).expect("a packet");
+    assert!(first.event.describe().contains("PUBLISH b"), "{first:?}");
+}

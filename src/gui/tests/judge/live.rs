@@ -1,0 +1,94 @@
+//! A few schedules in the live world. Each time when the lab is closed, its last snapshot is compared with the brokers' files.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use time::UtcOffset;
+
+use super::claims;
+use super::schedule::{Action, Lab, Step};
+use super::truth::Truth;
+use crate::gui::widgets::context::ViewContext;
+
+use crate::verdict::journey::HopState;
+use crate::world::Snapshot;
+use crate::world::live::data::Data;
+use crate::world::live::{self, Options};
+
+fn data(root: &Path) -> Data {
+    Data::new(Some(root), "lab").expect("a root is given")
+}
+
+/// Starts the lab, plays the steps, and closes it. Returns its last snapshot.
+fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapshot> {
+    let options = Options {
+        data: data(root),
+        auto_ports: true,
+        offset: UtcOffset::UTC,
+        program_path: PathBuf::new(),
+        changed: Box::new(|| {}),
+        entries: None,
+    };
+    let world = live::start((*lab.system).clone(), options).expect("threads");
+    let (receiver, deadline) = (world.snapshots.clone(), Instant::now() + Duration::from_mins(3));
+    let mut snapshots = std::iter::from_fn(|| receiver.recv_deadline(deadline).ok());
+    let is_ready =
+        |snapshot: &Arc<Snapshot>| snapshot.programs().all(|(_, program)| program.is_online());
+    snapshots.find(is_ready).expect("the programs connect");
+    for (done, step) in (1..).zip(steps) {
+        let Action::Script(text) = &step.action else { continue };
+        let command = lab.command(text).expect("a valid step");
+        truth.before(&command);
+        world.commands.send(command).expect("the world runs");
+        snapshots.find(|snapshot| snapshot.commands_done >= done).expect("the step is done");
+    }
+    world.end();
+    receiver.try_iter().last().expect("a last snapshot")
+}
+
+/// Returns how many messages are called queued.
+fn compare(lab: &Lab, root: &Path, cx: &ViewContext, truth: &mut Truth) -> usize {
+    truth.held.clear();
+    for (_, host, _) in lab.system.brokers() {
+        let disk = data(root).stored_state(&host.name);
+        truth.read_disk(&host.name, &disk);
+    }
+    claims::check_breaches(&cx.verdict, truth).expect("no false breach");
+    let mut queued = 0;
+    for journey in claims::journeys(cx) {
+        let hops = || journey.hops.iter().filter_map(|hop| Some((hop.to.session()?, &hop.state)));
+        for (client, _) in hops().filter(|(_, state)| **state == HopState::Queued) {
+            let item = (client.clone(), journey.payload.clone());
+            assert!(truth.holds(&item), "called queued, but in no file: {item:?}");
+            queued += 1;
+        }
+        // Only the messages of the console have payloads of their own.
+        if journey.payload.starts_with(b"m")
+            && journey.visits.iter().all(|visit| visit.is_new() && !visit.retain)
+        {
+            for held in truth.held.iter().filter(|held| held.item.1 == journey.payload) {
+                let is_said =
+                    hops().any(|(client, state)| *client == held.item.0 && !state.is_loss());
+                assert!(is_said, "in a file, but not called queued: {held:?}");
+            }
+        }
+    }
+    queued
+}
+
+#[test]
+fn what_is_called_queued_is_in_the_brokers_files() {
+    let (lab, mut queued) = (Lab::builtin("dual-board"), 0);
+    for seed in 0..4 {
+        let (root, mut truth) = (tempfile::tempdir().expect("a folder"), Truth::new(&lab.system));
+        run(&lab, root.path(), &[], &mut truth);
+        for steps in
+            lab.schedule(seed).split(|step| matches!(step.action, Action::RestartLab { .. }))
+        {
+            let cx = ViewContext::new(run(&lab, root.path(), steps, &mut truth));
+            queued += compare(&lab, root.path(), &cx, &mut truth);
+        }
+    }
+    assert!(queued > 0, "the schedules queue nothing");
+}

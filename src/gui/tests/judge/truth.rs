@@ -1,0 +1,292 @@
+//! What is really the case: the brokers' queues, and the packets that have reached their receivers. It must not use the
+//! trace, the ledger or a snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::broker::durable::{Stage, StoredState};
+use crate::broker::status::SessionStatus;
+use crate::conf::scenario::PrivateStep;
+use crate::mqtt::QoS;
+use crate::mqtt::{ClientId, Message, Packet, PacketId};
+use crate::system::{Command, HostName, System};
+use crate::world::sim::World;
+use crate::world::sim::witness::Sighting;
+
+/// A message is known by its payload, because bridges and aliases change its topic.
+type Content = Bytes;
+
+/// A message for a session. No two receivers of a schedule have the same client id.
+pub(super) type Item = (ClientId, Content);
+
+type SessionsAt = (Duration, Vec<SessionStatus>);
+
+/// A message in a queue.
+#[derive(Debug)]
+pub(super) struct Held {
+    pub broker: HostName,
+    pub item: Item,
+    /// Whether the session has no connection at this broker.
+    pub is_offline: bool,
+    /// Whether it may be the retained copy for a later subscription.
+    pub may_be_copy: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Truth {
+    system: Arc<System>,
+    pub held: Vec<Held>,
+    /// The packets that wait in cables.
+    pub in_cables: Vec<Bytes>,
+    /// Whether a broker has two machines, and neither has a complete copy of the other.
+    pub is_pair_apart: bool,
+    /// The brokers that accept clients, or would if they were not frozen.
+    pub serving: BTreeSet<HostName>,
+    /// The retain flag of each PUBLISH that has reached a receiver since the start of the lab.
+    pub received: BTreeMap<Item, Vec<bool>>,
+    /// What has reached a receiver before that.
+    received_earlier: BTreeSet<Item>,
+    /// The sessions of a broker at each time at which it has read a message.
+    pub read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
+    /// How often clients have published each content, in all starts of the lab.
+    published: BTreeMap<Content, usize>,
+    /// What they have published with the retain flag since the start of the lab.
+    pub retained: BTreeSet<Content>,
+    acknowledged: BTreeSet<(HostName, Content)>,
+    /// The queued messages with QoS 1 or 2 whose sessions had subscribed when they came.
+    subscribed_for: BTreeSet<Item>,
+    /// What a serving broker has had in a queue, after it had acknowledged it.
+    promised: BTreeSet<Item>,
+    /// The sessions that may end with messages in their queues.
+    may_end: BTreeSet<ClientId>,
+    /// Whether a broker may have lost state: by an erased disk, for lack of a disk, or to its other machine.
+    pub may_have_lost_state: bool,
+    clients: BTreeMap<u64, ClientId>,
+    /// The SUBSCRIBE packets without a SUBACK, and the messages that came meanwhile. These need not be delivered.
+    subscribing: BTreeMap<ClientId, BTreeSet<PacketId>>,
+    early: BTreeSet<Item>,
+    unacknowledged: BTreeMap<(u64, bool, PacketId), Content>,
+}
+
+impl Truth {
+    pub(super) fn new(system: &Arc<System>) -> Self {
+        // A node without a disk leaves its cluster when it ends.
+        let diskless = system.brokers().filter(|(.., broker)| !broker.settings.persistence);
+        let links = diskless.flat_map(|(.., broker)| &broker.settings.bridges);
+        let may_end = links.map(|link| link.remote_clientid.clone()).collect();
+        Self { system: Arc::clone(system), may_end, ..Self::default() }
+    }
+
+    pub(super) fn for_next_start(mut self) -> Self {
+        self.received_earlier.extend(self.received.keys().cloned());
+        let (received, retained, promised, clients, unacknowledged) = Default::default();
+        Self { received, retained, promised, clients, unacknowledged, ..self }
+    }
+
+    pub(super) fn before(&mut self, command: &Command) {
+        if let Command::EndSession { client, .. } = command {
+            self.may_end.insert(client.clone());
+        }
+        let cuts_pair = |cable: &str| {
+            let mut pairs =
+                self.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
+            pairs.any(|standby| standby.cable == cable)
+        };
+        self.may_have_lost_state |=
+            matches!(command.private_step(), Some(PrivateStep::EraseDisk(_)))
+                || matches!(command, Command::Cable { cable, .. } if cuts_pair(cable.as_str()));
+    }
+
+    pub(super) fn look(&mut self, world: &mut World) {
+        for sighting in world.take_sightings() {
+            self.note(sighting);
+        }
+        (self.held, self.serving) = Default::default();
+        self.in_cables = world.packets_in_cables();
+        self.is_pair_apart = world.is_pair_apart();
+        for (_, host, settings) in Arc::clone(&self.system).brokers() {
+            let (broker, disk) = world.machine(&host.name);
+            let Some(broker) = broker else {
+                self.read_disk(&host.name, disk);
+                continue;
+            };
+            self.serving.insert(host.name.clone());
+            self.may_have_lost_state |= !settings.settings.persistence;
+            for (session, delivery) in broker.queued() {
+                let (message, is_offline) = (&delivery.numbered.message, session.conn.is_none());
+                if !session.persistent {
+                    self.may_end.insert(session.client.clone());
+                }
+                let state = (delivery.stage, delivery.retain, is_offline);
+                self.hold(&host.name, &session.client, message, state);
+            }
+        }
+        self.may_have_lost_state |= self.both_serve().is_some();
+        for Held { broker, item, .. } in &self.held {
+            if self.serving.contains(broker)
+                && self.subscribed_for.contains(item)
+                && self.has_acknowledged(broker, &item.1)
+            {
+                self.promised.insert(item.clone());
+            }
+        }
+    }
+
+    pub(super) fn read_disk(&mut self, broker: &HostName, disk: &StoredState) {
+        for (client, session) in &disk.sessions {
+            for delivery in session.deliveries.values() {
+                let state = (delivery.stage, delivery.retain, true);
+                self.hold(broker, client, &disk.messages[&delivery.id], state);
+            }
+        }
+    }
+
+    fn hold(
+        &mut self,
+        broker: &HostName,
+        client: &ClientId,
+        message: &Message,
+        (stage, retain, is_offline): (Stage, bool, bool),
+    ) {
+        if !matches!(stage, Stage::Released(_)) && !message.topic.is_dollar() {
+            let item = (client.clone(), message.payload.clone());
+            let reads = self.read.get(&(broker.clone(), item.1.clone())).into_iter().flatten();
+            let mut sessions = reads
+                .take(1)
+                .flat_map(|(_, sessions)| sessions)
+                .filter(|session| session.client == *client);
+            let is_bridge = self
+                .system
+                .brokers()
+                .flat_map(|(.., broker)| &broker.settings.bridges)
+                .any(|bridge| bridge.local_clientid == *client);
+            let had_subscribed = is_bridge
+                || sessions.any(|session| {
+                    session.subscriptions.iter().any(|(filter, _)| filter.matches(&message.topic))
+                });
+            // A peer gets only the copies for its subscription with the retain flag.
+            let is_peer = self
+                .system
+                .brokers()
+                .flat_map(|(.., broker)| &broker.settings.bridges)
+                .any(|bridge| bridge.peer && bridge.remote_clientid == *client);
+            let had_subscribed = had_subscribed && !(is_peer && retain);
+            if had_subscribed && message.qos > QoS::AtMostOnce && !self.early.contains(&item) {
+                self.subscribed_for.insert(item.clone());
+            }
+            self.held.push(Held {
+                broker: broker.clone(),
+                item,
+                is_offline,
+                may_be_copy: retain && !had_subscribed,
+            });
+        }
+    }
+
+    fn note(&mut self, sighting: Sighting) {
+        let (connection, cable, from, to, is_from_dialer, packet) = match sighting {
+            Sighting::Read { at, broker, publish, sessions } => {
+                let key = (broker, publish.payload.clone());
+                return self.read.entry(key).or_default().push((at, sessions));
+            }
+            Sighting::Handed { connection, cable, from, to, is_from_dialer, packet } => {
+                (connection, cable, from, to, is_from_dialer, packet)
+            }
+        };
+        let client = self.clients.get(&connection).cloned().unwrap_or_default();
+        match packet {
+            Packet::Connect(connect) => {
+                if connect.clean_start {
+                    self.release(&connect.client_id);
+                }
+                self.clients.insert(connection, connect.client_id.clone());
+            }
+            Packet::Subscribe(request) => {
+                self.subscribing.entry(client).or_default().insert(request.id);
+            }
+            Packet::SubAck(answer) => {
+                self.subscribing.entry(client).or_default().remove(&answer.id);
+            }
+            Packet::Unsubscribe(_) => self.release(&client),
+            Packet::PubAck(ack) | Packet::PubRec(ack) if !ack.reason.is_error() => {
+                let content = self.unacknowledged.remove(&(connection, !is_from_dialer, ack.id));
+                self.acknowledged.extend(from.zip(content));
+            }
+            Packet::Publish(publish) => {
+                let content = publish.payload.clone();
+                if let Some(id) = publish.packet_id {
+                    self.unacknowledged.insert((connection, is_from_dialer, id), content.clone());
+                }
+                let subscribing = self.subscribing.iter().filter(|(_, open)| !open.is_empty());
+                self.early.extend(subscribing.map(|(client, _)| (client.clone(), content.clone())));
+                let is_broker = |name| self.system.brokers().any(|(_, host, _)| host.name == name);
+                let session = if from.is_none() {
+                    *self.published.entry(content.clone()).or_default() += 1;
+                    self.retained.extend(publish.retain.then(|| content.clone()));
+                    None
+                } else if is_from_dialer {
+                    let mut bridges =
+                        self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+                    bridges
+                        .find(|bridge| bridge.name == cable.as_str())
+                        .map(|bridge| &bridge.local_clientid)
+                } else if to.is_none_or(is_broker) {
+                    self.clients.get(&connection)
+                } else {
+                    None
+                };
+                if let Some(session) = session {
+                    self.received
+                        .entry((session.clone(), content))
+                        .or_default()
+                        .push(publish.retain);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A client no longer wants what is queued for it.
+    fn release(&mut self, client: &ClientId) {
+        self.promised.retain(|item| item.0 != *client);
+    }
+
+    /// Whether only one message has this content.
+    pub(super) fn is_unique(&self, content: &Content) -> bool {
+        self.published.get(content) == Some(&1)
+    }
+
+    pub(super) fn has_acknowledged(&self, broker: &HostName, content: &Content) -> bool {
+        self.acknowledged.contains(&(broker.clone(), content.clone()))
+    }
+
+    pub(super) fn has_ever_received(&self, item: &Item) -> bool {
+        self.received.contains_key(item) || self.received_earlier.contains(item)
+    }
+
+    pub(super) fn holds(&self, item: &Item) -> bool {
+        self.held.iter().any(|held| held.item == *item)
+    }
+
+    pub(super) fn may_still_arrive(&self, item: &Item) -> bool {
+        self.holds(item) || self.in_cables.iter().any(|packet| packet.ends_with(&item.1))
+    }
+
+    /// The promised messages that have not arrived.
+    pub(super) fn owed(&self) -> impl Iterator<Item = &Item> {
+        self.promised.iter().filter(|item| {
+            self.is_unique(&item.1)
+                && !self.has_ever_received(item)
+                && !self.may_end.contains(&item.0)
+        })
+    }
+
+    /// The two machines of a broker, if both accept clients.
+    pub(super) fn both_serve(&self) -> Option<[HostName; 2]> {
+        let mut pairs = self.system.standbys().into_iter().map(<[HostName; 2]>::from);
+        pairs.find(|pair| pair.iter().all(|machine| self.serving.contains(machine)))
+    }
+}

@@ -1,0 +1,32 @@
+//! Notices the changes of a machine's state for the trace. It changes no decision of the machine.
+
+use super::Replica;
+use crate::broker::StateChange;
+
+/// Follows one [`Replica`] from its start.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct StateObserver {
+    is_serving: bool,
+    is_copied: bool,
+}
+
+impl StateObserver {
+    /// What has changed since the last call. Call it after the start and after each input, before the outputs take effect.
+    pub(crate) fn changes(&mut self, replica: &mut Replica) -> Vec<StateChange> {
+        let is_copied = matches!(replica, Replica::Pair(pair) if pair.is_copied());
+        let broker = replica.broker_mut();
+        let before = std::mem::replace(self, Self { is_serving: broker.is_some(), is_copied });
+        let Some(broker) = broker else {
+            return before.is_serving.then_some(StateChange::Stopped).into_iter().collect();
+        };
+        let mut changes: Vec<_> =
+            broker.take_ended_sessions().into_iter().map(StateChange::SessionEnded).collect();
+        if !before.is_serving {
+            changes.push(StateChange::Restored(broker.inventory()));
+        }
+        if is_copied && !before.is_copied {
+            changes.push(StateChange::Copied(broker.inventory()));
+        }
+        changes
+    }
+}

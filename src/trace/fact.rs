@@ -1,0 +1,110 @@
+//! What the verdict needs to know, and no packet or [`Event`](super::Event) says. `compat/facts.rs` carries facts in the
+//! released `Event`, so a saved trace has them, too. Lists for people leave them out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::broker::StateChange;
+use crate::broker::inventory::PayloadDigest;
+use crate::conf::scenario::BreachKind;
+use crate::mqtt::ClientId;
+use crate::system::{CableName, HostName, NodeName, System};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Fact {
+    /// The system from now on.
+    System(SystemFacts),
+    Broker {
+        board: HostName,
+        change: StateChange,
+    },
+    DiskErased {
+        board: HostName,
+    },
+    /// A standby has dropped this number of further messages of text clients, because it has not taken over.
+    LinesDropped {
+        board: HostName,
+        count: u64,
+    },
+    /// Where a client's connection comes from. Its CONNECT follows.
+    Address {
+        connection: u64,
+        address: SocketAddr,
+    },
+    /// A client closes its connection before its broker does.
+    ClosedByClient {
+        connection: u64,
+    },
+    /// The next entry is a PUBLISH that has passed its cable, but whose receiver has closed the connection.
+    ReceiverClosed,
+    /// A PUBLISH that a broker has sent to a balancer has also reached the client.
+    Forwarded {
+        client: Option<ClientId>,
+        payload: PayloadDigest,
+    },
+    /// The attempts to connect through a cable, in the whole run so far.
+    Attempts {
+        cable: CableName,
+        attempts: Attempts,
+    },
+    /// One of the user's programs is a new process.
+    ProgramStarted {
+        program: NodeName,
+    },
+    /// It has ended by itself. If a step ends it, the trace has that step.
+    ProgramEnded {
+        program: NodeName,
+        is_success: bool,
+    },
+    /// The user has changed one of its sensors.
+    Click {
+        program: NodeName,
+    },
+    /// The final verdict was given at this point. It stands unless a command follows.
+    Concluded(Conclusion),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SystemFacts {
+    /// The user's own programs, and the clients of the console.
+    pub own_programs: BTreeSet<NodeName>,
+    /// The `max_packet_size` of each broker.
+    pub packet_limits: BTreeMap<HostName, usize>,
+    /// The brokers that lose their state when they end.
+    pub without_persistence: BTreeSet<HostName>,
+}
+
+/// The attempts to connect through a cable while it was cut or silent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct Attempts {
+    pub count: u64,
+    pub most_per_second: u32,
+}
+
+/// What was found at the end of a run by asking its brokers, programs and cables.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Conclusion {
+    /// Whether no more packets were expected.
+    pub is_settled: bool,
+    pub breaches: Vec<(BreachKind, String)>,
+    pub notes: Vec<String>,
+}
+
+impl SystemFacts {
+    pub(crate) fn of(system: &System) -> Self {
+        let mut facts = Self::default();
+        let own = system.programs().filter(|(.., program)| !program.setup.is_built_in());
+        facts.own_programs.extend(own.map(|(_, name, _)| name.clone()));
+        for (_, host, broker) in system.brokers() {
+            facts.packet_limits.insert(host.name.clone(), broker.settings.limits.max_packet_size);
+            // A broker with a standby may get its state back from it.
+            if !broker.settings.persistence && broker.settings.standby.is_none() {
+                facts.without_persistence.insert(host.name.clone());
+            }
+        }
+        facts
+    }
+}

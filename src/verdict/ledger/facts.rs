@@ -1,0 +1,101 @@
+//! Records the facts of a trace, which no packet shows.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Ledger, SessionKey};
+use crate::broker::StateChange;
+use crate::cable::PacketOutcome;
+use crate::mqtt::ClientId;
+use crate::system::{CableName, HostName};
+use crate::text::counted;
+use crate::trace::fact::{Attempts, Conclusion, Fact};
+use crate::trace::{Endpoint, Entry, Event};
+use crate::verdict::causes::{Cause, Causes};
+use crate::verdict::{Breach, Verdict, judge};
+
+/// What is only counted, for the whole run.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Totals {
+    pub attempts: BTreeMap<CableName, Attempts>,
+    /// The messages of text clients that each standby has dropped.
+    pub dropped_lines: BTreeMap<HostName, u64>,
+}
+
+impl Totals {
+    pub(super) fn add_causes(&self, causes: &mut Causes) {
+        for (board, count) in &self.dropped_lines {
+            let session =
+                SessionKey { broker: Endpoint::Board(board.clone()), client: ClientId::default() };
+            causes.add(Cause::LinesDropped, &session, || {
+                let messages = counted(count, "message");
+                format!("`{board}` dropped {messages} of text clients without an ACK: it was the standby, and did not take over")
+            });
+        }
+    }
+}
+
+impl Ledger {
+    pub(super) fn record_fact(&mut self, fact: Fact, entry: &Arc<Entry>) {
+        self.clients.record_fact(&fact, &mut self.causes);
+        self.has_facts = true;
+        match fact {
+            Fact::Broker { board, change } => match change {
+                StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
+                StateChange::Copied(inventory) => self.state_copied(&board, &inventory, entry),
+                StateChange::Stopped => self.broker_stopped(&board),
+                StateChange::SessionEnded(client) => {
+                    let broker = self.broker_of(&Endpoint::Board(board));
+                    self.end_session(&SessionKey { broker, client }, false);
+                }
+            },
+            Fact::DiskErased { board } => self.erase_state(&board),
+            Fact::LinesDropped { board, count } => {
+                let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();
+                *total = total.saturating_add(count);
+            }
+            Fact::Attempts { cable, attempts } => {
+                Arc::make_mut(&mut self.totals).attempts.insert(cable, attempts);
+            }
+            Fact::ReceiverClosed => self.unread_entry = entry.number.checked_add(1),
+            Fact::Forwarded { client, payload } => self.follow_forward(client.as_ref(), payload),
+            Fact::Concluded(Conclusion { is_settled, breaches, notes }) => {
+                let mut verdict = judge(self, is_settled);
+                verdict.add(
+                    breaches.into_iter().map(|(kind, text)| Breach::without_entries(kind, text)),
+                );
+                verdict.notes.extend(notes);
+                self.conclusion = Some((entry.number, Arc::new(verdict)));
+            }
+            Fact::System(_)
+            | Fact::Address { .. }
+            | Fact::ClosedByClient { .. }
+            | Fact::ProgramStarted { .. }
+            | Fact::ProgramEnded { .. }
+            | Fact::Click { .. } => {}
+        }
+    }
+
+    /// An entry as it counts: a PUBLISH has not arrived if its receiver had closed the connection.
+    pub(crate) fn as_received(&self, entry: &Arc<Entry>) -> Arc<Entry> {
+        let mut entry = Arc::clone(entry);
+        if self.unread_entry == Some(entry.number)
+            && let Event::Packet(packet) = &mut Arc::make_mut(&mut entry).event
+        {
+            packet.outcome = PacketOutcome::Cut;
+        }
+        entry
+    }
+
+    /// The verdict with which the run has ended, if the trace has one.
+    #[cfg(feature = "live")]
+    pub(crate) fn final_verdict(&self) -> Option<Arc<Verdict>> {
+        Some(Arc::clone(&self.conclusion.as_ref()?.1))
+    }
+
+    /// The final verdict, if this entry has given it.
+    pub(crate) fn verdict_given_by(&self, entry: &Entry) -> Option<Arc<Verdict>> {
+        let (number, verdict) = self.conclusion.as_ref()?;
+        (*number == entry.number).then(|| Arc::clone(verdict))
+    }
+}

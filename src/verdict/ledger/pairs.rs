@@ -1,0 +1,256 @@
+//! A broker on two machines counts as one. That holds only while both have the same state. If both serve clients (a split
+//! brain), or one takes over with an old state, they have diverged: then nothing is lost or violated for certain, until
+//! one machine has replaced its state with that of the other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{DeliveryProgress, Ledger, Message, SessionKey};
+use crate::broker::inventory::{Inventory, PayloadDigest};
+use crate::mqtt::{ClientId, QoS};
+use crate::system::{Action, HostName, NodeName};
+use crate::text::{counted, joined};
+use crate::trace::{Endpoint, Entry};
+use crate::verdict::causes::{Cause, Causes};
+use crate::verdict::journey::Loss;
+
+/// A primary that is thawed after a takeover steps down within this time. That is worth no word if it has cost nothing.
+const BRIEF_SPLIT: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Pair {
+    frozen: BTreeSet<HostName>,
+    /// The machines whose disks were erased, until they have a state again.
+    empty: BTreeSet<HostName>,
+    /// The number of the entry after which they last had the same state.
+    copied_at: u64,
+    split_since: Option<Duration>,
+    /// How long the splits before that have lasted.
+    split_for: Option<Duration>,
+    /// The acknowledged messages that only the machine had that has given up its state.
+    set_aside: u64,
+}
+
+impl Ledger {
+    pub(in crate::verdict) fn is_diverged(&self, broker: &Endpoint) -> bool {
+        self.doubts.diverged.contains(broker)
+    }
+
+    fn set_diverged(&mut self, broker: &Endpoint, is_diverged: bool) {
+        let diverged = &mut Arc::make_mut(&mut self.doubts).diverged;
+        if is_diverged {
+            diverged.insert(broker.clone())
+        } else {
+            diverged.remove(broker)
+        };
+        self.protocol.tracker.set_checked(broker, !is_diverged);
+        self.clients.forget_retained(broker);
+    }
+
+    /// The machines of a broker; only one unless it has a standby or is a cluster of nats-servers.
+    fn machines(&self, broker: &Endpoint) -> Vec<HostName> {
+        self.tracker().same_brokers.machines(broker).cloned().collect()
+    }
+
+    /// A machine begins to serve clients with this state.
+    pub(super) fn machine_serves(&mut self, board: &HostName, inventory: &Inventory) {
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        let Some(other) = self.machines(&broker).into_iter().find(|machine| machine != board)
+        else {
+            return;
+        };
+        let pair = self.pairs.entry(broker.clone()).or_default();
+        pair.frozen.remove(board);
+        pair.empty.remove(board);
+        if pair.empty.contains(&other) {
+            if self.is_diverged(&broker) {
+                self.reunite(&broker, board, inventory, Loss::QueueGone);
+            }
+        } else if self.lacks_something(&broker, board, inventory) {
+            self.set_diverged(&broker, true);
+        }
+        self.update_split(&broker);
+    }
+
+    fn lacks_something(&self, broker: &Endpoint, board: &HostName, inventory: &Inventory) -> bool {
+        let lacks_session = self.differences(broker, inventory).iter().any(|difference| {
+            let mut missing = difference.missing.iter().filter_map(|key| self.messages.get(key.0));
+            let is_expected =
+                self.find_session(&difference.session).is_some_and(|one| one.persistent)
+                    && !self.lost_sessions.contains_key(&difference.session);
+            is_expected && (difference.listed.is_none() || missing.any(|message| message.promised))
+        });
+        lacks_session
+            || inventory.retained.is_complete()
+                && !self.retained_elsewhere(broker, board, inventory).is_empty()
+    }
+
+    /// The retained messages that the other machine has acknowledged, and that this one lacks.
+    fn retained_elsewhere(
+        &self,
+        broker: &Endpoint,
+        board: &HostName,
+        inventory: &Inventory,
+    ) -> Vec<&Message> {
+        let since = self.pairs.get(broker).map_or(0, |pair| pair.copied_at);
+        let recent = self.messages.iter().filter(|message| message.accepted_between().0 > since);
+        let retained = recent.filter(|message| {
+            message.broker == *broker && message.retain && !message.topic.is_dollar()
+        });
+        let newest: BTreeMap<_, _> = retained.map(|message| (&message.topic, message)).collect();
+        let listed: BTreeMap<_, _> =
+            inventory.retained.items.iter().map(|one| (&one.topic, one)).collect();
+        let is_missing = |message: &&Message| match listed.get(&message.topic) {
+            // A newer one may be a will message.
+            Some(here) => {
+                Some(here.number) != message.number
+                    && here.payload != PayloadDigest::of(&message.payload)
+                    && self.brokers[broker].wills.keys().all(|(topic, _)| *topic != message.topic)
+            }
+            None => {
+                !message.payload.is_empty()
+                    && message.expires_at.is_none()
+                    && inventory.retained.is_complete()
+            }
+        };
+        let elsewhere = newest.into_values().filter(|message| {
+            message.promised && message.refused.is_none() && message.machine() != Some(board)
+        });
+        elsewhere.filter(is_missing).collect()
+    }
+
+    /// A frozen machine serves nobody.
+    pub(super) fn follow_freezing(&mut self, node: &NodeName, action: Action) {
+        let board = HostName::new(node.as_str());
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        let Some(pair) = self.pairs.get_mut(&broker) else { return };
+        match action {
+            Action::Freeze => pair.frozen.insert(board),
+            Action::Thaw => pair.frozen.remove(&board),
+            Action::Start | Action::Stop | Action::Restart | Action::Kill => return,
+        };
+        self.update_split(&broker);
+    }
+
+    /// Notes the beginning or the end of a split brain.
+    pub(super) fn update_split(&mut self, broker: &Endpoint) {
+        let machines = self.machines(broker);
+        let Some(pair) = self.pairs.get_mut(broker) else { return };
+        if machines.iter().all(|one| self.running.contains(one) && !pair.frozen.contains(one)) {
+            pair.split_since.get_or_insert(self.now);
+            self.set_diverged(broker, true);
+        } else if let Some(since) = pair.split_since.take() {
+            *pair.split_for.get_or_insert_default() += self.now.saturating_sub(since);
+        }
+    }
+
+    /// Notes that a machine has no state. Returns whether its broker has none on any machine.
+    pub(super) fn erase_machine(&mut self, board: &HostName) -> bool {
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        let machines = self.machines(&broker);
+        let Some(pair) = self.pairs.get_mut(&broker) else { return machines.len() == 1 };
+        pair.empty.insert(board.clone());
+        let is_gone = pair.empty.len() == machines.len();
+        // The other machine may have an older state.
+        if !machines.iter().any(|machine| self.running.contains(machine)) {
+            self.set_diverged(&broker, !is_gone);
+        }
+        is_gone
+    }
+
+    /// The other machine has the state of this one now. What only it had is lost.
+    pub(super) fn state_copied(&mut self, board: &HostName, inventory: &Inventory, entry: &Entry) {
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        let Some(pair) = self.pairs.get(&broker) else { return };
+        let loss = if pair.empty.is_empty() { Loss::SetAside } else { Loss::QueueGone };
+        let cost = if self.is_diverged(&broker) {
+            self.reunite(&broker, board, inventory, loss)
+        } else {
+            0
+        };
+        let pair = self.pairs.entry(broker).or_default();
+        (pair.empty, pair.copied_at) = (BTreeSet::new(), entry.number);
+        pair.set_aside += cost;
+    }
+
+    /// Returns the number of messages that this has cost.
+    fn reunite(
+        &mut self,
+        broker: &Endpoint,
+        board: &HostName,
+        inventory: &Inventory,
+        loss: Loss,
+    ) -> u64 {
+        let lost_messages = |ledger: &Self| -> BTreeSet<_> {
+            let is_lost = |message: &&Message| {
+                message.promised
+                    && message
+                        .deliveries
+                        .iter()
+                        .any(|one| one.owed && one.progress == DeliveryProgress::Lost)
+            };
+            ledger.unfulfilled().filter(is_lost).map(|message| message.key).collect()
+        };
+        let before = lost_messages(self);
+        self.set_diverged(broker, false);
+        self.lost_sessions.retain(|session, _| session.broker != *broker);
+        for key in self.sessions_at(broker) {
+            let session = self.session(&key);
+            (session.seen_from_start, session.may_resend_retained) = (false, true);
+            if !session.is_online() {
+                session.queue.forget_progress();
+            }
+            // No inventory has the messages with QoS 0.
+            for delivery in session.pending.clone() {
+                let is_gone = |message: &Message| {
+                    message.deliveries[delivery.1].qos == QoS::AtMostOnce
+                        && message.machine() != Some(board)
+                };
+                if self.messages.get(delivery.0).is_some_and(is_gone) {
+                    self.end_delivery(&key, delivery, DeliveryProgress::SessionEnded, loss);
+                }
+            }
+        }
+        self.reconcile(broker, inventory, loss);
+        let after = lost_messages(self);
+        let mut retained: Vec<_> =
+            self.retained_elsewhere(broker, board, inventory).into_iter().cloned().collect();
+        retained.retain(|message| loss == Loss::SetAside && !after.contains(&message.key));
+        let count = after.difference(&before).count() + retained.len();
+        for message in retained {
+            self.retained_set_aside.push(message);
+        }
+        self.erased_after.insert(broker.clone(), self.entries.last_number());
+        count as u64
+    }
+
+    pub(super) fn add_split_causes(&self, causes: &mut Causes) {
+        for (broker, pair) in &self.pairs {
+            let both =
+                joined(self.machines(broker).iter().map(|machine| format!("`{machine}`")), "and");
+            let cost = match pair.set_aside {
+                0 if self.is_diverged(broker) => {
+                    "what only one of them has is set aside when they meet again".to_owned()
+                }
+                0 => "no acknowledged message was set aside".to_owned(),
+                count => format!(
+                    "the one that stepped down has set aside {}",
+                    counted(count, "acknowledged message")
+                ),
+            };
+            let what = match (pair.split_since, pair.split_for) {
+                (Some(_), _) => format!("split brain: {both} both serve clients; {cost}"),
+                (None, Some(time)) if time >= BRIEF_SPLIT || pair.set_aside > 0 => {
+                    format!(
+                        "split brain: {both} both served clients for {:.1} s; {cost}",
+                        time.as_secs_f64()
+                    )
+                }
+                _ => continue,
+            };
+            let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
+            causes.add(Cause::SplitBrain, &session, || what);
+        }
+    }
+}

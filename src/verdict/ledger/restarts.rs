@@ -1,0 +1,240 @@
+//! The ends and the later starts of brokers. The ledger does not take over what a broker has restored then: it compares that
+//! with what it expects, so that a broker which forgets something is caught at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::session::DeliveryKey;
+use super::{DeliveryProgress, Ledger, Message, SessionKey};
+use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
+use crate::mqtt::QoS;
+use crate::system::HostName;
+use crate::trace::{Endpoint, Entry};
+use crate::verdict::journey::{HopState, Loss};
+
+/// How a session in the ledger differs from a broker's inventory.
+pub(super) struct Difference<'a> {
+    pub session: SessionKey,
+    /// None if the broker does not have it.
+    pub listed: Option<&'a SessionInventory>,
+    /// The open deliveries that are not in its queue.
+    pub missing: Vec<DeliveryKey>,
+}
+
+impl Ledger {
+    pub(super) fn broker_started(
+        &mut self,
+        board: &HostName,
+        inventory: &Inventory,
+        entry: &Arc<Entry>,
+    ) {
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        self.running.insert(board.clone());
+        if let Some(next) = inventory.next_message {
+            self.messages.forget_numbers_from(&broker, next);
+        }
+        if !self.openings.contains_key(&broker) {
+            self.open(&broker, inventory, entry);
+        }
+        self.machine_serves(board, inventory);
+        if self.is_diverged(&broker) {
+            self.adopt_sessions(&broker, inventory);
+        } else {
+            self.reconcile(&broker, inventory, Loss::QueueGone);
+        }
+    }
+
+    pub(super) fn broker_stopped(&mut self, board: &HostName) {
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        if !self.running.remove(board) {
+            return;
+        }
+        self.update_split(&broker);
+        for session in self.sessions_at(&broker) {
+            self.hang_up(board, &session);
+            let unacknowledged = self
+                .open_deliveries(&session)
+                .filter(|(_, message)| !message.promised && message.machine() == Some(board));
+            let unacknowledged: Vec<_> = unacknowledged.map(|(key, _)| (key, false)).collect();
+            Arc::make_mut(&mut self.doubts).unsaved.extend(unacknowledged);
+        }
+        // A restart is judged at its start: the system may be changed in between.
+        let is_restart =
+            self.restarting.as_ref().is_some_and(|node| node.as_str() == board.as_str());
+        if self.clients.lab.without_persistence.contains(board)
+            && self.reports(&broker)
+            && !is_restart
+        {
+            self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
+        }
+    }
+
+    /// A board's disk is erased. The other machines of its broker may still have the state.
+    pub(super) fn erase_state(&mut self, board: &HostName) {
+        let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        self.erased_after.insert(broker.clone(), self.entries.last_number());
+        if self.erase_machine(board) {
+            self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
+            self.openings.entry(broker).or_default().is_complete = true;
+        }
+    }
+
+    pub(super) fn sessions_at(&self, broker: &Endpoint) -> Vec<SessionKey> {
+        let clients = self.brokers.get(broker).into_iter().flat_map(|state| state.sessions.keys());
+        clients
+            .map(|client| SessionKey { broker: broker.clone(), client: client.clone() })
+            .collect()
+    }
+
+    /// The deliveries with QoS 1 or 2 that have not reached a session.
+    fn open_deliveries(
+        &self,
+        session: &SessionKey,
+    ) -> impl Iterator<Item = (DeliveryKey, &Message)> {
+        let keys = self
+            .find_session(session)
+            .into_iter()
+            .flat_map(|one| one.pending.iter().chain(one.outgoing.values()));
+        keys.filter_map(|key| {
+            let message = self.messages.get(key.0)?;
+            let delivery = &message.deliveries[key.1];
+            let is_alive = message.expires_at.is_none_or(|at| at > self.now);
+            (delivery.progress.is_open() && delivery.qos > QoS::AtMostOnce && is_alive)
+                .then_some((*key, message))
+        })
+    }
+
+    /// One for each session that should outlive a connection, unless the inventory may have left it out.
+    pub(super) fn differences<'a>(
+        &self,
+        broker: &Endpoint,
+        inventory: &'a Inventory,
+    ) -> Vec<Difference<'a>> {
+        let listed: BTreeMap<_, _> =
+            inventory.sessions.items.iter().map(|one| (&one.client, one)).collect();
+        let differences = self.sessions_at(broker).into_iter().filter_map(|session| {
+            let (known, listed) =
+                (self.find_session(&session)?, listed.get(&session.client).copied());
+            let lasts = known.persistent || known.rules.is_some();
+            let missing = match listed {
+                Some(listed) => self.missing_in(&session, listed),
+                None if lasts && inventory.sessions.is_complete() => {
+                    self.open_deliveries(&session).map(|(key, _)| key).collect()
+                }
+                None => return None,
+            };
+            Some(Difference { session, listed, missing })
+        });
+        differences.collect()
+    }
+
+    fn missing_in(&self, session: &SessionKey, listed: &SessionInventory) -> Vec<DeliveryKey> {
+        if !listed.queue.is_complete() {
+            return Vec::new();
+        }
+        let queue = || listed.queue.items.iter().map(|(message, _)| message);
+        let numbers: BTreeSet<_> = queue().map(|message| message.number).collect();
+        let contents: BTreeSet<_> =
+            queue().map(|message| (&message.topic, message.payload)).collect();
+        let is_queued = |index: usize, message: &Message| match message.number {
+            Some(number) => {
+                message.other_numbers.iter().chain([&number]).any(|one| numbers.contains(one))
+            }
+            // A broker like mosquitto numbers a QoS 2 message only after its handshake.
+            None => {
+                message.promised
+                    && contents.contains(&(
+                        &message.deliveries[index].topic,
+                        PayloadDigest::of(&message.payload),
+                    ))
+            }
+        };
+        self.open_deliveries(session)
+            .filter(|(key, message)| !is_queued(key.1, message))
+            .map(|(key, _)| key)
+            .collect()
+    }
+
+    /// The broker has only this state from now on. `loss` says why it lacks the rest.
+    pub(super) fn reconcile(&mut self, broker: &Endpoint, inventory: &Inventory, loss: Loss) {
+        for Difference { session: key, listed, missing } in self.differences(broker, inventory) {
+            let open: Vec<_> = self.open_deliveries(&key).map(|(delivery, _)| delivery).collect();
+            let unsaved = &mut Arc::make_mut(&mut self.doubts).unsaved;
+            for delivery in &open {
+                unsaved.remove(delivery);
+            }
+            unsaved.extend(missing.iter().map(|delivery| (*delivery, true)));
+            self.lose_unsaved(&key, loss);
+            let queue = listed.map(|listed| &listed.queue);
+            self.lose_wills(&key, loss, |number| {
+                queue.is_some_and(|queue| {
+                    !queue.is_complete()
+                        || queue.items.iter().any(|(message, _)| message.number == number)
+                })
+            });
+            let now = self.now;
+            let session = self.session(&key);
+            let may_end = std::mem::take(&mut session.may_be_forgotten) || session.has_expired(now);
+            match listed {
+                Some(_) => {
+                    session.subscriptions.retain(|_, subscription| subscription.since.is_some());
+                }
+                None if session.rules.is_some() => session.may_resend_retained = true,
+                None if may_end => self.end_session(&key, false),
+                None => *self.lost_sessions.entry(key).or_default() += missing.len(),
+            }
+        }
+        self.adopt_sessions(broker, inventory);
+    }
+
+    fn adopt_sessions(&mut self, broker: &Endpoint, inventory: &Inventory) {
+        for listed in &inventory.sessions.items {
+            let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
+            self.adopt_session(&key, listed, self.entries.last_number());
+        }
+    }
+
+    /// Ends the deliveries that the broker has promised and no longer has, unless they are still in a cable.
+    pub(super) fn lose_unsaved(&mut self, key: &SessionKey, loss: Loss) {
+        let Some(session) = self.find_session(key).filter(|_| !self.doubts.unsaved.is_empty())
+        else {
+            return;
+        };
+        let in_cable: BTreeSet<_> = session
+            .expected
+            .iter()
+            .filter_map(|sent| self.messages.key_by_number(&key.broker, sent.number))
+            .collect();
+        let gone = self.open_deliveries(key).filter(|(delivery, message)| {
+            let is_forwarded =
+                message.number.is_some() || message.deliveries[delivery.1].due.is_some();
+            let may_arrive = session.connection.is_some() && in_cable.contains(&message.key);
+            self.doubts.unsaved.get(delivery) == Some(&true)
+                && (message.promised || message.packet_id.is_none())
+                && is_forwarded
+                && !may_arrive
+        });
+        let gone: Vec<_> = gone.map(|(delivery, _)| delivery).collect();
+        let is_excused =
+            session.may_be_forgotten || !session.persistent || session.has_expired(self.now);
+        let end = if is_excused { DeliveryProgress::SessionEnded } else { DeliveryProgress::Lost };
+        for delivery in gone {
+            self.end_delivery(key, delivery, end, loss);
+        }
+    }
+
+    /// An open delivery will not arrive. Its journey gives `loss` as the reason.
+    pub(super) fn end_delivery(
+        &mut self,
+        to: &SessionKey,
+        key: DeliveryKey,
+        end: DeliveryProgress,
+        loss: Loss,
+    ) {
+        self.close_delivery(to, key);
+        if let Some(message) = self.messages.get_mut(key.0) {
+            message.deliveries[key.1].progress = end;
+        }
+        self.note_hop(key.0, &to.client, HopState::Lost(loss));
+    }
+}
