@@ -106,6 +106,13 @@ impl Verdict {
             .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
     }
 
+    /// A wrong tile is marked only after a moment. A warning must not turn green for that moment.
+    fn is_premature_after(&self, before: &Self, cx: &ViewContext) -> bool {
+        self.level == Level::Good
+            && matches!(before.level, Level::Warn | Level::Bad)
+            && cx.tiles().iter().any(Tile::is_wrong)
+    }
+
     fn of_split(snapshot: &Snapshot) -> Option<Self> {
         let mut links =
             snapshot.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
@@ -307,11 +314,14 @@ fn unfinished(snapshot: &Snapshot) -> Option<String> {
 impl Lab {
     pub(super) fn judge(&mut self, ui: &Ui, cx: &ViewContext, wrong: &[Tile<'_>]) {
         let id = ui.scope_id().with("verdict");
-        self.verdict = if self.map.shows_earlier_states() {
+        let verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
             Verdict::of(cx, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
         };
+        if !verdict.is_premature_after(&self.verdict, cx) {
+            self.verdict = verdict;
+        }
     }
 
     /// Shows the verdict at the left edge of `room`, and returns its place.
@@ -382,6 +392,18 @@ mod tests {
     use super::*;
     use crate::gui::fixtures;
     use crate::verdict::{self, Counts};
+
+    #[test]
+    fn a_warning_stays_while_a_tile_is_wrong_but_not_marked_yet() {
+        let mut lab = fixtures::SimLab::builtin("dual-board");
+        let warning = Verdict::new(Level::Warn, "Card 1 monitor does not run", "");
+        let stays = |snapshot| {
+            let cx = fixtures::context(&snapshot);
+            Verdict::of(&cx, &[], |_, holds| holds).is_premature_after(&warning, &cx)
+        };
+        assert!(stays(lab.cut("bridge_to_broker1").click("card1_monitor", 1).snapshot()));
+        assert!(!stays(lab.mend("bridge_to_broker1").snapshot()));
+    }
 
     #[test]
     fn without_displays_the_verdict_says_what_became_of_the_messages() {

@@ -187,6 +187,14 @@ impl History {
             } => {
                 self.add_problem(program.as_str(), entry, Problem::Reported(Arc::clone(entry)));
             }
+            // The timeline shows the last role of a machine, so none is left out of a burst.
+            Event::Broker { board, event: BrokerEvent::Standby { .. } } => {
+                self.add(
+                    board.as_str(),
+                    entry,
+                    What::Problem(Problem::Reported(Arc::clone(entry))),
+                );
+            }
             Event::Broker { event, .. } if !is_problem(event) => {}
             Event::Broker { board, .. } | Event::EngineDrops { board, .. } => {
                 self.add_problem(board.as_str(), entry, Problem::Reported(Arc::clone(entry)));
@@ -278,8 +286,7 @@ fn is_problem(event: &BrokerEvent) -> bool {
         | BrokerEvent::TooSlow { .. }
         | BrokerEvent::RemoteForgot { .. }
         | BrokerEvent::SubscriptionRefused { .. }
-        | BrokerEvent::StoreFails { .. }
-        | BrokerEvent::Standby { .. } => true,
+        | BrokerEvent::StoreFails { .. } => true,
         _ => false,
     }
 }

@@ -46,7 +46,7 @@ pub(super) fn show_link(ui: &mut Ui, cx: &ViewContext, cable: &str, replication:
         controls::remark(
             ui,
             format!(
-                "The standby gets a copy of each change before a client gets its acknowledgement. It takes over when the primary has been silent for {limit} s."
+                "While the link works, the standby gets a copy of each change before a client gets its acknowledgement. It takes over when the primary has been silent for {limit} s."
             ),
         );
     }

@@ -174,3 +174,15 @@ fn the_last_message_of_a_lesson_is_not_an_earlier_one_with_the_same_payload() {
     let first = crate::run::lesson::last_message(&cx, 0).expect("a packet");
     assert!(first.event.describe().contains("PUBLISH b"), "{first:?}");
 }
+
+#[test]
+fn the_timeline_ends_with_the_roles_after_a_hand_over() {
+    let cx = view(
+        "primary-backup",
+        &["cut = 'backup_to_primary'", "mend = 'backup_to_primary'", "kill"],
+    );
+    for (board, role) in [("primary", "has a standby"), ("backup", "has the whole state")] {
+        let last = format!("{:?}", cx.lab.history.part(board).back());
+        assert!(last.contains(role), "{last}");
+    }
+}
