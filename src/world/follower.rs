@@ -182,7 +182,10 @@ impl Follower<'_> {
     }
 
     pub(crate) fn is_holding(&self, cable: &str) -> bool {
-        self.snapshot.lab.held.iter().any(|packet| packet.connection.cable.as_str() == cable)
+        let connections = self.snapshot.lab.held.iter().map(|packet| &packet.connection);
+        let mut cables = connections
+            .flat_map(|held| held.balancer.iter().map(|(_, cable)| cable).chain([&held.cable]));
+        cables.any(|held| held.as_str() == cable)
             && self.snapshot.cables.iter().any(|own| own.name.as_str() == cable && own.is_holding())
     }
 
