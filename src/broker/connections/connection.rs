@@ -162,6 +162,11 @@ impl Connection {
         self.outbox.len()
     }
 
+    /// Whether its CONNACK still waits for a commit.
+    pub(super) fn holds_connack(&self) -> bool {
+        matches!(self.outbox.front(), Some((_, (Packet::ConnAck(_), _))))
+    }
+
     /// Payload bytes in the packets held back.
     pub(crate) fn held_bytes(&self) -> usize {
         self.held_bytes

@@ -27,8 +27,9 @@ impl Broker {
             return self.connection_closed(conn, text);
         }
         // DISCONNECT must not be sent before CONNACK. [MQTT-3.14.0-1]
-        let connected =
-            connection.peer != PeerKind::Unidentified && !self.is_awaiting_connack(connection.peer);
+        let connected = connection.peer != PeerKind::Unidentified
+            && !self.is_awaiting_connack(connection.peer)
+            && !connection.holds_connack();
         if connection.level == ProtocolLevel::V5 && connected {
             let properties = connection.final_reason_string(text);
             // It overtakes the packets that wait for a commit: those are not sent any more.

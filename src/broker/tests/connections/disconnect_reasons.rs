@@ -251,3 +251,13 @@ fn broker_enforces_the_keep_alive_it_has_set() {
     bench.wait(secs(1));
     bench.expect_disconnect(conn, Reason::KeepAliveTimeout);
 }
+
+/// [MQTT-3.14.0-1]
+#[test]
+fn no_disconnect_overtakes_a_connack_that_waits_for_the_disk() {
+    let mut bench = TestBench::new();
+    bench.hold_commits();
+    let conn = bench.send_connect(connect5("a", false, &[session_expiry(NEVER)]));
+    bench.input(Input::Shutdown);
+    assert_eq!((bench.take_sent(conn), bench.is_open(conn)), (Vec::new(), false));
+}
