@@ -22,6 +22,7 @@ pub mod ladder;
 pub mod ledger;
 pub mod protocol;
 mod retained;
+mod shared_map;
 mod tracker;
 
 #[cfg(test)]

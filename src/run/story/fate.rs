@@ -12,7 +12,7 @@ use crate::trace::{Endpoint, Event, names};
 use crate::verdict::journey::{self, HopState, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::follower::Follower;
-use crate::world::history::Change;
+use crate::world::history::{Change, What};
 use crate::world::snapshot::ProgramView;
 use crate::world::truth::{Owner, Tile};
 
@@ -108,7 +108,14 @@ fn of_sensor(
 ) -> Option<Fate> {
     let (snapshot, sensor) = (follower.snapshot, &state.name);
     let lane = owner.lane(snapshot, sensor);
-    let change = lane.back()?;
+    let mut change = lane.back()?;
+    if matches!(state.origin, Some((Origin::Restored, _)))
+        && tiles.iter().any(|tile| tile.is_wrong())
+    {
+        // The restart of its program is not when the tile began to miss this value.
+        let known = lane.iter().rev().filter(|own| matches!(own.what, What::Value(Some(_), _)));
+        change = known.take_while(|own| own.has_value_of(state)).last().unwrap_or(change);
+    }
     let viewers: Vec<_> = tiles.iter().map(|tile| tile.viewer).collect();
     let message = match owner {
         Owner::Program(program) => message_of(snapshot, program, state, change),

@@ -238,3 +238,13 @@ fn two_sensors_with_equal_payloads_have_their_own_fates() {
     let states: Vec<_> = fates.filter_map(|fate| fate.state).collect();
     assert_eq!(states, [no_rule(Direction::Out, "east"), HopState::Delivered]);
 }
+
+#[test]
+fn the_restart_of_a_monitor_does_not_restart_the_wait_of_its_message() {
+    let mut lab = dual_board("sensors/card1 in 2");
+    lab.cut(BRIDGE).click("card1_monitor", 2);
+    let before = fate(&lab.snapshot(), &sensor_2());
+    lab.act("card1_monitor", Action::Restart);
+    let after = fate(&lab.snapshot(), &sensor_2());
+    assert_eq!((after.state, after.since), (Some(HopState::Queued), before.since));
+}

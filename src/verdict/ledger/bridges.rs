@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::SessionKey;
+use crate::mqtt::ClientId;
 use crate::trace::{BridgeFacts, Endpoint};
 
 #[derive(Debug, Default)]
@@ -12,8 +13,8 @@ pub(super) struct Bridges {
     by_session: BTreeMap<SessionKey, Vec<usize>>,
     /// The brokers that have a bridge in their config file.
     pub(super) locals: BTreeSet<Endpoint>,
-    /// The brokers to which a bridge connects.
-    pub(super) remotes: BTreeSet<Endpoint>,
+    /// The brokers to which bridges connect, with the sessions that these have there.
+    pub(super) remotes: BTreeMap<Endpoint, Vec<ClientId>>,
 }
 
 impl Bridges {
@@ -25,7 +26,11 @@ impl Bridges {
                 bridges.by_session.entry(session).or_default().push(index);
             }
             bridges.locals.insert(bridge.local.clone());
-            bridges.remotes.insert(bridge.remote.clone());
+            bridges
+                .remotes
+                .entry(bridge.remote.clone())
+                .or_default()
+                .push(bridge.remote_session.clone());
         }
         Self { all, ..bridges }
     }

@@ -403,7 +403,7 @@ impl Ledger {
                 self.end_session(key, false);
                 self.brokers.entry(key.broker.clone()).or_default().sessions.remove(&key.client);
             } else {
-                self.lose_unsaved(key, Loss::QueueGone);
+                self.lose_unsaved(key);
             }
         }
     }
@@ -464,6 +464,7 @@ impl Ledger {
         at: u64,
     ) {
         let filters = self.filters_of(number, request);
+        let is_diverged = self.is_diverged(&key.broker);
         for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
             let Session { subscriptions, history, .. } = self.session(key);
             match QoS::from_level(reason.code()) {
@@ -479,6 +480,9 @@ impl Ledger {
                         .or(Some(at));
                     self.set_subscription(key, &filter, Subscription { options, since });
                 }
+                // The other machine still has what it has granted.
+                None if is_diverged
+                    && subscriptions.get(&filter).is_some_and(|old| old.since.is_some()) => {}
                 // MQTT does not say whether the earlier subscription stays.
                 None => {
                     if subscriptions

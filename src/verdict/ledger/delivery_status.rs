@@ -8,6 +8,7 @@ use super::session::DeliveryKey;
 use super::{Ledger, Session};
 use crate::broker::event::DropReason;
 use crate::trace::Endpoint;
+use crate::verdict::journey::Loss;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeliveryStatus {
@@ -28,8 +29,9 @@ pub enum DeliveryStatus {
 /// What is not certain about open deliveries. Snapshots share it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Doubts {
-    /// The open deliveries that their broker may not have saved before it ended, and whether it is known to lack them.
-    pub unsaved: BTreeMap<DeliveryKey, bool>,
+    /// The open deliveries that their broker may not have saved before it ended. Once it is known to lack one, that has
+    /// the reason.
+    pub unsaved: BTreeMap<DeliveryKey, Option<Loss>>,
     /// The brokers whose two machines have different states.
     pub diverged: BTreeSet<Endpoint>,
 }

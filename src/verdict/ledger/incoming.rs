@@ -6,24 +6,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::connections::ConnectionEnd;
-use super::message::{Delivery, DeliveryProgress, Message, MessageKey, Publisher};
+use super::message::{DeliveryProgress, Message, MessageKey, Publisher};
 use super::outgoing::PublishPacket;
 use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger, Loop};
 use crate::broker::MessageId;
 use crate::broker::acl::Action;
-use crate::broker::cluster::all_retained;
+
 use crate::broker::event::{DropReason, IncomingPacket};
-use crate::broker::http;
+
 use crate::broker::http::is_for_bridge;
 use crate::broker::peer::Version;
 use crate::mqtt::packet::Publish;
-use crate::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
+use crate::mqtt::{ClientId, Direction, QoS, Reason, Topic};
 use crate::trace::Event;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::causes::Cause;
 use crate::verdict::clients::Accepted;
-use crate::verdict::journey::{HopState, Refusal};
+use crate::verdict::journey::Refusal;
 use crate::verdict::tracker::SessionKey;
 
 /// The number of looping topics that are told apart.
@@ -34,9 +34,6 @@ const OVERHEAD: usize = 16;
 
 /// If a broker does not say which message it refused, this many of the newest ones are searched.
 const RECENT: usize = 1000;
-
-/// A broker that nothing holds up accepts a message within this time.
-const ACCEPT_TIME: Duration = Duration::from_millis(100);
 
 impl Ledger {
     /// Records a PUBLISH that arrives at a broker. `delivery` is set if a bridge delivered it from
@@ -238,130 +235,10 @@ impl Ledger {
         caps.max().map_or(qos, |cap| cap.min(qos))
     }
 
-    /// The sessions that should get a message, or may get it.
-    pub(super) fn deliveries_for(
-        &self,
-        from: &SessionKey,
-        topic: &Topic,
-        (qos, retain): (QoS, bool),
-    ) -> Vec<Delivery> {
-        let Some(broker) = self.brokers.get(&from.broker) else { return Vec::new() };
-        let mut deliveries = Vec::new();
-        let mut groups: BTreeMap<&Filter, QoS> = BTreeMap::new();
-        let from_peer = broker.sessions.get(&from.client).is_some_and(|session| session.peer);
-        // A topic that names a bridge needs no rule.
-        let mut clients = match self.subscribers.get(&from.broker) {
-            Some(subscribers) if !http::is_for_bridge(topic) => subscribers.candidates(topic),
-            _ => broker.sessions.keys().collect(),
-        };
-        let is_for_all_nodes = retain && !topic.is_dollar();
-        if is_for_all_nodes && self.bridges.remotes.contains(&from.broker) {
-            let bridges = self.bridges.all.iter().filter(|bridge| bridge.remote == from.broker);
-            clients.extend(bridges.map(|bridge| &bridge.remote_session));
-        }
-        for (client, session) in
-            clients.into_iter().filter_map(|client| broker.sessions.get_key_value(client))
-        {
-            let has_ended =
-                !session.persistent && session.rules.is_none() && session.away_since.is_some();
-            if from_peer && session.peer || has_ended {
-                continue;
-            }
-            let mut routes = session.routes(topic, qos, *client == from.client);
-            // A node of a cluster gets all retained messages, also those that it owes to none of its clients.
-            if routes.is_empty()
-                && is_for_all_nodes
-                && session.peer
-                && session.subscriptions.keys().any(|filter| all_retained(filter).is_some())
-            {
-                routes.push((topic.clone(), qos, None, None));
-            }
-            let reachable = session.persistent || session.connection.is_some();
-            for (sent_topic, qos, rule, since) in routes {
-                let to = SessionKey { broker: from.broker.clone(), client: client.clone() };
-                let owed = since.is_some() && reachable && self.saw_all_packets();
-                let owed = owed && qos > QoS::AtMostOnce && self.may(&to, Action::Read, topic);
-                // Peers must retain the same, so they queue a retained message whatever its QoS is.
-                let qos = if session.peer && retain { qos.max(QoS::AtLeastOnce) } else { qos };
-                let mut delivery = Delivery { rule, owed, ..Delivery::new(to, sent_topic, qos) };
-                if self.lost_sessions.contains_key(&delivery.to) {
-                    // A retained message still comes with the next subscription.
-                    (delivery.progress, delivery.owed) = (DeliveryProgress::Lost, owed && !retain);
-                }
-                deliveries.push(delivery);
-            }
-            for (filter, subscribed) in &session.subscriptions {
-                if filter.group().is_some() && filter.matches(topic) {
-                    groups.entry(filter).or_insert(subscribed.options.qos.min(qos));
-                }
-            }
-        }
-        // The broker chooses which client of a group gets it, so it is owed to none of them.
-        for (filter, qos) in groups {
-            let client = ClientId::new(filter.as_str());
-            let to = SessionKey { broker: from.broker.clone(), client };
-            deliveries.push(Delivery::new(to, topic.clone(), qos));
-        }
-        deliveries
-    }
-
-    /// A broker has a message for a session whose subscription the ledger did not know when the message came.
-    pub(super) fn add_unforeseen_delivery(
-        &mut self,
-        key: MessageKey,
-        to: &SessionKey,
-    ) -> Option<DeliveryKey> {
-        let message = self.messages.get(key)?;
-        let is_group = |delivery: &Delivery| delivery.to.client.as_str().starts_with("$share/");
-        if message.deliveries.iter().any(|delivery| delivery.to == *to || is_group(delivery)) {
-            return None;
-        }
-        let session = self.find_session(to);
-        let route =
-            session.and_then(|session| session.routes(&message.topic, message.qos, false).pop());
-        let (topic, qos) = match route {
-            _ if session.is_some_and(|session| session.rules.is_some()) => return None,
-            Some((topic, qos, ..)) => (topic, qos),
-            None if session.is_some_and(|session| session.seen_from_start) => return None,
-            None => (message.topic.clone(), message.qos),
-        };
-        let index = message.deliveries.len();
-        self.messages.get_mut(key)?.deliveries.push(Delivery::new(to.clone(), topic, qos));
-        self.queue_deliveries(key, index);
-        Some((key, index))
-    }
-
-    /// Adds the deliveries of a message, from the index `first` on, to their sessions.
-    pub(super) fn queue_deliveries(&mut self, key: MessageKey, first: usize) {
-        let Some(message) = self.messages.get_mut(key) else { return };
-        let deliveries = message.deliveries.iter_mut().enumerate().skip(first);
-        for (at, delivery) in deliveries.filter(|(_, delivery)| delivery.progress.is_open()) {
-            let broker = self.brokers.entry(delivery.to.broker.clone()).or_default();
-            let session = broker.sessions.entry(delivery.to.client.clone()).or_default();
-            session.add_pending((key, at), (delivery.topic.clone(), message.payload.clone()));
-            if delivery.qos == QoS::AtMostOnce || broker.reports_refusals {
-                continue;
-            }
-            let copies = session.count_matching(&delivery.topic).try_into().unwrap_or(u64::MAX);
-            delivery.queue_position = session.queue.add(copies, self.now);
-            // Any client of the group may get it.
-            if let Some(group) = Filter::parse(delivery.to.client.as_str())
-                .ok()
-                .filter(|filter| filter.group().is_some())
-            {
-                for session in broker.sessions.values_mut() {
-                    if session.subscriptions.contains_key(&group) {
-                        session.queue.add(1, self.now);
-                    }
-                }
-            }
-        }
-    }
-
     /// Removes the state that sessions and brokers have of a message.
     fn forget(&mut self, message: &Message) {
         self.journeys.forget(message.key);
-        self.mark_saved(message.key);
+        self.clear_doubts(message.key);
         for (at, delivery) in message.deliveries.iter().enumerate() {
             match self.delivery_status(message, delivery) {
                 DeliveryStatus::Lost => self.anomalies.lost.push((message.clone(), at)),
@@ -399,7 +276,7 @@ impl Ledger {
     fn retain(&mut self, from: &SessionKey, topic: &Topic, publish: &Publish) {
         // Only the check of bridges needs this: both ends must retain the same.
         if !self.bridges.locals.contains(&from.broker)
-            && !self.bridges.remotes.contains(&from.broker)
+            && !self.bridges.remotes.contains_key(&from.broker)
         {
             return;
         }
@@ -478,15 +355,27 @@ impl Ledger {
         }
         if accepted {
             message.promised = true;
-            self.settle_promise(key, entry);
+            self.reject_if_received_before(key, entry);
+            self.lose_if_unsaved(key);
         } else {
             self.reject_message(key, Some(reason));
         }
         accepted
     }
 
-    /// A broker has acknowledged a message for the first time in this trace.
-    fn settle_promise(&mut self, key: MessageKey, entry: &Entry) {
+    /// An acknowledgement can arrive after its broker has lost the message for some sessions.
+    fn lose_if_unsaved(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        let unsaved = self.doubts.unsaved.range((key, 0)..=(key, usize::MAX));
+        let sessions: Vec<_> =
+            unsaved.map(|((_, index), _)| message.deliveries[*index].to.clone()).collect();
+        for session in sessions {
+            self.lose_unsaved(&session);
+        }
+    }
+
+    /// A broker acknowledges a QoS 2 message that it has forwarded before the trace, and does not forward it again.
+    fn reject_if_received_before(&mut self, key: MessageKey, entry: &Entry) {
         let Some(message) = self.messages.get(key) else { return };
         let opening =
             self.openings.get_mut(&message.broker).filter(|opening| !opening.received.is_empty());
@@ -505,7 +394,7 @@ impl Ledger {
     }
 
     /// No delivery of this message is in doubt any more.
-    fn mark_saved(&mut self, key: MessageKey) {
+    fn clear_doubts(&mut self, key: MessageKey) {
         let own = (key, 0)..=(key, usize::MAX);
         if self.doubts.unsaved.range(own.clone()).next().is_some() {
             Arc::make_mut(&mut self.doubts).unsaved.extract_if(own, |_, _| true).for_each(drop);
@@ -582,39 +471,9 @@ impl Ledger {
             None => session.unnumbered.pop_front(),
         }?;
         self.messages.set_number(message, number);
-        self.mark_saved(message);
+        self.clear_doubts(message);
         self.renew_deliveries(message);
         Some(message)
-    }
-
-    /// A broker accepts a message. If it had to be repeated or had to wait, other sessions may subscribe to it by now.
-    fn renew_deliveries(&mut self, key: MessageKey) {
-        let has_ended = |delivery: &Delivery| {
-            matches!(delivery.progress, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
-        };
-        let is_late = |message: &&Message| !matches!(&message.incoming_packets[..], [first] if self.now < first.at + ACCEPT_TIME);
-        let Some(message) = self.messages.get(key).filter(is_late) else { return };
-        let renewed = self.deliveries_for(
-            &message.publisher_key(),
-            &message.topic,
-            (message.qos, message.retain),
-        );
-        for new in renewed.into_iter().filter(|new| !has_ended(new)) {
-            let Some(message) = self.messages.get_mut(key) else { return };
-            let to = new.to.clone();
-            let index = match message.deliveries.iter().position(|old| old.to == to) {
-                Some(index) if has_ended(&message.deliveries[index]) => index,
-                Some(_) => continue,
-                None => {
-                    message.deliveries.push(new);
-                    message.deliveries.len() - 1
-                }
-            };
-            message.deliveries[index].progress = DeliveryProgress::NotSent;
-            let content = message.sent_content(index);
-            self.session(&to).add_pending((key, index), content);
-            self.note_hop(key, &to.client, HopState::InFlight);
-        }
     }
 
     /// Records that a native broker got a retained message from a peer that is not newer than its
@@ -712,26 +571,6 @@ impl Ledger {
         let brokers = self.brokers.values_mut();
         for session in brokers.flat_map(|broker| broker.sessions.values_mut()) {
             session.forget_pending(&mut self.messages, self.now);
-        }
-    }
-}
-
-impl Delivery {
-    pub(super) fn new(to: SessionKey, topic: Topic, qos: QoS) -> Self {
-        Self {
-            to,
-            topic,
-            qos,
-            rule: None,
-            owed: false,
-            due: None,
-            queue_position: 0,
-            arrivals: 0,
-            progress: DeliveryProgress::NotSent,
-            exact: false,
-            as_retained: false,
-            packets: Vec::new(),
-            child: None,
         }
     }
 }

@@ -11,16 +11,16 @@ use super::DeliveryProgress;
 use super::bridges::Bridges;
 use super::message::{Delivery, Message, MessageKey};
 use super::outgoing::PublishPacket;
-use super::shared_map::SharedMap;
 use super::{Ledger, SessionKey};
 use crate::broker::event::{DropReason, WaitReason};
 use crate::broker::inventory::PayloadDigest;
 use crate::broker::{Event as BrokerEvent, MessageId};
 use crate::cable::Direction;
-use crate::mqtt::{ClientId, Filter, PacketId, QoS, Topic};
+use crate::mqtt::{ClientId, PacketId, QoS, Topic};
 use crate::trace::Connection;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
+use crate::verdict::shared_map::SharedMap;
 
 /// The limit for each list in a record. A message in a loop would have no end.
 const MAX_PER_JOURNEY: usize = 500;
@@ -241,12 +241,13 @@ impl Ledger {
                 _ if delivery.progress == DeliveryProgress::Lost => {
                     HopState::Lost(Loss::SessionLost)
                 }
-                _ if Filter::parse(delivery.to.client.as_str())
-                    .is_ok_and(|own| own.group().is_some()) =>
-                {
+                _ if delivery.group().is_some() => {
                     return None;
                 }
                 _ if !session.persistent => HopState::Lost(Loss::NoSession { is_clean: true }),
+                QoS::AtMostOnce if self.tracker().connecting().any(|key| **key == delivery.to) => {
+                    return None;
+                }
                 QoS::AtMostOnce => HopState::Dropped(DropReason::Away),
                 _ => HopState::Queued,
             };

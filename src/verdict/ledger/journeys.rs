@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::delivery_status::Doubts;
 use super::journey_log::{Copy, JourneyLog, Record};
-use super::shared_map::SharedMap;
 use super::{
     Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, MessageKey, Session, SessionKey,
 };
@@ -19,6 +18,7 @@ use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{
     Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, Refusal, Visit,
 };
+use crate::verdict::shared_map::SharedMap;
 
 /// It shares nearly all its memory with the ledger, so each snapshot can have one.
 #[derive(Debug, Clone, Default)]
@@ -33,7 +33,10 @@ pub(crate) struct Journeys {
     doubts: Arc<Doubts>,
     /// The brokers that report each message that they accept.
     reporting: BTreeSet<Endpoint>,
+    /// The brokers whose packets may wait for a standby that does not answer.
+    awaiting_standby: BTreeSet<Endpoint>,
     open_connections: BTreeSet<u64>,
+    connecting: BTreeSet<Arc<SessionKey>>,
     now: Duration,
 }
 
@@ -71,6 +74,8 @@ impl Ledger {
             doubts: Arc::clone(&self.doubts),
             reporting: self.brokers.keys().filter(|broker| self.reports(broker)).cloned().collect(),
             open_connections: self.tracker().connections().map(|open| open.ends.number).collect(),
+            connecting: self.tracker().connecting().cloned().collect(),
+            awaiting_standby: self.awaiting_standby().collect(),
             now: self.now,
         }
     }
@@ -523,7 +528,7 @@ impl Builder<'_> {
         let mut connections =
             own.into_iter().chain(incoming.map(|packet| packet.connection.number));
         let came = self.journey.visits[self.visit()].at;
-        let index = message.deliveries.iter().position(|one| std::ptr::eq(one, delivery));
+        let index = message.deliveries.iter().position(|one| one.to == delivery.to);
         let is_unsaved =
             index.is_some_and(|index| self.all.doubts.unsaved.contains_key(&(message.key, index)));
         let is_unread = self.is_unread(message);
@@ -544,13 +549,19 @@ impl Builder<'_> {
             // Only a cable has it any more.
             _ if is_unsaved && session.connection.is_some() => HopState::InFlight,
             _ if !session.is_online() && (is_kept || was_queued) => HopState::Queued,
+            _ if self.all.connecting.contains(&delivery.to) => HopState::InFlight,
             // The broker has sent it into a connection that has ended since.
             _ if session.connection.is_none() => HopState::Lost(Loss::OnCable),
             _ if !is_kept && !was_queued && session.queue.connected_at() > came => {
                 HopState::Lost(Loss::OnCable)
             }
             Some(cable) => HopState::Stalled(cable.clone()),
-            None if delivery.owed || was_queued => HopState::InFlight,
+            None if delivery.owed
+                || was_queued
+                || self.all.awaiting_standby.contains(&message.broker) =>
+            {
+                HopState::InFlight
+            }
             None => self.without_news(came),
         }
     }
@@ -586,7 +597,8 @@ impl Builder<'_> {
                     HopState::InFlight
                 }
                 None if is_kept => HopState::Queued,
-                None => HopState::Lost(Loss::OnCable),
+                // A silent cable behind the balancer may still have it.
+                None => HopState::Interrupted,
             };
         }
     }

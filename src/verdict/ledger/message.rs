@@ -8,13 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::session::{Content, DeliveryKey, OrderKey, Session};
-use super::shared_map::SharedMap;
 use crate::broker::MessageId;
 use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::trace::{Event, PacketEvent};
+use crate::verdict::shared_map::SharedMap;
 use crate::verdict::tracker::SessionKey;
 
 /// The number of messages that are remembered. Up to twice as many are kept if their deliveries are
@@ -160,6 +160,15 @@ impl Message {
             Event::Packet(packet) if packet.publish().is_some() => Some(packet),
             _ => None,
         })
+    }
+
+    /// The number of the PUBLISH by which its subscribers are chosen. A native broker reports it if it accepts only a
+    /// repeated one.
+    pub(super) fn routed_at(&self) -> u64 {
+        let mut publishes =
+            self.incoming_packets.iter().filter(|entry| entry.event.is_arrived_publish());
+        let publish = if self.number.is_some() { publishes.next_back() } else { publishes.next() };
+        publish.map_or(0, |entry| entry.number)
     }
 
     /// The board to which that came. A broker with a standby has two.

@@ -31,8 +31,8 @@ mod outgoing;
 mod pairs;
 mod queue;
 mod restarts;
+mod routing;
 mod session;
-mod shared_map;
 mod subscribers;
 mod wrong_delivery;
 

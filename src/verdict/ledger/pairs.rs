@@ -120,6 +120,18 @@ impl Ledger {
         elsewhere.filter(is_missing).collect()
     }
 
+    /// The brokers with a fault on the open connection between their machines.
+    pub(super) fn awaiting_standby(&self) -> impl Iterator<Item = Endpoint> {
+        let is_delayed = |broker: &&Endpoint| {
+            self.tracker().connections().any(|link| {
+                link.session.broker == **broker
+                    && self.broker_of(&link.ends.dialer) == **broker
+                    && self.protocol.may_be_delayed(&link.ends)
+            })
+        };
+        self.pairs.keys().filter(is_delayed).cloned()
+    }
+
     /// A frozen machine serves nobody.
     pub(super) fn follow_freezing(&mut self, node: &NodeName, action: Action) {
         let board = HostName::new(node.as_str());
@@ -201,10 +213,12 @@ impl Ledger {
             if !session.is_online() {
                 session.queue.forget_progress();
             }
-            // No inventory has the messages with QoS 0.
+            // No inventory has the messages with QoS 0, or those for a clean session.
+            let is_clean = !session.persistent;
             for delivery in session.pending.clone() {
                 let is_gone = |message: &Message| {
-                    message.deliveries[delivery.1].qos == QoS::AtMostOnce
+                    let delivery = &message.deliveries[delivery.1];
+                    (delivery.qos == QoS::AtMostOnce || is_clean && !delivery.owed)
                         && message.machine() != Some(board)
                 };
                 if self.messages.get(delivery.0).is_some_and(is_gone) {

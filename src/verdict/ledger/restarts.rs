@@ -55,7 +55,7 @@ impl Ledger {
             let unacknowledged = self
                 .open_deliveries(&session)
                 .filter(|(_, message)| !message.promised && message.machine() == Some(board));
-            let unacknowledged: Vec<_> = unacknowledged.map(|(key, _)| (key, false)).collect();
+            let unacknowledged: Vec<_> = unacknowledged.map(|(key, _)| (key, None)).collect();
             Arc::make_mut(&mut self.doubts).unsaved.extend(unacknowledged);
         }
         // A restart is judged at its start: the system may be changed in between.
@@ -163,8 +163,8 @@ impl Ledger {
             for delivery in &open {
                 unsaved.remove(delivery);
             }
-            unsaved.extend(missing.iter().map(|delivery| (*delivery, true)));
-            self.lose_unsaved(&key, loss);
+            unsaved.extend(missing.iter().map(|delivery| (*delivery, Some(loss))));
+            self.lose_unsaved(&key);
             let queue = listed.map(|listed| &listed.queue);
             self.lose_wills(&key, loss, |number| {
                 queue.is_some_and(|queue| {
@@ -195,30 +195,30 @@ impl Ledger {
     }
 
     /// Ends the deliveries that the broker has promised and no longer has, unless they are still in a cable.
-    pub(super) fn lose_unsaved(&mut self, key: &SessionKey, loss: Loss) {
+    pub(super) fn lose_unsaved(&mut self, key: &SessionKey) {
         let Some(session) = self.find_session(key).filter(|_| !self.doubts.unsaved.is_empty())
         else {
             return;
         };
-        let in_cable: BTreeSet<_> = session
-            .expected
-            .iter()
-            .filter_map(|sent| self.messages.key_by_number(&key.broker, sent.number))
-            .collect();
-        let gone = self.open_deliveries(key).filter(|(delivery, message)| {
+        let in_cable: BTreeSet<_> = session.expected.iter().map(|sent| sent.number).collect();
+        let gone = self.open_deliveries(key).filter_map(|(delivery, message)| {
+            let loss = (*self.doubts.unsaved.get(&delivery)?)?;
             let is_forwarded =
                 message.number.is_some() || message.deliveries[delivery.1].due.is_some();
-            let may_arrive = session.connection.is_some() && in_cable.contains(&message.key);
-            self.doubts.unsaved.get(delivery) == Some(&true)
-                && (message.promised || message.packet_id.is_none())
-                && is_forwarded
-                && !may_arrive
+            let may_arrive = session.connection.is_some()
+                && message
+                    .number
+                    .iter()
+                    .chain(&message.other_numbers)
+                    .any(|number| in_cable.contains(number));
+            let is_final = message.promised || message.packet_id.is_none();
+            (is_final && is_forwarded && !may_arrive).then_some((delivery, loss))
         });
-        let gone: Vec<_> = gone.map(|(delivery, _)| delivery).collect();
+        let gone: Vec<_> = gone.collect();
         let is_excused =
             session.may_be_forgotten || !session.persistent || session.has_expired(self.now);
         let end = if is_excused { DeliveryProgress::SessionEnded } else { DeliveryProgress::Lost };
-        for delivery in gone {
+        for (delivery, loss) in gone {
             self.end_delivery(key, delivery, end, loss);
         }
     }

@@ -301,7 +301,7 @@ impl Session {
         if message.is_restored() {
             return true;
         }
-        let (came, _) = message.accepted_between();
+        let came = message.routed_at();
         let own = delivery.to.client == message.publisher.client;
         let routes = self.routes(&message.topic, message.qos, own);
         let mut routes = routes.iter().filter(|(topic, ..)| *topic == delivery.topic);

@@ -38,6 +38,8 @@ pub(super) struct Tracker {
     /// The session of each bridge at its own broker.
     bridges: BTreeMap<CableName, Arc<SessionKey>>,
     connections: BTreeMap<u64, TrackedConnection>,
+    /// The connections that have no CONNACK yet.
+    unanswered: BTreeSet<u64>,
     sessions: BTreeMap<Arc<SessionKey>, TrackedSession>,
     /// The programs and bridges that connected, and whether each has ever subscribed.
     known_clients: BTreeMap<Arc<SessionKey>, bool>,
@@ -141,6 +143,11 @@ impl Tracker {
         self.connections.values()
     }
 
+    /// The sessions whose CONNECT has no CONNACK yet. The broker may count them as connected.
+    pub(crate) fn connecting(&self) -> impl Iterator<Item = &Arc<SessionKey>> {
+        self.unanswered.iter().filter_map(|number| Some(&self.connections.get(number)?.session))
+    }
+
     /// Whether this is the session of a program or a bridge that has subscribed before.
     pub(crate) fn has_subscribed(&self, key: &SessionKey) -> bool {
         self.known_clients.get(key) == Some(&true)
@@ -211,12 +218,14 @@ impl Tracker {
             new.stop_checking();
         }
         self.connections.insert(event.connection.number, new);
+        self.unanswered.insert(event.connection.number);
         Transition::Connect
     }
 
     /// The first CONNACK. If it accepts the client, its connection takes the session over.
     fn connack(&mut self, event: &PacketEvent, answer: &ConnAck) {
         let number = event.connection.number;
+        self.unanswered.remove(&number);
         let Some(connection) = self.connections.get_mut(&number) else { return };
         // The broker may have assigned the client id. [MQTT 5.0, section 3.2.2.3.7]
         let key = Arc::new(SessionKey::of(&event.connection, &self.same_brokers));
@@ -228,8 +237,20 @@ impl Tracker {
         if matches!(event.connection.dialer, Endpoint::Board(_) | Endpoint::Program(_)) {
             self.known_clients.entry(Arc::clone(&key)).or_default();
         }
-        let old = self.sessions.insert(key, TrackedSession { connection: number, kept: None });
-        if let Some(old) = old.and_then(|old| self.connections.get_mut(&old.connection)) {
+        // Of two CONNECTs, the later one wins, even if its CONNACK has arrived first.
+        let began = connection.connect_entry;
+        let present =
+            self.sessions.get(&key).and_then(|session| self.connections.get(&session.connection));
+        let old = if present.is_some_and(|other| {
+            other.connect_entry > began && other.ends.target == event.connection.target
+        }) {
+            Some(number)
+        } else {
+            self.sessions
+                .insert(key, TrackedSession { connection: number, kept: None })
+                .map(|old| old.connection)
+        };
+        if let Some(old) = old.and_then(|old| self.connections.get_mut(&old)) {
             (old.replaced, old.handshakes) = (true, None);
         }
     }
@@ -237,6 +258,7 @@ impl Tracker {
     /// Forgets a connection, and its session if that ends with it.
     fn end(&mut self, number: u64) -> Option<Transition> {
         let mut ended = self.connections.remove(&number)?;
+        self.unanswered.remove(&number);
         let session = self.sessions.get_mut(&ended.session);
         if let Some(session) = session.filter(|session| session.connection == number) {
             session.kept = ended.handshakes.take();

@@ -145,9 +145,10 @@ fn seeds() -> Range<u64> {
     range.expect("TWINBOARD_SCHEDULES is a range, such as 0..2000")
 }
 
-fn judge(system: &str) {
+/// `rare` are seeds that reach what few others do, such as two CONNECTs that cross.
+fn judge(system: &str, rare: &[u64]) {
     let (lab, mut by_kind) = (Lab::builtin(system), BTreeMap::new());
-    for seed in seeds() {
+    for seed in seeds().chain(rare.iter().copied().filter(|_| seeds().count() > 1)) {
         if let Err(found) = play(&lab, seed, &lab.schedule(seed)) {
             by_kind.entry(found.0.kind).or_insert((found, Vec::new())).1.push(seed);
         }
@@ -161,40 +162,40 @@ fn judge(system: &str) {
 
 #[test]
 fn the_lab_tells_the_truth_about_the_dual_board() {
-    judge("dual-board");
+    judge("dual-board", &[]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_redundant_tree() {
-    judge("redundant-tree");
+    judge("redundant-tree", &[901, 968, 1141]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_cluster() {
-    judge("cluster");
+    judge("cluster", &[960]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_primary_and_backup() {
-    judge("primary-backup");
+    judge("primary-backup", &[989, 991, 1054, 1060, 1162]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_gateway() {
-    judge("gateway");
+    judge("gateway", &[1086]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_counting() {
-    judge("counting");
+    judge("counting", &[655, 905]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_greenhouse() {
-    judge("greenhouse");
+    judge("greenhouse", &[]);
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_backup_by_programs() {
-    judge("backup-by-programs");
+    judge("backup-by-programs", &[]);
 }
