@@ -1,7 +1,7 @@
 # Three nodes on the ports 1883 to 1885: docker compose up --build
 # Two more: docker compose up -d --scale more=2
 x-node: &node
-  image: twinboard
+  image: localhost/twinboard:local
   networks:
     default:
       aliases: [twinboard-nodes]

@@ -1,5 +1,6 @@
 # Three to ten nodes: kubectl apply -f kubernetes.yaml
-# The image is made by the Containerfile beside this file.
+# The image is made by the Containerfile beside this file. Load it into your cluster first, such as with
+# `kind load docker-image localhost/twinboard:local`, or push it to a registry and change `image`.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -60,7 +61,8 @@ spec:
     spec:
       containers:
         - name: broker
-          image: twinboard
+          image: localhost/twinboard:local
+          imagePullPolicy: IfNotPresent
           ports:
             - name: mqtt
               containerPort: 1883

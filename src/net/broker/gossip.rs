@@ -35,6 +35,8 @@ use crate::broker::{Address, Cluster, Input};
 const GOSSIP_EVERY: Duration = Duration::from_millis(500);
 /// How often all nodes are named again, for connections that were given up.
 const REPEAT_EVERY: Duration = Duration::from_secs(10);
+/// How often a node that is alone looks up the names of its seeds. chitchat does that only once a minute.
+const LOOK_UP_EVERY: Duration = Duration::from_secs(2);
 /// How long a failed node is remembered. Its sessions are kept as long.
 const KEEP_FAILED: Duration = Duration::from_hours(1);
 /// The largest datagram.
@@ -51,13 +53,15 @@ pub type NodeLog = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// The membership in a cluster. It ends when this is dropped.
 pub struct Membership {
-    gossip: ChitchatHandle,
+    gossip: Arc<ChitchatHandle>,
+    seeking: JoinHandle<()>,
     naming: JoinHandle<()>,
 }
 
 impl Drop for Membership {
     fn drop(&mut self) {
         self.gossip.abort();
+        self.seeking.abort();
         self.naming.abort();
     }
 }
@@ -112,18 +116,42 @@ pub async fn join_cluster(
     let gossip = spawn_chitchat(config, published, &transport).await;
     let gossip = gossip.map_err(|error| io::Error::other(format!("{error:#}")))?;
     let live = gossip.with_chitchat(|chitchat| chitchat.live_nodes_watcher()).await;
+    let gossip = Arc::new(gossip);
+    let seeking = tokio::spawn(seek_seeds(Arc::clone(&gossip), seeds.to_vec()));
     let seeds = seeds.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let broker = broker.internal_sender.clone();
     let naming = tokio::spawn(name_nodes(own, live, broker, seeds, known, log));
-    Ok(Membership { gossip, naming })
+    Ok(Membership { gossip, seeking, naming })
+}
+
+/// The addresses that the seeds have now.
+async fn look_up(seeds: &[Address]) -> Vec<SocketAddr> {
+    let mut addresses = Vec::new();
+    for Address { host, port } in seeds {
+        addresses.extend(lookup_host((host.as_str(), *port)).await.into_iter().flatten());
+    }
+    addresses
+}
+
+/// The name of a seed may get its addresses late, as that of a headless service of Kubernetes does.
+async fn seek_seeds(gossip: Arc<ChitchatHandle>, seeds: Vec<Address>) {
+    loop {
+        tokio::time::sleep(LOOK_UP_EVERY).await;
+        if gossip.with_chitchat(|chitchat| chitchat.live_nodes().count()).await > 1 {
+            continue;
+        }
+        let own = gossip.chitchat_id().gossip_advertise_addr;
+        for address in look_up(&seeds).await {
+            if address != own && gossip.gossip(address).is_err() {
+                return;
+            }
+        }
+    }
 }
 
 /// The address that other machines see when this one speaks with the seeds.
 async fn own_ip(seeds: &[Address]) -> IpAddr {
-    let mut others = Vec::new();
-    for Address { host, port } in seeds {
-        others.extend(lookup_host((host.as_str(), *port)).await.into_iter().flatten());
-    }
+    let mut others = look_up(seeds).await;
     others.push(ELSEWHERE.into());
     for other in others {
         // This sends nothing.
