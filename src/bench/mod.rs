@@ -11,7 +11,8 @@
 //! - Every broker is a separate process on loopback. This program runs its own broker, with a conf
 //!   file, and rumqttd; mosquitto and nats-server must be installed. All have their default
 //!   settings and write no log. Mosquitto also gets `set_tcp_nodelay true`, because its answers are
-//!   delayed without it. nats-server gets a higher limit of consumers.
+//!   delayed without it, and `max_queued_messages 0`, because it drops messages at its default limit.
+//!   nats-server gets a higher limit of consumers.
 //! - The targets take turns within a round, so other activity on the machine affects all of them.
 //!   The result is the median of the rounds.
 //! - Losses, duplicates and messages out of order are counted exactly, for each publisher and

@@ -268,8 +268,9 @@ impl Target {
             lines.push(format!("persistence_file {name}.db"));
         }
         lines.push(match self {
-            // Without this option an answer may be delayed by 40 ms (Nagle's algorithm).
-            Self::Mosquitto => "set_tcp_nodelay true".to_owned(),
+            // Without this option an answer may be delayed by 40 ms (Nagle's algorithm). And by default, mosquitto
+            // drops what exceeds 1,000 queued messages for a client.
+            Self::Mosquitto => "set_tcp_nodelay true\nmax_queued_messages 0".to_owned(),
             // `bench growth` needs more subscriptions than the default allows.
             _ => "max_subscriptions_per_client 0".to_owned(),
         });
