@@ -147,6 +147,10 @@ fn run_trial(
         Ok(system) => system,
         Err(why) => return cannot(why),
     };
+    // The result would be that of Twinboard's relay.
+    if system.has_relay() {
+        return cannot("rumqttd has no bridge that keeps a session or QoS 2".to_owned());
+    }
     let root = tempfile::tempdir().context("no temporary folder can be made for a trial")?;
     let data = Data::new(Some(root.path()), "trial").map_err(|error| anyhow!(error))?;
     let steps = system.steps.clone();

@@ -130,6 +130,9 @@ enum Command {
         /// Use MQTT 5 instead of 3.1.1
         #[arg(long)]
         v5: bool,
+        /// Also accept the relays of a lab
+        #[arg(long, conflicts_with = "v5")]
+        board: bool,
     },
     /// Replace this process by another program, which ends when the parent process ends
     #[command(hide = true)]
@@ -227,9 +230,9 @@ pub fn run() -> ExitCode {
         Some(Command::Balancer(balancer)) => balancer::balancer(&balancer),
         Some(Command::Matrix(matrix)) => matrix::run(&matrix, offset),
         Some(Command::Bench(bench)) => bench::run(&bench),
-        Some(Command::Rumqttd { port, v5 }) => {
-            let ended = rumqttd::run(port, v5).context("rumqttd cannot be started");
-            ended.map(|()| ExitCode::SUCCESS)
+        Some(Command::Rumqttd { port, v5, board }) => {
+            let ended = if board { rumqttd::run_for_board(port) } else { rumqttd::run(port, v5) };
+            ended.context("rumqttd cannot be started").map(|()| ExitCode::SUCCESS)
         }
         Some(Command::DieWithParent { command }) => replace_process(&command),
         #[cfg(unix)]

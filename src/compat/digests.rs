@@ -3,10 +3,12 @@
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// what the script says, or in listeners for clients from outside.
-pub(crate) const EQUIVALENT: [(&str, &str); 7] = [
-    ("ae58118f", "dfc690c9"),
+pub(crate) const EQUIVALENT: [(&str, &str); 9] = [
+    ("ae58118f", "c203b44c"),
+    ("dfc690c9", "c203b44c"),
     ("7770ab1d", "6ca64b59"),
-    ("0caa9799", "adc1bc4e"),
+    ("0caa9799", "46b0f477"),
+    ("adc1bc4e", "46b0f477"),
     ("2ece4d12", "4363befe"),
     ("2f7e5c23", "4363befe"),
     ("c0ca0d7a", "9597053b"),

@@ -24,8 +24,8 @@ struct Abilities {
     supported: &'static [&'static str],
     /// Options that the engine does not support, but can run without, and what is missing then.
     degraded: &'static [(&'static str, &'static str)],
-    /// Why the engine has no bridges.
-    no_bridge: &'static str,
+    /// Why the engine has no bridges; none if relays stand in for them.
+    no_bridge: Option<&'static str>,
 }
 
 const RUMQTTD: Abilities = Abilities {
@@ -42,17 +42,15 @@ const RUMQTTD: Abilities = Abilities {
         ),
         ("sys_interval", "rumqttd publishes nothing under $SYS"),
     ],
-    // [rumqttd 0.20, `link/bridge.rs`]
-    no_bridge: "rumqttd cannot run a bridge: its own bridge subscribes with packet id 0, so \
-                other brokers close the connection [MQTT-2.3.1-1]; it also keeps no session and \
-                drops QoS 2",
+    // Its own bridge subscribes with packet id 0, keeps no session, and drops QoS 2. [rumqttd 0.20, `link/bridge.rs`]
+    no_bridge: None,
 };
 
 const NATS: Abilities = Abilities {
     name: "nats-server",
     supported: &["cluster_listener", "cluster_node", "cluster_secret", "cluster_seeds"],
     degraded: &[("sys_interval", "nats-server publishes nothing under $SYS")],
-    no_bridge: "nats-server has no bridges to other MQTT brokers",
+    no_bridge: Some("nats-server has no bridges to other MQTT brokers"),
 };
 
 /// Options that these engines support, or that make no difference for clients. [`Abilities`] and
@@ -80,7 +78,7 @@ const SUPPORTED: &[&str] = &[
     "user",
 ];
 
-const ALTERNATIVES: &str = "the engines native and mosquitto support it: `engine = \"native\"`, or `--engine BOARD=native`";
+pub(super) const ALTERNATIVES: &str = "the engines native and mosquitto support it: `engine = \"native\"`, or `--engine BOARD=native`";
 
 /// Checks a board's conf file for its engine.
 pub fn check_conf(engine: &Engine, conf: &ConfText) -> Compatibility {
@@ -170,11 +168,11 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
     for line in parse_lines(&conf.text) {
         let option = line.option;
         if option == "connection" {
-            result.mistakes.push(mistake(
-                &line,
-                engine.no_bridge.to_owned(),
-                Some(ALTERNATIVES.to_owned()),
-            ));
+            result.mistakes.extend(
+                engine
+                    .no_bridge
+                    .map(|why| mistake(&line, why.to_owned(), Some(ALTERNATIVES.to_owned()))),
+            );
         } else if let Some((_, why)) = engine.degraded.iter().find(|(name, _)| *name == option) {
             if !matches!(line.value, "false" | "0") {
                 result.warnings.push(mistake(&line, (*why).to_owned(), None));
@@ -243,8 +241,7 @@ mod tests {
             "",
         );
         let bridge = "# A bridge\nconnection b\naddress a\ntopic # in 0\nremote_clientid x\n";
-        check(bridge, "b.conf:2: rumqttd cannot run a bridge", "");
-        assert_eq!(unsupported(&Engine::Rumqttd, bridge)[0].matches("b.conf").count(), 1);
+        check(bridge, "", "");
     }
 
     #[test]

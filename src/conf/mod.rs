@@ -21,6 +21,7 @@ pub mod mosquitto;
 pub(crate) mod nearest;
 pub(crate) mod paths;
 pub(crate) mod reach;
+pub(crate) mod relay;
 pub mod remote;
 pub mod scenario;
 pub(crate) mod site;

@@ -28,6 +28,17 @@ pub enum Direction {
     Both,
 }
 
+#[cfg(feature = "live")]
+impl Direction {
+    pub(crate) fn opposite(self) -> Self {
+        match self {
+            Self::Out => Self::In,
+            Self::In => Self::Out,
+            Self::Both => Self::Both,
+        }
+    }
+}
+
 impl fmt::Display for Direction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

@@ -157,19 +157,26 @@ impl Script {
 
     /// Why the condition of this step was not met in time; empty if the step has no condition.
     pub fn timeout_reason(&self, step: usize, snapshot: &Snapshot) -> String {
-        timeout(&self.steps[step], |condition| unmet_reason(condition, snapshot))
+        timeout(&self.steps[step], snapshot, |condition| unmet_reason(condition, snapshot))
             .unwrap_or_default()
     }
 }
 
 /// The same with the titles of the parts, for a window; none if the step has no condition.
 pub(crate) fn timeout_in_titles(step: &Step, snapshot: &Snapshot) -> Option<String> {
-    timeout(step, |condition| unmet_in_titles(condition, snapshot))
+    timeout(step, snapshot, |condition| unmet_in_titles(condition, snapshot))
 }
 
-fn timeout(step: &Step, why: impl Fn(&Condition) -> Option<String>) -> Option<String> {
+fn timeout(
+    step: &Step,
+    snapshot: &Snapshot,
+    why: impl Fn(&Condition) -> Option<String>,
+) -> Option<String> {
     let StepAction::WaitUntil { condition, within } = &step.action else { return None };
-    let why = why(condition).unwrap_or_default();
+    let causes = snapshot.lab.causes.iter().filter(|diagnosis| diagnosis.cause.is_of_broker());
+    let why: Vec<_> =
+        why(condition).into_iter().chain(causes.map(|diagnosis| diagnosis.what.clone())).collect();
+    let why = why.join("; ");
     Some(format!("the condition did not become true within {} s: {why}", within.as_secs()))
 }
 

@@ -9,7 +9,9 @@ use super::{
     Program, Role, System, Target,
 };
 use crate::broker::{Address, Settings, Standby, Transport};
+use crate::conf::mosquitto::line_numbers::BridgeLineNumbers;
 use crate::conf::mosquitto::{DEFAULT_PORT, Listener};
+use crate::conf::relay;
 use crate::conf::scenario::{self};
 use crate::conf::{ConfError, Engine, Mistake, MistakeKind, compatibility};
 use crate::folder::CheckedScenario;
@@ -23,7 +25,7 @@ impl System {
         let mut bridge_lines = Vec::new();
         let confs = scenario.confs.into_iter().zip(scenario.texts);
         for (board, (mut conf, text)) in scenario.scenario.boards.iter().zip(confs) {
-            bridge_lines.push(conf.lines.bridges.iter().map(|bridge| bridge.connection).collect());
+            bridge_lines.push(conf.lines.bridges.clone());
             let broker = board.has_broker().then(|| {
                 let compatibility = compatibility::check_conf(&board.engine, &text);
                 let closed = (board.engine == Engine::Native).then(|| conf.fail_closed()).flatten();
@@ -226,7 +228,11 @@ fn program_target(
 }
 
 /// Mistakes for bridges that the engines at their remote ends refuse. `lines` are those of the bridges.
-fn refused_bridges(hosts: &[Host], addresses: &Addresses, lines: &[Vec<usize>]) -> Vec<Mistake> {
+fn refused_bridges(
+    hosts: &[Host],
+    addresses: &Addresses,
+    lines: &[Vec<BridgeLineNumbers>],
+) -> Vec<Mistake> {
     let mut mistakes = Vec::new();
     for (broker, lines) in hosts.iter().map(Host::broker).zip(lines) {
         let Some(broker) = broker else { continue };
@@ -235,7 +241,24 @@ fn refused_bridges(hosts: &[Host], addresses: &Addresses, lines: &[Vec<usize>]) 
             let mut all = settings.addresses.iter();
             let balancer = all.clone().find_map(|address| addresses.balancer(address));
             let remote = balancer.or_else(|| all.find_map(|address| addresses.broker(address)));
-            let Some(remote) = remote.map(|index| node(hosts, index)) else { continue };
+            let remote = remote.map(|index| node(hosts, index));
+            let remote_broker = remote.and_then(Node::as_broker);
+            if balancer.is_none() && super::relays::needs_relay(broker, remote_broker, settings) {
+                let engines = (&broker.engine, remote_broker.map(|remote| &remote.engine));
+                let allows_anonymous = broker
+                    .settings
+                    .access
+                    .at(broker.listen.first().map(SocketAddr::port))
+                    .allow_anonymous;
+                mistakes.extend(relay::check(
+                    &broker.conf,
+                    (settings, line),
+                    engines,
+                    allows_anonymous,
+                ));
+                continue;
+            }
+            let Some(remote) = remote else { continue };
             let refusal = match &remote.role {
                 Role::Broker(remote) => compatibility::bridge_refusal(&remote.engine, settings),
                 Role::Balancer(_) => Some((
@@ -245,7 +268,7 @@ fn refused_bridges(hosts: &[Host], addresses: &Addresses, lines: &[Vec<usize>]) 
                 Role::Program(_) => None,
             };
             let Some((reason, help)) = refusal else { continue };
-            let (file, line) = broker.conf.origins.locate(&broker.conf.file, *line);
+            let (file, line) = broker.conf.origins.locate(&broker.conf.file, line.connection);
             mistakes.push(Mistake {
                 kind: MistakeKind::Unsupported,
                 file: file.to_owned(),

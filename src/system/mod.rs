@@ -14,6 +14,7 @@ pub mod command;
 pub(crate) mod consent;
 mod console;
 pub mod name;
+mod relays;
 pub mod run_control;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,7 +150,10 @@ impl Program {
         let broker = target.and_then(Node::as_broker);
         let mut bridges = broker.iter().flat_map(|broker| &broker.settings.bridges);
         let bridge = bridges.find(|bridge| bridge.notifications);
-        self.setup.start(seed, bridge.map(BridgeSettings::notification_topic))
+        // rumqttd closes the connection of a client that subscribes to a topic with `$`.
+        let is_rumqttd = broker.is_some_and(|broker| broker.engine == Engine::Rumqttd);
+        let topic = bridge.map(BridgeSettings::notification_topic);
+        self.setup.start(seed, topic.filter(|topic| !(is_rumqttd && topic.is_dollar())))
     }
 }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::broker::StateChange;
 use crate::broker::inventory::PayloadDigest;
+use crate::conf::Engine;
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName, System};
@@ -75,6 +76,9 @@ pub(crate) struct SystemFacts {
     pub packet_limits: BTreeMap<HostName, usize>,
     /// The brokers that lose their state when they end.
     pub without_persistence: BTreeSet<HostName>,
+    /// The brokers that are rumqttd, whose losses have known causes.
+    #[serde(default)]
+    pub rumqttd: BTreeSet<HostName>,
 }
 
 /// The attempts to connect through a cable while it was cut or silent.
@@ -100,6 +104,7 @@ impl SystemFacts {
         facts.own_programs.extend(own.map(|(_, name, _)| name.clone()));
         for (_, host, broker) in system.brokers() {
             facts.packet_limits.insert(host.name.clone(), broker.settings.limits.max_packet_size);
+            facts.rumqttd.extend((broker.engine == Engine::Rumqttd).then(|| host.name.clone()));
             // A broker with a standby may get its state back from it.
             if !broker.settings.persistence && broker.settings.standby.is_none() {
                 facts.without_persistence.insert(host.name.clone());

@@ -19,6 +19,10 @@ pub(crate) enum Cause {
     SplitBrain,
     /// A standby has held messages of text clients, and has not taken over.
     LinesDropped,
+    /// rumqttd has ended.
+    NoDisk,
+    /// A connection of rumqttd has ended in the middle of a handshake of QoS 2.
+    CutHandshake,
     Refused,
     SameId,
     /// A client has connected again without closing its last connection.
@@ -180,12 +184,19 @@ impl Cause {
             self,
             Self::SplitBrain
                 | Self::LinesDropped
+                | Self::NoDisk
+                | Self::CutHandshake
                 | Self::Refused
                 | Self::LeftOpen
                 | Self::Dropped(_)
                 | Self::Echo
                 | Self::OldName
         )
+    }
+
+    /// Whether it explains a loss, a duplicate or a wrong state anywhere in the system.
+    pub(crate) fn is_of_broker(self) -> bool {
+        matches!(self, Self::SplitBrain | Self::NoDisk | Self::CutHandshake)
     }
 
     pub(crate) fn fix(self) -> Option<&'static str> {
@@ -196,6 +207,7 @@ impl Cause {
             Self::LinesDropped => {
                 "let the publisher wait for each ACK, and go back to the primary when the standby answers ERROR"
             }
+            Self::NoDisk | Self::CutHandshake => "use the engine native or mosquitto",
             Self::SameId => "give each client an id of its own",
             Self::KeepAlive => {
                 "keep the library's network loop running, and do slow work outside of its callbacks; send DISCONNECT before a sleep"

@@ -26,6 +26,9 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
         Request::Command(command) => carry_out(world, command).await,
         Request::Step(PrivateStep::Console(line)) => console::run(world, &line).await,
         Request::Step(PrivateStep::EraseDisk(board)) => erase_disk(world, &HostName::new(&board)),
+        Request::Step(PrivateStep::KeepCounting(program)) => {
+            send_input(world, &NodeName::new(&program), Input::KEEP_COUNTING)
+        }
         Request::Live(request) => world.handle_live(request).await,
     };
     let error = result.err();
@@ -104,8 +107,11 @@ pub(super) async fn start_everything<W: WorldBackend>(world: &mut W) -> Result<(
 fn retry_bridges<W: WorldBackend>(world: &mut W) -> Result<(), String> {
     let system = Arc::clone(world.system());
     for (index, _, broker) in system.brokers() {
-        if broker.engine == Engine::Native && *world.run_state(index) == RunState::Running {
-            for bridge in 0..broker.bridges.len() {
+        if *world.run_state(index) == RunState::Running {
+            let takes_commands = |bridge: &usize| {
+                broker.engine == Engine::Native || system.is_relay(broker, *bridge)
+            };
+            for bridge in (0..broker.bridges.len()).filter(takes_commands) {
                 command_bridge_at(world, (index, bridge), &[BridgeCommand::Retry])?;
             }
         }

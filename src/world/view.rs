@@ -9,6 +9,7 @@ use super::snapshot::{
     CableState, CableView, HeldView, HostView, NodeView, ProgramView, RunState, SessionView,
 };
 use crate::balancer::CHECK_CLIENT;
+use crate::broker::status::BridgeStatus;
 use crate::broker::status::{SessionStatus, Status, TopicTable};
 use crate::cable::{Cable, Direction};
 use crate::conf::Engine;
@@ -47,6 +48,8 @@ pub(super) struct BrokerInfo {
     pub(super) status: Option<Status>,
     /// What the packets show of a broker without a status.
     pub(super) observed_topics: TopicTable,
+    /// The bridges that the lab runs for it, by their indexes.
+    pub(super) relays: BTreeMap<usize, BridgeStatus>,
     /// Now, or when it last ran.
     pub(super) counts: BrokerCounts,
     /// The public port.
@@ -256,7 +259,8 @@ fn bridge_view(
     observed: &ObservedConnections,
 ) -> BridgeView {
     let (bridge, settings) = (&broker.bridges[at], &broker.settings.bridges[at]);
-    let status = info.status.as_ref().and_then(|status| status.bridges.get(at));
+    let status =
+        info.status.as_ref().and_then(|status| status.bridges.get(at)).or(info.relays.get(&at));
     let remote = bridge.remote.as_ref().and_then(|name| names.nodes.get(name));
     let remote = remote.and_then(|at| match &hosts[at.host].nodes[at.node] {
         NodeInfo::Broker(remote) => remote.status.as_ref(),

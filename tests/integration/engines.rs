@@ -367,16 +367,11 @@ fn conf_options_that_an_engine_does_not_support_are_reported_with_help() {
         assert!(!output.status.success());
         String::from_utf8(output.stderr).expect("text")
     };
-    let error = run(&["--engine", "board2=rumqttd"]);
+    let error = run(&["--engine", "board2=nats"]);
     assert!(error.contains("board2.conf:"), "{error}");
-    assert!(error.contains("rumqttd cannot run a bridge"), "{error}");
+    assert!(error.contains("nats-server has no bridges"), "{error}");
     assert!(error.contains("help: the engines native and mosquitto support it"), "{error}");
-    let error = run(&["--engine", "board1=rumqttd"]);
-    assert!(
-        error.contains("it leads to board1: rumqttd closes the connection of this bridge"),
-        "{error}"
-    );
-    assert!(error.contains("help: add `try_private false`"), "{error}");
+
     let error = run(&["--engine", "board3=rumqttd"]);
     assert!(error.contains("there is no board `board3`"), "{error}");
 }

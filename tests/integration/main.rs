@@ -48,6 +48,7 @@ mod released;
 mod replay;
 mod reports;
 mod restarts;
+mod rumqttd;
 mod scripts;
 mod secrets;
 mod sim;

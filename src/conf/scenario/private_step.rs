@@ -16,16 +16,19 @@ pub(crate) enum PrivateStep {
     Console(String),
     /// Give a board an empty disk. Its broker must not run.
     EraseDisk(String),
+    /// Let a counter go on beyond its limit.
+    KeepCounting(String),
 }
 
 impl PrivateStep {
-    pub(super) const KEYS: &[&str] = &["console", "erase_disk"];
+    pub(super) const KEYS: &[&str] = &["console", "erase_disk", "keep_counting"];
 }
 
 impl fmt::Display for PrivateStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Console(line) => write!(f, "run {}", console::without_passwords(line)),
+            Self::KeepCounting(program) => write!(f, "let {program} keep counting"),
             Self::EraseDisk(board) => write!(f, "erase the disk of {board}"),
         }
     }
@@ -39,6 +42,7 @@ impl ScenarioReader<'_> {
                     self.add_mistake(at, why, None);
                 }
             }
+            PrivateStep::KeepCounting(program) => self.check_word(at, program, "publish"),
             PrivateStep::EraseDisk(board) => self.check_board(at, board),
         }
     }

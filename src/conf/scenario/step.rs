@@ -78,6 +78,8 @@ actions! {
         "repairs a cable: ends its cut and all its other faults"
     "publish" = r#"{ program = "counter", count = 10 }"#
         "makes a counter publish this many numbers at once"
+    "keep_counting" = r#""counter""#
+        "lets a counter go on beyond its `limit`, until it is restarted"
     "message" = r#"{ program = "card1_monitor", topic = "a/b", payload = "x", qos = 1, retain = true }"#
         "makes a program publish this message"
     "console" = r#""mosquitto_pub -p 1883 -t a/b -m x""#

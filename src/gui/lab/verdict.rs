@@ -18,6 +18,7 @@ use crate::gui::widgets::{names, text};
 use crate::run::story::Subject;
 use crate::system::CableName;
 use crate::system::NodeName;
+use crate::system::Target;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
 use crate::verdict::Cause as Finding;
@@ -156,7 +157,9 @@ impl Verdict {
             _ => format!("{} brokers are down", down.len()),
         };
         let counts = &snapshot.verdict.counts;
-        let rest = if counts.lost_on_the_way + counts.dropped == 0 {
+        let rest = if down.iter().any(|name| has_lost_all(snapshot, name)) {
+            ": rumqttd has no disk"
+        } else if counts.lost_on_the_way + counts.dropped == 0 {
             "; nothing is lost so far"
         } else {
             ""
@@ -207,14 +210,24 @@ impl Verdict {
             BreachKind::Claims => words("A program claims an acknowledgement", "False claim"),
             BreachKind::Conduct => words("The MQTT standard is violated", "Violation"),
         };
-        let split =
-            snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == Finding::SplitBrain);
-        let split = split.map(|diagnosis| format!(". There was a {diagnosis}")).unwrap_or_default();
+        let causes =
+            || snapshot.lab.causes.iter().filter(|diagnosis| diagnosis.cause.is_of_broker());
+        let more: String = causes()
+            .map(|diagnosis| format!(". {}", text::capitalized(&diagnosis.to_string())))
+            .collect();
         let cause = Cause::Breach(
-            breach.description.clone() + &split,
+            breach.description.clone() + &more,
             breach.entries.first().map(|entry| entry.number),
         );
-        Self::new(Level::Bad, text, short).leading_to(cause)
+        let is_loss = matches!(breach.kind, BreachKind::Lost | BreachKind::Forgot);
+        let why = match causes().map(|diagnosis| diagnosis.cause).collect::<Vec<_>>()[..] {
+            [Finding::NoDisk] if is_loss => ": rumqttd has no disk",
+            [Finding::NoDisk, ..] if breach.kind == BreachKind::Forgot => ": rumqttd has no disk",
+            [Finding::CutHandshake] => ": a handshake of rumqttd was cut",
+            _ => "",
+        };
+        let verdict = Self::new(Level::Bad, format!("{text}{why}"), short);
+        Self { without_reason: Some(text), ..verdict }.leading_to(cause)
     }
 
     /// No tile is wrong, but one cannot be seen or compared.
@@ -300,6 +313,12 @@ impl Verdict {
             Self::default()
         }
     }
+}
+
+/// Whether a broker is rumqttd, and has ended.
+fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
+    snapshot.system.is_rumqttd(&Target::Node(broker.clone()))
+        && snapshot.node(broker).is_some_and(|(_, node)| !node.run().is_alive())
 }
 
 /// "1 message is queued"; none if all deliveries are finished.

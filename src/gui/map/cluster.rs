@@ -56,7 +56,8 @@ fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
         outbox.send(Command::Power { board: host.name.clone(), on: false });
     }
     ui.label(running.len().to_string());
-    let next = stopped.first().copied();
+    // A broker that was stopped by hand is on the map, with a button of its own.
+    let next = stopped.iter().min_by_key(|host| host.power).copied();
     if let Some(host) = button(ui, (Icon::Plus, "Start", "It joins the others."), next) {
         outbox.send(if host.power {
             on_broker(host, Action::Start)

@@ -11,6 +11,7 @@ use super::board::Sources;
 use super::canvas::{Canvas, take_top};
 use super::line::{self, Line};
 use super::look::{Detail, Look};
+use crate::conf::scenario::PrivateStep;
 use crate::gui::boards::sensor::SensorFace;
 use crate::gui::parts::{self, balancer, cluster, http, standby};
 use crate::gui::widgets::button::Button;
@@ -27,6 +28,7 @@ use crate::system::{Action, CableName, Command, NodeName};
 use crate::text::{counted, shortened};
 use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
+use crate::world::request::Request;
 use crate::world::snapshot::{BrokerView, HostView, NodeView, ProgramView, RunState};
 
 /// A broker with more retained messages than this shows only their number.
@@ -67,6 +69,8 @@ pub(super) struct ShownSensor {
 #[derive(Debug)]
 pub(super) enum CardAction {
     Node(Action),
+    /// Lets a counter go on that has finished.
+    KeepCounting,
     /// Cuts or mends the cable of a client from outside.
     Client(LiveRequest),
 }
@@ -106,6 +110,12 @@ impl NodeCard {
                 _ => Action::Start,
             })
         });
+        if card.state.1 == Level::Good
+            && matches!(node, NodeView::Program(program) if program.state.is_at_limit())
+        {
+            (card.state, card.action) =
+                (("Finished".to_owned(), Level::Normal), Some(CardAction::KeepCounting));
+        }
         card
     }
 
@@ -454,6 +464,7 @@ impl NodeCard {
     fn show_button(&self, canvas: &Canvas<'_>, action: &CardAction, rect: Rect) {
         let (button, verb, icon): (fn(_) -> _, _, _) = match action {
             CardAction::Node(Action::Restart) => (Button::quiet, "Restart", Icon::RotateCcw),
+            CardAction::KeepCounting => (Button::primary, "Continue", Icon::Play),
             CardAction::Node(Action::Thaw) => (Button::primary, "Thaw", Icon::Play),
             CardAction::Node(_) => (Button::primary, "Start", Icon::Play),
             CardAction::Client(LiveRequest::CutClient { is_cut: true, .. }) => {
@@ -474,6 +485,9 @@ impl NodeCard {
             CardAction::Node(action) => {
                 canvas.outbox.send(Command::Node { node: self.id.clone(), action: *action });
                 canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
+            }
+            CardAction::KeepCounting => {
+                canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())))
             }
             CardAction::Client(request) => canvas.outbox.send(request.clone()),
         }

@@ -135,3 +135,33 @@ fn no_callout_blames_a_prefix_that_was_undone() {
     let is_healed = app.shows("Global display shows sensor 2 as KO");
     assert!(is_healed || painted.contains("click the sensor again"), "{painted}");
 }
+
+#[test]
+fn the_cluster_scales_as_its_readme_says_while_node_2_is_stopped() {
+    let mut app = running("cluster");
+    let up = |app: &mut TestApp| -> Vec<_> {
+        app.snapshot().brokers().map(|(_, broker)| broker.run.is_alive()).collect()
+    };
+    app.select("Node 2's broker");
+    app.click_all(&["Stop Node 2's broker", "Start Node 4", "Start Node 5"]);
+    assert_eq!(up(&mut app), [true, false, true, true, true]);
+    app.click_all(&["Stop Node 5", "Stop Node 4"]);
+    assert_eq!(up(&mut app), [true, false, true, false, false]);
+}
+
+#[test]
+fn a_sensor_that_has_finished_goes_on_at_its_rate() {
+    let mut app = running("primary-backup");
+    app.frames(270);
+    app.expect(&["Select Sensor: Finished"]);
+    app.click("Continue Sensor on the map");
+    app.frames(20);
+    let snapshot = app.snapshot();
+    let published = snapshot
+        .program(&program("sensor"))
+        .and_then(|(_, sensor)| sensor.state.shown.number("published"));
+    assert!(
+        (Some(270)..=Some(275)).contains(&published) && !app.shows_part("Finished"),
+        "{published:?}"
+    );
+}

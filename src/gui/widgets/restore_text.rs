@@ -212,6 +212,10 @@ fn disks_text(snapshot: &Snapshot, started: &[(&HostView, &NodeView)]) -> (Optio
     let sessions: usize = disks().map(|disk| disk.sessions).sum();
     if retained + sessions == 0 {
         let text = match first.role {
+            _ if !first.reports_status && !first.persistent => format!(
+                "{} has no disk here, so it starts without retained messages and sessions",
+                first.engine
+            ),
             _ if !first.reports_status => {
                 format!("{} does not report what was on its disk", first.engine)
             }

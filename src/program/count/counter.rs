@@ -44,6 +44,18 @@ const UNACKNOWLEDGED_WARNING: u64 = 20;
 /// are also published in portions of this size.
 pub const MAX_UNACKNOWLEDGED: usize = 1_000;
 
+impl Input {
+    /// Removes the limit of a counter. `Input` is released and cannot grow, and no step asks for 0 numbers.
+    pub(crate) const KEEP_COUNTING: Self = Self::PublishNumbers(0);
+}
+
+impl ProgramState {
+    /// Whether it is a counter that has stopped at its limit.
+    pub(crate) fn is_at_limit(&self) -> bool {
+        matches!(self.shown.told.1, Some(Event::LimitReached { .. }))
+    }
+}
+
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let topic = keys.parse("topic", DEFAULT_TOPIC, Topic::parse);
     let every = interval(keys);
@@ -292,6 +304,11 @@ impl Program for Counter {
             }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Acknowledged(token) => self.acknowledge(token),
+            Input::PublishNumbers(0) => {
+                (self.limit, self.state.shown.told.1) = (None, None);
+                self.next = self.next.map(|due| due.max(now));
+                self.state.shown.about = self.about().into();
+            }
             Input::PublishNumbers(more) => {
                 self.waiting = self.waiting.saturating_add(more);
                 self.count_requested(now, &mut outputs);

@@ -43,6 +43,7 @@ use tokio::time::Instant;
 
 use super::Connection;
 use super::outbox::{Outbox, to_rumqttc};
+use crate::mqtt::Reason;
 use crate::mqtt::Topic;
 use crate::program::limits::{KEEP_ALIVE, MAX_IN_FLIGHT};
 use crate::program::{ConnectOptions, Input, Link};
@@ -73,8 +74,8 @@ pub(super) struct Client {
     outbox: Outbox,
     /// Inbound QoS 2 ids between delivery and PUBREL, each with a digest of its message.
     delivered: BTreeMap<u16, u64>,
-    /// Whether this process was connected before.
-    session_known: bool,
+    /// Whether an earlier process may have left handshakes open.
+    pub(super) releases_old_ids: bool,
 }
 
 impl Connection for Client {
@@ -84,7 +85,7 @@ impl Connection for Client {
     fn dial(&mut self, address: SocketAddr) {
         self.address = address;
         self.events.mqtt_options = options(&self.connect_options, &self.link, address);
-        if !self.session_known {
+        if self.releases_old_ids {
             // Completes what an earlier process left open. rumqttc drops this for a new session.
             let pubrels = (1..=MAX_IN_FLIGHT).map(|id| Request::PubRel(PubRel::new(id)));
             self.events.pending = pubrels.collect();
@@ -103,7 +104,7 @@ impl Connection for Client {
     fn take(&mut self, event: Option<Self::Event>) -> Vec<ClientEvent> {
         let (first, disconnect_reason) = match event {
             Some(Ok(event)) => (Some(event), None),
-            Some(Err(error)) => (None, Some(describe_error(&error, self.address))),
+            Some(Err(error)) => (None, Some(describe_error(&error, self.address, &self.link))),
             None => {
                 self.events.clean();
                 (None, Some(UNANSWERED.to_owned()))
@@ -131,7 +132,7 @@ impl Client {
         let (requests, mut events) = AsyncClient::new(options, 2 * usize::from(MAX_IN_FLIGHT));
         events.network_options.set_tcp_nodelay(true);
         let (outbox, delivered) = (Outbox::new(requests), BTreeMap::new());
-        Self { connect_options, link, address, events, outbox, delivered, session_known: false }
+        Self { connect_options, link, address, events, outbox, delivered, releases_old_ids: true }
     }
 
     fn event(&mut self, event: rumqttc::Event) -> Option<ClientEvent> {
@@ -184,7 +185,7 @@ impl Client {
         }
         (self.outbox.online, self.outbox.broken) = (true, false);
         (self.outbox.subscribing, self.outbox.waiting_since) = (false, Instant::now());
-        self.session_known = true;
+        self.releases_old_ids = false;
         Input::Connected { session_present }
     }
 
@@ -275,7 +276,7 @@ fn options(connect_options: &ConnectOptions, link: &Link, address: SocketAddr) -
 }
 
 /// Says why there is no connection and what to check, for the program's window.
-fn describe_error(error: &ConnectionError, address: SocketAddr) -> String {
+fn describe_error(error: &ConnectionError, address: SocketAddr, link: &Link) -> String {
     match error {
         ConnectionError::Io(error)
         | ConnectionError::MqttState(
@@ -290,6 +291,9 @@ fn describe_error(error: &ConnectionError, address: SocketAddr) -> String {
         ConnectionError::NetworkTimeout => {
             format!("{address} did not answer in time: check the broker and its cable")
         }
+        ConnectionError::ConnectionRefused(rumqttc::ConnectReturnCode::NotAuthorized) => {
+            describe_refusal(Reason::NotAuthorized, link.username.is_some())
+        }
         ConnectionError::ConnectionRefused(code) => {
             format!("the broker refused the connection: {code:?}")
         }
@@ -298,14 +302,25 @@ fn describe_error(error: &ConnectionError, address: SocketAddr) -> String {
 }
 
 /// The same for an error of the socket.
-pub(super) fn describe_io(error: &io::Error, address: SocketAddr) -> String {
+pub(crate) fn describe_io(error: &io::Error, address: SocketAddr) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             format!("no broker listens at {address}: start it")
         }
+        io::ErrorKind::UnexpectedEof => "the broker closed the connection".to_owned(),
         io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
             "the connection was cut".to_owned()
         }
         _ => format!("the connection to {address} failed: {error}"),
+    }
+}
+
+/// The same for a CONNACK with an error.
+pub(crate) fn describe_refusal(reason: Reason, has_login: bool) -> String {
+    if reason == Reason::NotAuthorized && !has_login {
+        "not authorized: the broker needs `allow_anonymous true`, or the client a password"
+            .to_owned()
+    } else {
+        format!("the broker refused the connection: {reason}")
     }
 }

@@ -13,7 +13,9 @@ mod client;
 mod handle;
 pub(crate) mod http;
 mod outbox;
+mod retained;
 mod session_client;
+mod socket;
 
 #[cfg(test)]
 mod mosquitto;
@@ -32,16 +34,20 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::client::{Client, ClientEvent};
+pub(crate) use self::client::{describe_io, describe_refusal};
 use self::handle::MAX_COMMANDS;
 pub use self::handle::{Command, CommandError, Handle};
 use self::http::HttpTask;
+pub(crate) use self::retained::read_retained;
 use self::session_client::SessionClient;
+pub(crate) use self::socket::Socket;
 use super::limits::Limits;
 use super::session::Session;
 use super::{ConnectOptions, Event, Input, Link, Output, Program, ProgramState, Token};
 use crate::freeze::FreezeGate;
 use crate::mqtt::Message;
 use crate::mqtt::packet::ProtocolLevel;
+use crate::mqtt::{ClientId, Filter};
 
 /// This bit marks the tokens of messages from [`Command::Publish`]. A program's own tokens never
 /// have it: they count up from 0, or have the highest bit.
@@ -54,6 +60,16 @@ pub enum Report {
     State(Arc<ProgramState>),
     /// An event of the program.
     Event { at: Duration, event: Event },
+}
+
+/// The MQTT client of a program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ClientKind {
+    Rumqttc,
+    /// For a program that must restore its state from rumqttd: see `retained`.
+    RumqttcAtRumqttd,
+    /// See `session_client`.
+    Session,
 }
 
 /// Runs `program` on the current tokio runtime.
@@ -74,22 +90,16 @@ pub fn spawn(
     clock: impl Fn() -> Duration + Send + 'static,
     report: impl FnMut(Report) + Send + 'static,
 ) -> Handle {
-    let uses_rumqttc = session.level != ProtocolLevel::V5;
-    spawn_session(
-        limits,
-        program,
-        (Session::new(session, link), uses_rumqttc),
-        addresses,
-        clock,
-        report,
-    )
+    let kind =
+        if session.level == ProtocolLevel::V5 { ClientKind::Session } else { ClientKind::Rumqttc };
+    spawn_session(limits, program, (Session::new(session, link), kind), addresses, clock, report)
 }
 
 /// As [`spawn`]. A client that does not use rumqttc also takes its keep-alive interval and its expiry from `session`.
 pub(crate) fn spawn_session(
     limits: Limits,
     program: Box<dyn Program>,
-    (session, uses_rumqttc): (Session, bool),
+    (session, kind): (Session, ClientKind),
     addresses: watch::Receiver<Vec<SocketAddr>>,
     clock: impl Fn() -> Duration + Send + 'static,
     report: impl FnMut(Report) + Send + 'static,
@@ -110,12 +120,23 @@ pub(crate) fn spawn_session(
         let (link, waiting) = (session.link, VecDeque::new());
         let task = HttpTask { limits, host, link, addresses, commands, waiting };
         tokio::spawn(gate.clone().run(task.run()))
-    } else if uses_rumqttc {
-        let client = Client::new(session.options, session.link);
-        tokio::spawn(gate.clone().run(Task { limits, host, client, addresses, commands }.run()))
-    } else {
+    } else if kind == ClientKind::Session {
         let client = SessionClient::new(session);
-        tokio::spawn(gate.clone().run(Task { limits, host, client, addresses, commands }.run()))
+        tokio::spawn(
+            gate.clone().run(
+                Task { limits, host, client, addresses, commands, reads_retained_as: None }.run(),
+            ),
+        )
+    } else {
+        let reads_retained_as =
+            (kind == ClientKind::RumqttcAtRumqttd).then(|| session.options.client_id.clone());
+        let mut client = Client::new(session.options, session.link);
+        // rumqttd keeps no open handshake, and closes the connection at a PUBREL without one.
+        client.releases_old_ids = kind == ClientKind::Rumqttc;
+        tokio::spawn(
+            gate.clone()
+                .run(Task { limits, host, client, reads_retained_as, addresses, commands }.run()),
+        )
     };
     Handle { commands: command_sender, state, is_finished, gate, task }
 }
@@ -225,6 +246,8 @@ struct Task<C> {
     limits: Limits,
     host: ProgramHost,
     client: C,
+    /// The client id, if a resumed session gets its retained messages only by [`read_retained`].
+    reads_retained_as: Option<ClientId>,
     addresses: watch::Receiver<Vec<SocketAddr>>,
     commands: mpsc::Receiver<Command>,
 }
@@ -260,7 +283,7 @@ impl<C: Connection> Task<C> {
                 continue;
             };
             self.client.dial(address);
-            let mut next = self.connection().await;
+            let mut next = self.connection(address).await;
             if let NextStep::Wait { was_stable } = next {
                 wait = if was_stable { self.limits.first_wait } else { wait };
                 next = self.pause(wait).await;
@@ -286,7 +309,8 @@ impl<C: Connection> Task<C> {
     }
 
     /// One connection, from the dial to its end.
-    async fn connection(&mut self) -> NextStep {
+    async fn connection(&mut self, address: SocketAddr) -> NextStep {
+        let mut resubscribed = Vec::new();
         let mut online_since = None;
         let mut stop = None;
         loop {
@@ -294,7 +318,17 @@ impl<C: Connection> Task<C> {
                 Ok(event) => event,
                 Err(next) => return next,
             };
-            for event in self.client.take(event) {
+            let mut events = VecDeque::from(self.client.take(event));
+            while let Some(event) = events.pop_front() {
+                if event == ClientEvent::Input(Input::Subscribed)
+                    && self.restore(address, std::mem::take(&mut resubscribed)).await.is_err()
+                {
+                    // The program must not take this for a broker that retains nothing.
+                    events.extend(self.client.take(None));
+                    continue;
+                }
+                let is_resumed =
+                    event == ClientEvent::Input(Input::Connected { session_present: true });
                 let disconnected = matches!(event, ClientEvent::Input(Input::Disconnected { .. }));
                 if disconnected && stop.is_some() {
                     return NextStep::Stop;
@@ -303,6 +337,11 @@ impl<C: Connection> Task<C> {
                     online_since = Some(Instant::now());
                 }
                 let outputs = self.host.handle_event(event);
+                for output in outputs.iter().filter(|_| is_resumed) {
+                    if let Output::Subscribe(filters) = output {
+                        resubscribed.extend(filters.iter().map(|(filter, _)| filter.clone()));
+                    }
+                }
                 self.client.outbox().push(outputs);
                 if disconnected {
                     let was_stable = online_since
@@ -313,9 +352,25 @@ impl<C: Connection> Task<C> {
         }
     }
 
+    /// Gives the program the retained messages that its broker does not send by itself.
+    async fn restore(&mut self, address: SocketAddr, filters: Vec<Filter>) -> std::io::Result<()> {
+        let Some(client) = self.reads_retained_as.as_ref().filter(|_| !filters.is_empty()) else {
+            return Ok(());
+        };
+        for publish in read_retained(address, client, filters.into_iter()).await? {
+            let outputs = self.host.input(Input::Message {
+                topic: publish.topic,
+                payload: publish.payload,
+                retain: true,
+            });
+            self.client.outbox().push(outputs);
+        }
+        Ok(())
+    }
+
     /// Waits for the next event of the connection, and executes commands meanwhile.
     async fn poll(&mut self, stop: &mut Option<PoliteStop>) -> Result<Option<C::Event>, NextStep> {
-        let Self { limits, host, client, addresses, commands } = self;
+        let Self { limits, host, client, addresses, commands, .. } = self;
         let (poll, outbox) = client.parts();
         tokio::pin!(poll);
         loop {

@@ -5,16 +5,14 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use bytes::BytesMut;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 use super::client::{ClientEvent, UNANSWERED, describe_io};
+use super::socket::Socket;
 use super::{Connection, Outbox};
 use crate::mqtt::Packet;
-use crate::mqtt::codec::{self, MAX_PACKET_SIZE, Reader};
+
 use crate::mqtt::packet::{Connect, ProtocolLevel};
 use crate::program::Output;
 use crate::program::session::Session;
@@ -23,14 +21,6 @@ use crate::program::session::Session;
 pub(super) struct SessionClient {
     wire: Wire,
     outbox: SessionOutbox,
-}
-
-/// An open connection.
-struct Socket {
-    stream: TcpStream,
-    level: ProtocolLevel,
-    reader: Reader,
-    buffer: BytesMut,
 }
 
 /// All connections, one after the other. It knows only packets.
@@ -93,7 +83,7 @@ impl Connection for SessionClient {
         let outbox = &mut self.outbox;
         let end = match event {
             Some(Ok(Packet::ConnAck(answer))) if answer.reason.is_error() => {
-                Some(format!("the broker refused the connection: {}", answer.reason))
+                Some(super::describe_refusal(answer.reason, outbox.session.link.username.is_some()))
             }
             Some(Ok(Packet::Disconnect(notice))) => {
                 Some(format!("the broker closed the connection: {}", notice.reason))
@@ -111,9 +101,7 @@ impl Connection for SessionClient {
                 outbox.watch_answer(answered);
                 None
             }
-            Some(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                Some("the broker closed the connection".to_owned())
-            }
+
             Some(Err(error)) => Some(describe_io(&error, self.wire.address)),
             None => Some(UNANSWERED.to_owned()),
         };
@@ -123,35 +111,6 @@ impl Connection for SessionClient {
             outbox.watch_answer(false);
         }
         outbox.session.take_events().into_iter().map(ClientEvent::Input).collect()
-    }
-}
-
-impl Socket {
-    async fn open(address: SocketAddr, connect: Connect) -> io::Result<Self> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        let (level, reader) = (connect.level, Reader::new(connect.level, MAX_PACKET_SIZE));
-        let mut socket = Self { stream, level, reader, buffer: BytesMut::new() };
-        socket.send(&Packet::Connect(Box::new(connect))).await?;
-        Ok(socket)
-    }
-
-    async fn send(&mut self, packet: &Packet) -> io::Result<()> {
-        let mut bytes = BytesMut::new();
-        codec::write(packet, self.level, &mut bytes);
-        self.stream.write_all(&bytes).await
-    }
-
-    /// The next packet of the broker. Nothing is lost if the caller stops waiting.
-    async fn receive(&mut self) -> io::Result<Packet> {
-        loop {
-            if let Some(packet) = self.reader.read(&mut self.buffer).map_err(io::Error::other)? {
-                return Ok(packet);
-            }
-            if self.stream.read_buf(&mut self.buffer).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-        }
     }
 }
 

@@ -510,7 +510,7 @@ async fn reasons_are_readable() {
     let mut peer = bench.accept_unanswered().await;
     peer.send(&[0x20, 2, 0, 5]).await;
     let reason = bench.expect_disconnected().await;
-    assert!(reason.contains("refused the connection: NotAuthorized"), "{reason}");
+    assert!(reason.contains("allow_anonymous true"), "{reason}");
     drop(bench.accept(false, 0).await);
     let reason = bench.expect_disconnected().await;
     assert!(reason.contains("closed the connection") || reason.contains("cut"), "{reason}");

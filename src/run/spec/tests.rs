@@ -190,7 +190,13 @@ fn a_scenario_with_other_comments_has_not_changed() {
     for (saved, present) in crate::compat::digests::EQUIVALENT {
         let has_digest =
             |name: &&&str| digest(&Folder::builtin(name).expect("built in")) == present;
-        let name = crate::conf::builtin::NAMES.iter().find(has_digest).expect(present);
+        let name = crate::conf::builtin::NAMES.iter().find(has_digest).unwrap_or_else(|| {
+            let all: Vec<_> = crate::conf::builtin::NAMES
+                .iter()
+                .map(|name| (name, digest(&Folder::builtin(name).expect("built in"))))
+                .collect();
+            panic!("{present} is none of {all:?}")
+        });
         let run = format!("run = 1\nscenario = '{name}'\ndigest = '{saved}'\n");
         assert!(!RunSpec::read(&run).expect("a run").is_changed, "{name}");
     }

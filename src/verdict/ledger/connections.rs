@@ -268,7 +268,11 @@ impl Ledger {
         session.seen_from_start |= !session_present;
         session.expires_s = expires_s.filter(|seconds| *seconds < u32::MAX);
         session.away_since = None;
-        if let Some(dialer) = dialer {
+        // A relay reads rumqttd's retained messages on a second connection, with a client id of its own.
+        let is_second = connect.clean_start
+            && self.is_rumqttd(&key.broker)
+            && self.behind_bridge(key).is_none();
+        if let Some(dialer) = dialer.filter(|_| !is_second) {
             let session = self.session(&dialer);
             (session.peer, session.connection, session.away_since) = (peer, Some(number), None);
             session.queue.connect(answer.properties.receive_maximum(), entry.at);
@@ -399,7 +403,9 @@ impl Ledger {
             (session.connection, session.away_since) = (None, session.away_since.or(Some(at)));
             session.expected.clear();
             session.queue.update(false, at);
-            if !session.persistent && session.rules.is_none() {
+            let has_ended = !session.persistent && session.rules.is_none();
+            self.cut_handshakes(key);
+            if has_ended {
                 self.end_session(key, false);
                 self.brokers.entry(key.broker.clone()).or_default().sessions.remove(&key.client);
             } else {

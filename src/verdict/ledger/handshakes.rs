@@ -5,8 +5,10 @@ use std::sync::Arc;
 use super::Ledger;
 use super::connections::ConnectionEnd;
 use super::message::DeliveryProgress;
+use crate::mqtt::QoS;
 use crate::mqtt::{Packet, PacketId};
 use crate::trace::{Endpoint, Entry, Event};
+use crate::verdict::Cause;
 use crate::verdict::tracker::SessionKey;
 
 impl Ledger {
@@ -96,6 +98,39 @@ impl Ledger {
             && let Endpoint::Program(name) = event.receiver()
         {
             *self.anomalies.answered.entry(name.clone()).or_default() += u64::from(first);
+        }
+    }
+
+    /// rumqttd forgets the open handshakes of a connection that ends. No PUBCOMP follows, so its PUBREC makes a message due.
+    pub(super) fn cut_handshakes(&mut self, key: &SessionKey) {
+        let Some(session) = self.find_session(key).filter(|_| self.is_rumqttd(&key.broker)) else {
+            return;
+        };
+        let incoming = session
+            .incoming
+            .values()
+            .map(|publish| publish.message)
+            .chain(session.released.values().copied());
+        let promised: Vec<_> = incoming
+            .filter(|message| self.messages.get(*message).is_some_and(|message| message.promised))
+            .collect();
+        let has_arrived = |(message, index): &(super::MessageKey, usize)| {
+            self.messages.get(*message).is_some_and(|message| {
+                let delivery = &message.deliveries[*index];
+                delivery.qos == QoS::ExactlyOnce && delivery.progress.arrived()
+            })
+        };
+        if !promised.is_empty() || session.persistent && session.outgoing.values().any(has_arrived)
+        {
+            let broker =
+                SessionKey { broker: key.broker.clone(), client: crate::mqtt::ClientId::default() };
+            self.causes.add(Cause::CutHandshake, &broker, || format!("a connection of `{}` ended during a handshake of QoS 2, and rumqttd can then lose or duplicate that message", key.broker));
+        }
+        let session = self.session(key);
+        session.incoming.retain(|_, publish| !promised.contains(&publish.message));
+        session.released.clear();
+        for message in promised {
+            self.mark_due(message);
         }
     }
 

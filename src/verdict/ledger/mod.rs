@@ -232,6 +232,10 @@ impl Ledger {
         self.brokers.get(broker).is_some_and(|state| state.reports_refusals)
     }
 
+    fn is_rumqttd(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.clients.lab.rumqttd.contains(board))
+    }
+
     /// Why something does not work as its owner expects.
     pub(crate) fn diagnoses(&self) -> Vec<Diagnosis> {
         let mut causes = self.causes.clone();

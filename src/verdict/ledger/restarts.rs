@@ -7,9 +7,11 @@ use std::sync::Arc;
 use super::session::DeliveryKey;
 use super::{DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
+use crate::mqtt::ClientId;
 use crate::mqtt::QoS;
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
+use crate::verdict::Cause;
 use crate::verdict::journey::{HopState, Loss};
 
 /// How a session in the ledger differs from a broker's inventory.
@@ -61,10 +63,14 @@ impl Ledger {
         // A restart is judged at its start: the system may be changed in between.
         let is_restart =
             self.restarting.as_ref().is_some_and(|node| node.as_str() == board.as_str());
-        if self.clients.lab.without_persistence.contains(board)
-            && self.reports(&broker)
-            && !is_restart
-        {
+        let is_rumqttd = self.is_rumqttd(&broker);
+        if is_rumqttd {
+            let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
+            self.causes.add(Cause::NoDisk, &session, || format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk"));
+        }
+        let is_in_memory =
+            self.clients.lab.without_persistence.contains(board) && self.reports(&broker);
+        if (is_rumqttd || is_in_memory) && !is_restart {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
         }
     }

@@ -213,6 +213,12 @@ impl Ledger {
         }
         let was_subscribed = |message: &Message| {
             let (first, last) = message.accepted_between();
+            // Other brokers choose the subscribers of a QoS 2 message when they read its PUBREL.
+            let is_open = !self.reports(&to.broker)
+                && self.find_session(&message.publisher_key()).is_some_and(|publisher| {
+                    publisher.released.values().any(|key| *key == message.key)
+                });
+            let last = last.filter(|_| !is_open);
             periods.iter().any(|period| {
                 period.until.is_none_or(|until| first <= until)
                     && last.is_none_or(|last| last >= period.from)

@@ -182,6 +182,7 @@ impl WorldBackend for World {
     fn send_to_broker(&mut self, index: NodeIndex, input: broker::Input) -> Result<(), String> {
         let Node::Broker(broker) = self.node(index) else { return Ok(()) };
         let Some(running) = &broker.running else { return Ok(()) };
+        let Some(input) = broker.relays.intercept(input) else { return Ok(()) };
         running.send(input).map_err(|error| error.to_string())
     }
 
@@ -290,7 +291,7 @@ impl WorldBackend for World {
 
 impl World {
     /// Records the last reports of a broker that has ended, and then its end.
-    fn record_stop(&mut self, broker: NodeIndex) {
+    pub(super) fn record_stop(&mut self, broker: NodeIndex) {
         self.catch_up(usize::MAX);
         self.record_totals();
         let board = HostName::new(self.system.node(broker).name.as_str());

@@ -11,11 +11,12 @@ use tokio::runtime::Handle;
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
+use super::relay::Relays;
 use crate::broker::StateChange;
 use crate::broker::inventory::Inventory;
 use crate::broker::status::TopicTable;
-use crate::broker::{Access, Address, BridgeNumber, Settings, StoredState};
-use crate::conf::Engine;
+use crate::broker::{Access, Address, BridgeNumber, BridgeSettings, Settings, StoredState};
+use crate::conf::{Engine, relay};
 use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
     nats, rumqttd,
@@ -42,6 +43,7 @@ pub(crate) struct BrokerNode {
     pub front: FrontCable,
     /// In the order of the settings.
     pub bridges: Vec<DialledCable>,
+    pub(super) relays: Relays,
     /// To the other machine, if this broker has a standby or is one. Both use the same cable.
     pub link: Option<DialledCable>,
     /// Whether its conf makes it the standby of the other machine.
@@ -92,6 +94,7 @@ impl BrokerNode {
             observed_topics: TopicTable::default(),
             front: FrontCable::new(host.as_str(), dialer(), &observers),
             bridges,
+            relays: Relays::default(),
             link: link.transpose()?,
             is_standby: broker.settings.standby.as_ref().is_some_and(|options| options.is_standby),
             host,
@@ -134,6 +137,11 @@ impl BrokerNode {
                     // It answers once it accepts connections. Programs and bridges dial right after this.
                     handle.status().await;
                     context.reports.follow(handle.changes());
+                }
+                if let Some(address) = running.address() {
+                    self.relays =
+                        Relays::start((broker, address), &self.bridges, context, &self.thread)
+                            .await;
                 }
                 self.running = Some(running);
                 self.run = RunState::Running;
@@ -214,10 +222,13 @@ impl BrokerNode {
         listeners: usize,
         context: &WorldContext<'_>,
     ) -> Result<(Process, Vec<SocketAddr>), EngineError> {
-        let bridges = self.bridges.iter().map(|bridge| bridge.addresses().collect());
+        let bridges =
+            self.own_bridges(broker, context.system).map(|(_, cable)| cable.addresses().collect());
         let bridges: Vec<Vec<_>> = bridges.collect();
         let start = mosquitto::StartOptions {
-            conf: &broker.conf,
+            conf: &relay::without_relays(&broker.conf, |index| {
+                index < broker.bridges.len() && context.system.is_relay(broker, index)
+            }),
             listeners,
             bridges: &bridges,
             state: &context.data.engine(&self.host, broker.engine.name()),
@@ -243,7 +254,9 @@ impl BrokerNode {
         let mut access = self.ports.access(&broker.settings.access);
         // The final verdict has no password.
         access.by_port.insert(port, Access::default());
-        let settings = Settings { access: Arc::new(access), ..broker.settings.clone() };
+        let bridges =
+            self.own_bridges(broker, context.system).map(|(bridge, _)| bridge.clone()).collect();
+        let settings = Settings { access: Arc::new(access), bridges, ..broker.settings.clone() };
         let (stored_state, durable) = if broker.settings.persistence {
             let (mut store, mut stored_state) =
                 Store::open(&data.store(&self.host)).map_err(|error| error.to_string())?;
@@ -264,7 +277,7 @@ impl BrokerNode {
             translators: Vec::new(),
             seed: seed(),
             clock,
-            route: self.route(&broker.settings),
+            route: self.route(broker, context.system),
             on_event: Box::new(move |at, event, _| {
                 reports.send(WorldReport::Broker { at, board: name.clone(), event });
             }),
@@ -274,10 +287,19 @@ impl BrokerNode {
             .map_err(|error| error.to_string())
     }
 
+    /// The bridges that the broker runs itself, with their cables.
+    fn own_bridges<'a>(
+        &'a self,
+        broker: &'a Broker,
+        system: &'a System,
+    ) -> impl Iterator<Item = (&'a BridgeSettings, &'a DialledCable)> {
+        let own = (0..self.bridges.len()).filter(|index| !system.is_relay(broker, *index));
+        own.map(|index| (&broker.settings.bridges[index], &self.bridges[index]))
+    }
+
     /// Lets bridges dial the listeners of their cables instead of the configured addresses.
-    fn route(&self, settings: &Settings) -> net::Route {
-        let bridges = settings.bridges.iter().zip(&self.bridges);
-        let listeners = bridges.map(|(settings, bridge)| {
+    fn route(&self, broker: &Broker, system: &System) -> net::Route {
+        let listeners = self.own_bridges(broker, system).map(|(settings, bridge)| {
             settings.addresses.iter().cloned().zip(bridge.addresses()).collect()
         });
         let listeners: Vec<Vec<(Address, SocketAddr)>> = listeners.collect();
@@ -344,6 +366,7 @@ impl BrokerNode {
         self.run = RunState::ended(cleanly);
         let Some(running) = self.running.take() else { return };
         self.target = Target::Nowhere;
+        std::mem::take(&mut self.relays).end(cleanly).await;
         if cleanly {
             if let Err(why) = running.stop().await {
                 self.run = RunState::Failed(why);
@@ -371,7 +394,7 @@ impl BrokerNode {
 
     /// To be called when the broker has ended by itself.
     pub(crate) async fn lose(&mut self, why: String) {
-        self.running = None;
+        (self.running, self.relays) = (None, Relays::default());
         self.target = Target::Nowhere;
         self.run = RunState::Failed(why);
         self.front.close().await;

@@ -23,6 +23,7 @@ mod own_programs;
 mod ports;
 mod probe;
 mod program;
+mod relay;
 mod reports;
 mod requests;
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use crate::mqtt::packet::ProtocolLevel;
+use crate::program::driver::ClientKind;
 use crate::program::{ConnectionState, ProgramState, driver};
 use crate::system::NodeName;
 use crate::system::{Program, System};
@@ -64,15 +65,22 @@ impl ProgramNode {
             }
         };
         let session = program.setup.session(link.clone());
-        let uses_rumqttc =
-            session.options.level != ProtocolLevel::V5 && program.setup.is_built_in();
+        let kind = if session.options.level == ProtocolLevel::V5 || !program.setup.is_built_in() {
+            ClientKind::Session
+        } else if !program.setup.facts.sensors.is_empty()
+            && program.targets().any(|target| context.system.is_rumqttd(target))
+        {
+            ClientKind::RumqttcAtRumqttd
+        } else {
+            ClientKind::Rumqttc
+        };
         let program = context.system.new_program(program, seed());
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
         let handle = driver::spawn_session(
             link.limits(),
             program,
-            (session, uses_rumqttc),
+            (session, kind),
             addresses,
             clock,
             report,

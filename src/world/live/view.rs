@@ -240,7 +240,11 @@ impl World {
             broker.lose(why).await;
         }
         let status = match &broker.running {
-            Some(running @ RunningBroker::Native(_)) => Some(running.status().await),
+            Some(running @ RunningBroker::Native(_)) => {
+                let mut status = running.status().await;
+                broker.relays.add_to(&mut status, settings);
+                Some(status)
+            }
             _ => None,
         };
         // A stopped broker without persistence holds nothing, like the default status.
@@ -253,10 +257,12 @@ impl World {
             run: broker.run.clone(),
             status,
             observed_topics: broker.observed_topics.clone(),
+            relays: broker.relays.statuses(),
             counts: broker.counts,
             port: broker.ports.address().port(),
         };
         if has_ended {
+            self.record_stop(index);
             self.set_target(index, &Target::Nowhere);
         }
         if let Some(status) = &info.status {

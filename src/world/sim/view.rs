@@ -18,6 +18,7 @@ impl World {
                     *counts = view::broker_counts(broker, status);
                 }
                 Some(NodeInfo::Broker(BrokerInfo {
+                    relays: std::collections::BTreeMap::new(),
                     engine: broker.engine.to_string(),
                     run: run.clone(),
                     status,

@@ -108,6 +108,8 @@ impl Client {
             will: self.will.clone().map(Will::from),
             username: self.login.as_ref().map(|(user, _)| user.clone()),
             password: self.login.as_ref().map(|(_, password)| password.clone().into()),
+            // rumqttd refuses 0.
+            keep_alive_s: u16::MAX,
             ..Connect::unknown(self.level)
         })))?;
         let answer = connection.next(TIMEOUT)?;

@@ -49,7 +49,7 @@ pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, bro
     }
     if !broker.persistent {
         controls::status(ui, Level::Warn, "Memory only").on_hover_text(
-            "This broker loses its data when it stops. To keep the data, set `persistence true` in its config file.",
+            "This broker loses its data when it stops. With `persistence true` in its config file, any broker but rumqttd keeps it.",
         );
     }
     if broker.counts.refused > 0 {

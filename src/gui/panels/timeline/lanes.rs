@@ -289,6 +289,14 @@ fn differences(shown: &[Span], truth: &[Span]) -> Vec<Span> {
         }
     }
     all.retain(|span| span.to >= span.from + USUAL_DELAY);
+    // While its program restarts, a sensor has no state for a moment.
+    all.dedup_by(|next, last| {
+        let continues = next.from < last.to + USUAL_DELAY;
+        if continues {
+            last.to = next.to;
+        }
+        continues
+    });
     for span in &mut all {
         span.text = format!(
             "out of date for {}",

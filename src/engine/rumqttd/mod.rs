@@ -7,6 +7,9 @@
 //! rumqttd has no call to stop it, so its process is ended. It refuses keep-alive 0. A listener
 //! accepts one version of MQTT: for a board 3.1.1, the default of the boards' programs and bridges.
 
+mod ack_order;
+mod bridge_flag;
+
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -17,6 +20,7 @@ use rumqttd::protocol::v5::V5;
 use rumqttd::{ConnectionSettings, LinkType, Router, RouterConfig, Server, ServerSettings};
 use tokio::runtime::Builder;
 
+pub(crate) use self::ack_order::AckOrder;
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, free_ports, io_error};
 
@@ -28,7 +32,7 @@ const SEGMENTS: usize = 10;
 const OUTGOING_PACKETS: u64 = 200;
 const INFLIGHT: usize = 100;
 const CONNECTIONS: usize = 100_000;
-const PAYLOAD_BYTES: usize = 1024 * 1024;
+pub(crate) const PAYLOAD_BYTES: usize = 1024 * 1024;
 const CONNECT_TIMEOUT_MS: u16 = 60_000;
 
 /// Runs rumqttd in this process on `port` of loopback, for MQTT 5 if `mqtt5`, else for MQTT 3.1.1.
@@ -40,6 +44,12 @@ pub fn run(port: u16, mqtt5: bool) -> io::Result<()> {
     let result = runtime
         .block_on(async { if mqtt5 { serve(port, V5).await } else { serve(port, V4).await } });
     result.map_err(io::Error::other)
+}
+
+/// As [`run`] for MQTT 3.1.1, but it also accepts the lab's relays.
+pub(crate) fn run_for_board(port: u16) -> io::Result<()> {
+    let runtime = Builder::new_multi_thread().enable_all().build()?;
+    runtime.block_on(serve(port, bridge_flag::WithBridgeFlag::default())).map_err(io::Error::other)
 }
 
 /// Starts rumqttd as a second process of this program, whose file is `own_executable`, on a free
@@ -59,7 +69,7 @@ pub async fn start(
     let process = ProcessOptions {
         engine: "rumqttd",
         program: own_executable,
-        arguments: ["rumqttd", "--port", &port.to_string()].map(Into::into).to_vec(),
+        arguments: ["rumqttd", "--board", "--port", &port.to_string()].map(Into::into).to_vec(),
         folder: state,
         own_executable,
         addresses: vec![address],
@@ -98,7 +108,7 @@ async fn serve<P: Protocol + Clone + Send + 'static>(port: u16, protocol: P) -> 
 mod tests {
     #[test]
     fn the_version_matches_cargo_lock() {
-        let locked = include_str!("../../Cargo.lock");
+        let locked = include_str!("../../../Cargo.lock");
         let version = super::VERSION.strip_prefix("rumqttd ").expect("a name and a version");
         assert!(locked.contains(&format!("name = \"rumqttd\"\nversion = \"{version}.")));
     }

@@ -1,0 +1,108 @@
+//! What a relay can do of a `connection` section. Twinboard runs one in place of a bridge from or to rumqttd.
+
+use super::compatibility::ALTERNATIVES;
+use super::mosquitto::line_numbers::BridgeLineNumbers;
+use super::mosquitto::parse_lines;
+use super::{ConfText, Engine, Mistake, MistakeKind};
+use crate::broker::settings::{BridgeSettings, StartType};
+use crate::mqtt::Direction;
+use crate::mqtt::packet::ProtocolLevel;
+
+fn supports(option: &str, bridge: &BridgeSettings) -> bool {
+    match option {
+        "connection"
+        | "topic"
+        | "try_private"
+        | "cleansession"
+        | "local_cleansession"
+        | "local_clientid"
+        | "remote_clientid"
+        | "remote_username"
+        | "remote_password"
+        | "keepalive_interval"
+        | "restart_timeout"
+        | "notifications"
+        | "notifications_local_only"
+        | "notification_topic"
+        | "bridge_outgoing_retain"
+        | "bridge_attempt_unsubscribe" => true,
+        "address" | "round_robin" => bridge.addresses.len() == 1,
+        "bridge_protocol_version" => bridge.level == ProtocolLevel::V311,
+        "start_type" => bridge.start == StartType::Automatic,
+        "peer" => !bridge.peer,
+        _ => false,
+    }
+}
+
+/// The lines with which a relay cannot run. `remote` is none outside the system. `allows_anonymous` is of the local broker.
+pub(crate) fn check(
+    conf: &ConfText,
+    (bridge, lines): (&BridgeSettings, &BridgeLineNumbers),
+    (local, remote): (&Engine, Option<&Engine>),
+    allows_anonymous: bool,
+) -> Vec<Mistake> {
+    let mut found = Vec::new();
+    for (option, line) in lines.options.iter().filter(|(option, _)| !supports(option, bridge)) {
+        let what = match *option {
+            "address" => "supports only one `address`".to_owned(),
+            "bridge_protocol_version" => {
+                "supports only `bridge_protocol_version mqttv311`".to_owned()
+            }
+            "start_type" => "supports only `start_type automatic`".to_owned(),
+            _ => format!("does not support `{option}`"),
+        };
+        found.push((*line, what));
+    }
+    if *local == Engine::Mosquitto && !allows_anonymous {
+        found.push((lines.connection, "needs `allow_anonymous true` at this mosquitto".to_owned()));
+    }
+    let ends = [
+        (Some(local), Direction::Out, "local_clientid", &bridge.local_clientid),
+        (remote, Direction::In, "remote_clientid", &bridge.remote_clientid),
+    ];
+    for (_, direction, option, id) in ends.into_iter().filter(|end| end.0 == Some(&Engine::Rumqttd))
+    {
+        if id.as_str().contains(['+', '$', '#', '/']) {
+            found.push((
+                lines.line_or_start(option),
+                format!("needs a `{option}` without +, $, # and /"),
+            ));
+        }
+        for (index, rule) in bridge.rules.subscribing(direction) {
+            if rule.filter(direction).as_str().starts_with('$') {
+                let line = lines.rules.get(index).map_or(lines.connection, |rule| rule.line);
+                found.push((line, "cannot subscribe to a `topic` that begins with $".to_owned()));
+            }
+        }
+    }
+    found.sort();
+    let mistakes = found.into_iter().map(|(number, what)| {
+        let what = format!("with rumqttd, Twinboard runs this bridge as a relay, which {what}");
+        let mistake =
+            Mistake::new(what).with_help(ALTERNATIVES).with_kind(MistakeKind::Unsupported);
+        match parse_lines(&conf.text).find(|line| line.number == number) {
+            Some(line) => conf.mistake(&line, mistake),
+            None => mistake,
+        }
+    });
+    mistakes.collect()
+}
+
+/// The file with the sections of some bridges as comments. `is_relay` gets the index of a bridge.
+#[cfg(feature = "live")]
+pub(crate) fn without_relays(conf: &ConfText, is_relay: impl Fn(usize) -> bool) -> ConfText {
+    use super::mosquitto::{Line, is_bridge_option};
+
+    let (mut text, mut bridge) = (String::new(), None);
+    for raw in conf.text.split_inclusive('\n') {
+        let option = Line::parse(0, raw.trim_end()).map_or("", |line| line.option);
+        if option == "connection" {
+            bridge = Some(bridge.map_or(0, |before| before + 1));
+        }
+        if (option == "connection" || is_bridge_option(option)) && bridge.is_some_and(&is_relay) {
+            text.push_str("# Twinboard's relay has this: ");
+        }
+        text.push_str(raw);
+    }
+    ConfText { text, ..conf.clone() }
+}

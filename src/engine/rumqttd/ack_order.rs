@@ -1,0 +1,40 @@
+//! rumqttd closes a connection whose acknowledgements come in another order than its packets. So whoever keeps a packet from
+//! its receiver, and answers it instead, must wait for the receiver's earlier answers.
+
+use std::collections::VecDeque;
+
+/// The ids of the unanswered packets, oldest first. Those that were not passed on have their answers.
+#[derive(Debug, Clone)]
+pub(crate) struct AckOrder<P>(VecDeque<(u16, Option<P>)>);
+
+impl<P> Default for AckOrder<P> {
+    fn default() -> Self {
+        Self(VecDeque::new())
+    }
+}
+
+impl<P> AckOrder<P> {
+    pub(crate) fn passed_on(&mut self, id: u16) {
+        self.0.push_back((id, None));
+    }
+
+    pub(crate) fn answer_instead(&mut self, id: u16, answer: P) {
+        self.0.push_back((id, Some(answer)));
+    }
+
+    /// The receiver has answered.
+    pub(crate) fn answered(&mut self, id: u16) {
+        if let Some(index) = self.0.iter().position(|(open, _)| *open == id) {
+            self.0.remove(index);
+        }
+    }
+
+    /// The next answer of [`Self::answer_instead`] that need not wait any more.
+    pub(crate) fn next_due(&mut self) -> Option<P> {
+        self.0.pop_front_if(|(_, answer)| answer.is_some())?.1
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}

@@ -1,0 +1,122 @@
+//! Lets rumqttd accept the bridge flag in CONNECT, which the lab's relay sets. As in mosquitto, such a client gets live
+//! messages with their retain flag, and does not get its own. Other clients see no difference.
+//!
+//! rumqttd's router clears the retain flag and does not remember the publisher, but it keeps the properties of MQTT 5. So
+//! these two facts pass through it as user properties, which no client gets.
+
+use std::cell::RefCell;
+
+use bytes::BytesMut;
+use rumqttd::protocol::v4::V4;
+use rumqttd::protocol::{
+    Error, LastWillProperties, Packet, Protocol, PubAck, PubAckReason, PublishProperties,
+};
+
+use super::AckOrder;
+use crate::mqtt::codec;
+use crate::mqtt::packet::{self, ProtocolLevel};
+
+const RETAIN: &str = "retain";
+const FROM_BRIDGE: &str = "bridge";
+/// How the body of a bridge's CONNECT begins: the protocol name, and level 4 with the highest bit set.
+const BRIDGE_PROTOCOL: &[u8] = b"\0\x04MQTT\x84";
+
+/// MQTT 3.1.1. rumqttd makes a copy for each connection.
+#[derive(Debug, Clone, Default)]
+pub(super) struct WithBridgeFlag {
+    has_flag: bool,
+    /// None before CONNECT.
+    client: Option<String>,
+    /// The router waits for an answer also to the messages that a bridge does not get.
+    acks: RefCell<AckOrder<Packet>>,
+}
+
+impl WithBridgeFlag {
+    fn marks(&self, retain: bool) -> Vec<(String, String)> {
+        let bridge = self.client.iter().filter(|_| self.has_flag);
+        let bridge = bridge.map(|id| (FROM_BRIDGE.to_owned(), id.clone()));
+        bridge.chain(retain.then(|| (RETAIN.to_owned(), String::new()))).collect()
+    }
+}
+
+/// Removes the flag from a CONNECT, which may be incomplete. Returns whether it had it.
+fn take_flag(connect: &mut [u8]) -> bool {
+    // The last byte of the remaining length has no continuation bit.
+    let Some(last) = connect.iter().skip(1).position(|byte| byte & 0x80 == 0) else { return false };
+    let body = &mut connect[last + 2..];
+    let has_flag = body.starts_with(BRIDGE_PROTOCOL);
+    if has_flag {
+        body[BRIDGE_PROTOCOL.len() - 1] = ProtocolLevel::V311.number();
+    }
+    has_flag
+}
+
+impl Protocol for WithBridgeFlag {
+    /// rumqttd calls this after each write, also if no bytes have come.
+    fn read_mut(&mut self, stream: &mut BytesMut, max_size: usize) -> Result<Packet, Error> {
+        if let Some(answer) = self.acks.get_mut().next_due() {
+            return Ok(answer);
+        }
+        self.has_flag |= self.client.is_none() && take_flag(stream);
+        let mut packet = V4.read_mut(stream, max_size)?;
+        match &mut packet {
+            Packet::Connect(connect, _, will, properties, _) => {
+                self.client = Some(connect.client_id.clone());
+                *properties = will.as_ref().map(|will| LastWillProperties {
+                    user_properties: self.marks(will.retain),
+                    delay_interval: None,
+                    payload_format_indicator: None,
+                    message_expiry_interval: None,
+                    content_type: None,
+                    response_topic: None,
+                    correlation_data: None,
+                });
+            }
+            Packet::Publish(publish, properties) => {
+                let user_properties = self.marks(publish.retain);
+                *properties =
+                    Some(PublishProperties { user_properties, ..PublishProperties::default() });
+            }
+            Packet::PubAck(ack, _) => self.acks.get_mut().answered(ack.pkid),
+            Packet::PubRec(ack, _) => self.acks.get_mut().answered(ack.pkid),
+            _ => {}
+        }
+        Ok(packet)
+    }
+
+    fn write(&self, packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
+        let Packet::Publish(mut publish, properties) = packet else {
+            return V4.write(packet, buffer);
+        };
+        if !self.has_flag {
+            return V4.write(Packet::Publish(publish, None), buffer);
+        }
+        let marks = properties.unwrap_or_default().user_properties;
+        let mark = |name| marks.iter().find(|(key, _)| key == name).map(|(_, value)| value);
+        let is_echo = !publish.retain && mark(FROM_BRIDGE) == self.client.as_ref();
+        publish.retain |= mark(RETAIN).is_some();
+        let mut bytes = BytesMut::new();
+        V4.write(Packet::Publish(publish, None), &mut bytes)?;
+        let bytes = bytes.freeze();
+        // rumqttd's type does not show the packet id.
+        if let Ok(packet::Packet::Publish(packet::Publish { packet_id: Some(id), .. })) =
+            codec::decode(&bytes, ProtocolLevel::V311)
+        {
+            let (mut acks, pkid) = (self.acks.borrow_mut(), id.get());
+            if is_echo {
+                // The router takes PUBACK for any QoS.
+                acks.answer_instead(
+                    pkid,
+                    Packet::PubAck(PubAck { pkid, reason: PubAckReason::Success }, None),
+                );
+            } else {
+                acks.passed_on(pkid);
+            }
+        }
+        if is_echo {
+            return Ok(0);
+        }
+        buffer.extend_from_slice(&bytes);
+        Ok(bytes.len())
+    }
+}

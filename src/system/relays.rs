@@ -1,0 +1,39 @@
+//! The bridges that Twinboard runs itself, as relays, because rumqttd can neither run nor accept them.
+
+use super::{Broker, Node, System, Target};
+use crate::broker::BridgeSettings;
+use crate::conf::{Engine, compatibility};
+
+impl System {
+    pub(crate) fn is_rumqttd(&self, target: &Target) -> bool {
+        let Target::Node(name) = target else { return false };
+        self.find(name)
+            .and_then(Node::as_broker)
+            .is_some_and(|broker| broker.engine == Engine::Rumqttd)
+    }
+
+    /// Whether a relay stands in for the bridge with this index.
+    pub(crate) fn is_relay(&self, broker: &Broker, bridge: usize) -> bool {
+        let remote =
+            broker.bridges[bridge].remote.as_ref().and_then(|name| self.find(name)?.as_broker());
+        needs_relay(broker, remote, &broker.settings.bridges[bridge])
+    }
+
+    pub(crate) fn has_relay(&self) -> bool {
+        self.brokers().any(|(.., broker)| {
+            (0..broker.bridges.len()).any(|bridge| self.is_relay(broker, bridge))
+        })
+    }
+}
+
+pub(super) fn needs_relay(
+    local: &Broker,
+    remote: Option<&Broker>,
+    bridge: &BridgeSettings,
+) -> bool {
+    let is_refused = |remote: &Broker| {
+        remote.engine == Engine::Rumqttd
+            && compatibility::bridge_refusal(&remote.engine, bridge).is_some()
+    };
+    local.engine == Engine::Rumqttd || remote.is_some_and(is_refused)
+}

@@ -1,0 +1,124 @@
+//! A relay's client at one of its two brokers.
+
+use std::net::SocketAddr;
+
+use crate::broker::BridgeSettings;
+use crate::mqtt::packet::{Connect, Packet, ProtocolLevel, Publish, Subscribe};
+use crate::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
+use crate::program::driver::{Socket, describe_io, describe_refusal, read_retained};
+
+#[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
+pub(super) struct End {
+    /// The direction of this broker's messages: `Out` for the local one.
+    pub way: Direction,
+    pub address: SocketAddr,
+    pub is_rumqttd: bool,
+    /// Whether the other broker has begun a new session, and has not got this one's retained messages since.
+    pub owes_retained: bool,
+    /// Whether this broker's present session has had its SUBACK.
+    pub is_subscribed: bool,
+    /// False once the broker has refused the bridge flag.
+    takes_flag: bool,
+}
+
+impl End {
+    pub(super) fn new(way: Direction, (address, is_rumqttd): (SocketAddr, bool)) -> Self {
+        Self {
+            way,
+            address,
+            is_rumqttd,
+            owes_retained: false,
+            is_subscribed: false,
+            takes_flag: true,
+        }
+    }
+
+    fn client<'a>(&self, bridge: &'a BridgeSettings) -> &'a ClientId {
+        if self.way == Direction::Out { &bridge.local_clientid } else { &bridge.remote_clientid }
+    }
+
+    /// Returns the connection after its CONNACK, and whether the session is new.
+    pub(super) async fn connect(
+        &mut self,
+        bridge: &BridgeSettings,
+    ) -> Result<(Socket, bool), String> {
+        let is_remote = self.way == Direction::In;
+        loop {
+            let connect = Connect {
+                client_id: self.client(bridge).clone(),
+                bridge: self.takes_flag && (bridge.try_private || !is_remote),
+                clean_start: if is_remote {
+                    bridge.cleansession
+                } else {
+                    bridge.local_cleansession
+                },
+                keep_alive_s: bridge.keepalive_interval.as_secs().try_into().unwrap_or(u16::MAX),
+                username: bridge.remote_username.clone().filter(|_| is_remote),
+                password: bridge
+                    .remote_password
+                    .clone()
+                    .filter(|_| is_remote && bridge.remote_username.is_some())
+                    .map(Into::into),
+                will: self.state_message(bridge, false).map(Into::into),
+                ..Connect::unknown(ProtocolLevel::V311)
+            };
+            let (has_flag, has_login) = (connect.bridge, connect.username.is_some());
+            let describe = |error| describe_io(&error, self.address);
+            let mut socket = Socket::open(self.address, connect).await.map_err(describe)?;
+            let Packet::ConnAck(answer) = socket.receive().await.map_err(describe)? else {
+                return Err("the broker did not answer with CONNACK".to_owned());
+            };
+            match answer.reason {
+                Reason::Success => {
+                    self.is_subscribed &= answer.session_present;
+                    return Ok((socket, !answer.session_present));
+                }
+                Reason::UnsupportedProtocolVersion if has_flag => self.takes_flag = false,
+                reason => return Err(describe_refusal(reason, has_login)),
+            }
+        }
+    }
+
+    fn filters(&self, bridge: &BridgeSettings) -> impl Iterator<Item = (Filter, QoS)> {
+        bridge
+            .rules
+            .subscribing(self.way)
+            .map(|(_, rule)| (rule.filter(self.way).clone(), rule.qos()))
+    }
+
+    /// None if no rule takes messages from this broker.
+    pub(super) fn subscription(&self, bridge: &BridgeSettings) -> Option<Packet> {
+        let filters: Vec<_> =
+            self.filters(bridge).map(|(filter, qos)| (filter, qos.into())).collect();
+        // The other broker's messages have the low ids.
+        (!filters.is_empty()).then(|| Packet::Subscribe(Subscribe::new(PacketId::MAX, filters)))
+    }
+
+    pub(super) async fn retained(&self, bridge: &BridgeSettings) -> Result<Vec<Publish>, String> {
+        let filters: Vec<_> = self.filters(bridge).map(|(filter, _)| filter).collect();
+        read_retained(self.address, self.client(bridge), filters.into_iter())
+            .await
+            .map_err(|error| describe_io(&error, self.address))
+    }
+
+    /// Publishes the state of the bridge, if `notifications` asks for it.
+    pub(super) fn notify(&self, socket: &mut Socket, bridge: &BridgeSettings, is_up: bool) {
+        if let Some(message) = self.state_message(bridge, is_up) {
+            socket.queue(&Packet::Publish(Publish::of(&message, None)));
+        }
+    }
+
+    fn state_message(&self, bridge: &BridgeSettings, is_up: bool) -> Option<Message> {
+        let is_wanted = bridge.notifications
+            && (self.way == Direction::Out || !bridge.notifications_local_only);
+        is_wanted.then(|| {
+            Message::new(
+                bridge.notification_topic(),
+                if is_up { "1" } else { "0" },
+                QoS::AtMostOnce,
+                true,
+            )
+        })
+    }
+}

@@ -1,0 +1,127 @@
+//! Runs the `connection` sections that rumqttd can neither run nor accept.
+//!
+//! ```text
+//! local broker <--- client ---[ splice ]--- client ---> the bridge's cable ---> remote broker
+//! ```
+//!
+//! Only the connection to the remote broker has a cable, so the trace shows a relay as it shows a bridge. A relay runs as long as
+//! its local broker, and stores nothing: while it is not connected, the messages wait in its sessions at the two brokers.
+
+mod end;
+mod splice;
+mod task;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+
+use self::end::End;
+use self::task::Task;
+use super::WorldContext;
+use super::cables::DialledCable;
+use crate::broker::status::{BridgeState, BridgeStatus, Status};
+use crate::broker::{BridgeCommand, BridgeNumber, Input};
+use crate::conf::Engine;
+use crate::mqtt::Direction;
+use crate::system::Broker;
+
+/// How long the start of a broker waits for the session of a relay.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
+
+struct Relay {
+    commands: mpsc::UnboundedSender<BridgeCommand>,
+    status: watch::Receiver<BridgeStatus>,
+    task: JoinHandle<()>,
+}
+
+/// The relays of one broker, by the indexes of their bridges. They end when this is dropped.
+#[derive(Default)]
+pub(super) struct Relays(BTreeMap<usize, Relay>);
+
+impl Relays {
+    /// `local` is where the broker listens behind its cables. `cables` are those of all its bridges.
+    pub(super) async fn start(
+        (broker, local): (&Broker, SocketAddr),
+        cables: &[DialledCable],
+        context: &WorldContext<'_>,
+        thread: &Handle,
+    ) -> Self {
+        let (mut relays, system) = (BTreeMap::new(), context.system);
+        for (index, bridge) in broker.settings.bridges.iter().enumerate() {
+            let Some(remote) =
+                cables[index].addresses().next().filter(|_| system.is_relay(broker, index))
+            else {
+                continue;
+            };
+            let ends = [
+                End::new(Direction::Out, (local, broker.engine == Engine::Rumqttd)),
+                End::new(
+                    Direction::In,
+                    (remote, system.is_rumqttd(&system.broker_at(&bridge.addresses[0]))),
+                ),
+            ];
+            let (sender, status) = watch::channel(BridgeStatus {
+                name: bridge.name.clone(),
+                state: BridgeState::Connecting,
+                queued: 0,
+                waiting: Vec::new(),
+                waits_for: None,
+                sent: 0,
+                received: 0,
+            });
+            let mut task =
+                Task { bridge: bridge.clone(), ends, status: sender, clock: context.clock };
+            // If this fails, the first connection tries again, and shows the reason.
+            let _ = tokio::time::timeout(START_TIMEOUT, task.open_local_session()).await;
+            context.reports.follow(status.clone());
+            let (commands, receiver) = mpsc::unbounded_channel();
+            relays
+                .insert(index, Relay { commands, status, task: thread.spawn(task.run(receiver)) });
+        }
+        Self(relays)
+    }
+
+    /// Carries out an input for a relay. Returns any other, with the bridge numbers of a broker that does not know the relays.
+    pub(super) fn intercept(&self, input: Input) -> Option<Input> {
+        let Input::Bridge { bridge: BridgeNumber(index), command } = input else {
+            return Some(input);
+        };
+        if let Some(relay) = self.0.get(&index) {
+            // Its task runs as long as this sender exists.
+            let _ = relay.commands.send(command);
+            return None;
+        }
+        Some(Input::Bridge { bridge: BridgeNumber(index - self.0.range(..index).count()), command })
+    }
+
+    /// Their states, by the indexes of their bridges.
+    pub(super) fn statuses(&self) -> BTreeMap<usize, BridgeStatus> {
+        self.0.iter().map(|(index, relay)| (*index, relay.status.borrow().clone())).collect()
+    }
+
+    /// Shows them as bridges, and not as clients, in the status of Twinboard's broker.
+    pub(super) fn add_to(&self, status: &mut Status, broker: &Broker) {
+        for (index, mut bridge) in self.statuses() {
+            let client = &broker.settings.bridges[index].local_clientid;
+            for session in status.sessions.extract_if(.., |session| session.client == *client) {
+                (bridge.queued, bridge.waiting) = (session.queued, session.waiting);
+            }
+            status.bridges.insert(index.min(status.bridges.len()), bridge);
+        }
+    }
+
+    /// When this returns, their connections are closed.
+    pub(super) async fn end(self, cleanly: bool) {
+        for Relay { commands, task, .. } in self.0.into_values() {
+            let _ = commands.send(if cleanly { BridgeCommand::Stop } else { BridgeCommand::Kill });
+            drop(commands);
+            if let Err(error) = task.await {
+                tracing::error!(%error, "a relay has failed");
+            }
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Joins the two connections of a relay. It has no socket and no clock.
+//!
+//! Each PUBLISH goes on with its packet id, and the other broker's answers come back. So a handshake reaches from one broker to
+//! the other, and the relay never acknowledges a message that only it has.
+
+use std::collections::BTreeSet;
+
+use crate::broker::BridgeSettings;
+use crate::engine::rumqttd::{AckOrder, PAYLOAD_BYTES};
+use crate::mqtt::packet::{Packet, Publish};
+use crate::mqtt::{Direction, PacketId, QoS, Topic};
+
+/// The bytes of a PUBLISH for the length of its topic, and for its packet id.
+const OVERHEAD: usize = 4;
+
+/// What one broker sends.
+#[derive(Debug, Default)]
+struct Sender {
+    /// Its PUBLISH packets without PUBACK or PUBREC.
+    published: AckOrder<Packet>,
+    /// Its PUBREL packets without PUBCOMP.
+    released: AckOrder<Packet>,
+    /// Its QoS 2 messages that were passed on in this connection, until their PUBREL.
+    unreleased: BTreeSet<PacketId>,
+    /// Set while the other broker lacks its retained messages. It has the topics that have crossed since.
+    synced: Option<BTreeSet<Topic>>,
+}
+
+/// Arrays are indexed by the direction in which a broker sends: `Out` is the local one.
+#[derive(Debug)]
+pub(super) struct Splice<'a> {
+    bridge: &'a BridgeSettings,
+    is_rumqttd: [bool; 2],
+    senders: [Sender; 2],
+}
+
+impl<'a> Splice<'a> {
+    pub(super) fn new(bridge: &'a BridgeSettings, is_rumqttd: [bool; 2]) -> Self {
+        Self { bridge, is_rumqttd, senders: Default::default() }
+    }
+
+    /// A packet of one broker, as the other one gets it.
+    pub(super) fn pass(&mut self, way: Direction, packet: Packet) -> Option<Packet> {
+        let (from, to) = (way as usize, way.opposite() as usize);
+        match &packet {
+            Packet::Publish(publish) => return self.publish(way, publish).map(Packet::Publish),
+            Packet::PubAck(ack) | Packet::PubRec(ack) => {
+                self.senders[to].published.answered(ack.id.get());
+            }
+            Packet::PubComp(ack) => self.senders[to].released.answered(ack.id.get()),
+            Packet::PubRel(ack) => {
+                let sender = &mut self.senders[from];
+                // rumqttd has lost that message with the last connection, and would close each new one at this PUBREL.
+                if !sender.unreleased.remove(&ack.id) && self.is_rumqttd[to] {
+                    sender.released.answer_instead(ack.id.get(), Packet::PubComp(ack.id.into()));
+                    return None;
+                }
+                sender.released.passed_on(ack.id.get());
+            }
+            _ => return None,
+        }
+        Some(packet)
+    }
+
+    fn publish(&mut self, way: Direction, publish: &Publish) -> Option<Publish> {
+        let (from, to) = (way as usize, way.opposite() as usize);
+        // A session may have the subscription of a rule that was removed. And rumqttd closes the connection at a large packet.
+        let topic = self.bridge.rules.forward(way, &publish.topic).map(|(_, topic)| topic);
+        let topic = topic.filter(|topic| {
+            !self.is_rumqttd[to]
+                || topic.as_str().len() + publish.payload.len() + OVERHEAD <= PAYLOAD_BYTES
+        });
+        if let Some(id) = publish.packet_id {
+            let (sender, is_qos2) = (&mut self.senders[from], publish.qos == QoS::ExactlyOnce);
+            if topic.is_some() {
+                sender.published.passed_on(id.get());
+                sender.unreleased.extend(is_qos2.then_some(id));
+            } else {
+                let answer = if is_qos2 { Packet::PubRec } else { Packet::PubAck };
+                sender.published.answer_instead(id.get(), answer(id.into()));
+            }
+        }
+        let topic = topic?;
+        for (end, name) in [(from, &publish.topic), (to, &topic)] {
+            if let Some(synced) = self.senders[end].synced.as_mut().filter(|_| publish.retain) {
+                synced.insert(name.clone());
+            }
+        }
+        let retain = publish.retain && (way == Direction::In || self.bridge.outgoing_retain);
+        // rumqttd remembers no earlier attempt, and would pass the flag on to its subscribers.
+        let dup = publish.dup && !self.is_rumqttd[to];
+        Some(Publish { dup, retain, topic, ..publish.clone() })
+    }
+
+    /// The next packet with which the relay itself answers this broker.
+    pub(super) fn next_answer(&mut self, way: Direction) -> Option<Packet> {
+        let sender = &mut self.senders[way as usize];
+        sender.published.next_due().or_else(|| sender.released.next_due())
+    }
+
+    /// Notes that [`Self::pass_retained`] will follow.
+    pub(super) fn await_retained(&mut self, way: Direction) {
+        self.senders[way as usize].synced = Some(BTreeSet::new());
+    }
+
+    /// Whether a new message of this broker would overtake none of its older ones.
+    pub(super) fn is_idle(&self, way: Direction) -> bool {
+        let sender = &self.senders[way as usize];
+        sender.published.is_empty() && sender.unreleased.is_empty()
+    }
+
+    /// Those of a broker's retained messages that the other one lacks.
+    pub(super) fn pass_retained(&mut self, way: Direction, retained: &[Publish]) -> Vec<Publish> {
+        let synced = self.senders[way as usize].synced.take().unwrap_or_default();
+        let missing = retained.iter().filter(|publish| !synced.contains(&publish.topic));
+        missing.filter_map(|publish| self.publish(way, publish)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conf::mosquitto::Config;
+    use crate::mqtt::Direction::{In, Out};
+    use crate::mqtt::Message;
+
+    fn bridge() -> BridgeSettings {
+        let conf = Config::parse(
+            "b.conf",
+            "connection b\naddress a\ntopic # both 2 here/ there/\n",
+            "host",
+        );
+        conf.expect("valid").settings.bridges.remove(0)
+    }
+
+    fn id(number: u16) -> PacketId {
+        PacketId::new(number).expect("not 0")
+    }
+
+    fn publish(topic: &str, number: u16, size: usize) -> Packet {
+        let message = Message::new(
+            Topic::parse(topic).expect("a topic"),
+            vec![0; size],
+            QoS::ExactlyOnce,
+            true,
+        );
+        Packet::Publish(Publish::of(&message, Some(id(number))))
+    }
+
+    #[test]
+    fn what_cannot_cross_is_answered_after_the_messages_before_it() {
+        let bridge = bridge();
+        let mut splice = Splice::new(&bridge, [true; 2]);
+        assert_eq!(splice.pass(Out, publish("here/a", 1, 1)), Some(publish("there/a", 1, 1)));
+        assert_eq!(splice.pass(Out, publish("old", 2, 1)), None);
+        assert_eq!(splice.pass(Out, publish("here/large", 3, 1 << 20)), None);
+        assert_eq!(splice.next_answer(Out), None);
+        let pubrec = |number| Packet::PubRec(id(number).into());
+        assert_eq!(splice.pass(In, pubrec(1)), Some(pubrec(1)));
+        assert_eq!(
+            [(); 3].map(|()| splice.next_answer(Out)),
+            [Some(pubrec(2)), Some(pubrec(3)), None]
+        );
+    }
+
+    #[test]
+    fn only_rumqttd_is_spared_the_pubrel_of_an_earlier_connection() {
+        let (bridge, pubrel) = (bridge(), Packet::PubRel(id(7).into()));
+        let mut splice = Splice::new(&bridge, [false, true]);
+        assert_eq!(
+            (splice.pass(In, pubrel.clone()), splice.next_answer(In)),
+            (Some(pubrel.clone()), None)
+        );
+        assert_eq!(
+            (splice.pass(Out, pubrel), splice.next_answer(Out)),
+            (None, Some(Packet::PubComp(id(7).into())))
+        );
+    }
+}

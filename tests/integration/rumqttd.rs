@@ -1,0 +1,219 @@
+//! The dual board on rumqttd, where a relay runs the bridge.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use twinboard::cable::CableCommand;
+use twinboard::conf::Folder;
+use twinboard::mqtt::QoS;
+use twinboard::system::{Action, BridgeName, CableName, Command, NodeName, System};
+use twinboard::world::snapshot::BridgeState;
+
+use crate::common::client::{Client, ClientEvent};
+use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, bridge, broker, dual_board_on, sensor};
+
+const CARD2: &str = "card2_monitor";
+const PAIRS: [&[&str]; 3] = [&["rumqttd"], &["board1=rumqttd"], &["board2=rumqttd"]];
+
+/// The dual board with more lines in its `connection` section.
+fn with_lines(engines: &[&str], lines: &str) -> Result<System, String> {
+    let mut folder = Folder::builtin("dual-board").expect("built in");
+    folder.files.get_mut("board2.conf").expect("a config file").push_str(lines);
+    let engines: Vec<_> = engines.iter().map(|engine| engine.parse().expect("an engine")).collect();
+    System::new("dual-board", folder.open_with("host", &engines).expect("valid files"))
+}
+
+fn run(system: System, test: impl FnOnce(&mut World)) {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(system, data.path());
+    world.wait_until_agreed();
+    test(&mut world);
+    world.end();
+}
+
+/// Waits until no handshake is open, because rumqttd loses or duplicates the message of one that is cut.
+fn at_rest(world: &mut World, command: Command) {
+    world.execute_ok(Command::Judge);
+    world.wait_until("no handshake is open", |snapshot| {
+        snapshot.cables.iter().all(|cable| cable.unfinished.is_empty())
+    });
+    world.execute_ok(command);
+}
+
+fn act(world: &mut World, node: &str, action: Action) {
+    at_rest(world, Command::Node { node: NodeName::new(node), action });
+}
+
+fn subscriber(world: &World, board: &str, filter: &str) -> Client {
+    let mut client = Client::new(&filter.replace(['/', '#', '+'], "_"), true);
+    client
+        .connect((Ipv4Addr::LOCALHOST, broker(world.snapshot(), board).port).into())
+        .expect("it connects");
+    client.subscribe(filter, QoS::ExactlyOnce).expect("it subscribes");
+    client
+}
+
+/// The topics of all messages before the one with the payload `end`.
+fn topics_until_end(client: &mut Client) -> Vec<String> {
+    let mut topics = Vec::new();
+    loop {
+        match client.receive().expect("a packet") {
+            ClientEvent::Arrived(publish) if publish.payload == "end" => return topics,
+            ClientEvent::Arrived(publish) => topics.push(publish.topic.to_string()),
+            _ => {}
+        }
+    }
+}
+
+/// "Testing State Persistence" of the dual board's document, and then a restart of each program.
+#[test]
+fn each_program_restores_its_state() {
+    for engines in PAIRS {
+        run(dual_board_on(engines), |world| {
+            world.set(CARD1, 2, false);
+            world.set(CARD2, 5, false);
+            world.wait_until_shows(DISPLAY, 2, false);
+            world.wait_until_shows(DISPLAY, 5, false);
+            act(world, CARD2, Action::Stop);
+            world.set(CARD1, 3, false);
+            world.execute_ok(Command::Judge);
+            assert_eq!(
+                sensor(world.snapshot(), DISPLAY, 3).state,
+                Some(true),
+                "the display gets no update"
+            );
+            for program in [CARD2, CARD1, DISPLAY] {
+                act(world, program, Action::Restart);
+                world.wait_until_agreed();
+                let shown = [1, 2, 3, 4, 5, 6]
+                    .map(|number| sensor(world.snapshot(), DISPLAY, number).state);
+                assert_eq!(
+                    shown,
+                    [true, false, false, true, false, true].map(Some),
+                    "{engines:?}, {program}"
+                );
+            }
+        });
+    }
+}
+
+#[test]
+fn clicks_wait_while_the_relay_is_cut_or_stopped() {
+    let cable = |command| Command::Cable { cable: CableName::new(BRIDGE), command };
+    let relay = |action| Command::Bridge { bridge: BridgeName::new(BRIDGE), action };
+    for engines in PAIRS {
+        run(dual_board_on(engines), |world| {
+            for (number, fault, repair) in [
+                (1, cable(CableCommand::cut()), cable(CableCommand::Mend)),
+                (2, relay(Action::Stop), relay(Action::Start)),
+            ] {
+                at_rest(world, fault);
+                world.wait_until("it is down", |snapshot| {
+                    !matches!(bridge(snapshot).state, BridgeState::Connected { .. })
+                });
+                world.set(CARD1, number, false);
+                world.wait_until("the click is queued", |snapshot| {
+                    snapshot.verdict.counts.waiting == 1
+                });
+                world.execute_ok(repair);
+                world.wait_until_shows(DISPLAY, number, false);
+            }
+        });
+    }
+}
+
+fn check_both_with_prefixes(engines: &[&str]) {
+    run(with_lines(engines, "topic # both 2 board2/ board1/\n").expect("a system"), |world| {
+        let boards = ["board1", "board2"];
+        let mut readers = boards.map(|board| subscriber(world, board, &format!("{board}/#")));
+        for from in boards {
+            let mut writer = subscriber(world, from, "writer");
+            // More than rumqttd lets be unacknowledged.
+            let sent: Vec<_> = ["kept"].into_iter().chain(["plain"; 120]).collect();
+            for name in &sent {
+                writer
+                    .publish(
+                        &format!("{from}/{from}/{name}"),
+                        "1",
+                        QoS::ExactlyOnce,
+                        *name == "kept",
+                    )
+                    .expect("sent");
+                writer.finish().expect("acknowledged");
+            }
+            writer.publish(&format!("{from}/end"), "end", QoS::ExactlyOnce, false).expect("sent");
+            writer.finish().expect("acknowledged");
+            for (board, reader) in boards.iter().zip(&mut readers) {
+                let expected: Vec<_> =
+                    sent.iter().map(|name| format!("{board}/{from}/{name}")).collect();
+                assert_eq!(topics_until_end(reader), expected, "{engines:?}");
+            }
+        }
+        for board in boards {
+            let mut late = subscriber(world, board, &format!("{board}/+/+"));
+            late.publish(&format!("{board}/the/end"), "end", QoS::AtLeastOnce, false)
+                .expect("sent");
+            assert_eq!(
+                BTreeSet::from_iter(topics_until_end(&mut late)),
+                boards.map(|from| format!("{board}/{from}/kept")).into(),
+                "{engines:?}"
+            );
+        }
+    });
+}
+
+#[test]
+fn a_message_crosses_once_and_keeps_its_retain_flag() {
+    PAIRS.into_iter().for_each(check_both_with_prefixes);
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn a_relay_joins_rumqttd_and_mosquitto() {
+    check_both_with_prefixes(&["rumqttd", "board1=mosquitto"]);
+    check_both_with_prefixes(&["rumqttd", "board2=mosquitto"]);
+}
+
+#[test]
+fn a_restart_is_a_loss_with_its_reason_and_the_relay_brings_the_retained_messages_again() {
+    for (board, topic) in [("board1", "sensors/all"), ("board2", "sensors/card1")] {
+        run(dual_board_on(&["rumqttd"]), |world| {
+            act(world, CARD1, Action::Stop);
+            act(world, CARD2, Action::Stop);
+            act(world, board, Action::Restart);
+            let mut reader = subscriber(world, board, topic);
+            while !matches!(
+                reader.receive().expect("the retained message"),
+                ClientEvent::Arrived(_)
+            ) {}
+            world.wait_until("the loss is explained", |snapshot| {
+                !snapshot.verdict.breaches.is_empty()
+                    && snapshot
+                        .verdict
+                        .notes
+                        .iter()
+                        .any(|note| note.contains(board) && note.contains("rumqttd has no disk"))
+            });
+        });
+    }
+}
+
+#[test]
+fn an_option_that_a_relay_cannot_honour_is_refused_by_name() {
+    for line in [
+        "start_type lazy",
+        "bridge_protocol_version mqttv50",
+        "bridge_max_packet_size 100",
+        "topic $SYS/# both 0",
+        "idle_timeout 5",
+    ] {
+        for engines in PAIRS {
+            let error = with_lines(engines, line).expect_err(line);
+            let option = line.split(' ').next().expect("a word");
+            assert!(
+                error.contains("board2.conf:") && error.contains(&format!("`{option}")),
+                "{error}"
+            );
+        }
+    }
+}
