@@ -66,6 +66,24 @@ impl Folder {
         Ok(name)
     }
 
+    /// The title and the description of a built-in system do not fit another number of boards.
+    pub(crate) fn retitle_after(&mut self, before: &Self) -> Result<(), String> {
+        let title =
+            |folder: &Self| Some(folder.document().ok()?.get("title")?.as_str()?.to_owned());
+        let mut built_in =
+            crate::conf::builtin::NAMES.iter().filter_map(|name| Self::builtin(name));
+        if self.boards().len() == before.boards().len()
+            || !built_in.any(|folder| title(&folder) == title(self))
+        {
+            return Ok(());
+        }
+        self.edit_scenario(|document| {
+            set(document.as_table_mut(), "title", "My system".into());
+            document.remove("description");
+            Ok(())
+        })
+    }
+
     /// Adds the boards in a piece of `scenario.toml`.
     pub(super) fn paste_board(&mut self, text: &str) -> Result<(), String> {
         let mut new: DocumentMut = text.parse().map_err(|error| format!("{error}"))?;

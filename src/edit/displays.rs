@@ -159,6 +159,14 @@ pub(super) fn is_generated(document: &DocumentMut, program: &str) -> bool {
     programs.any(|own| is_marked(own) && text(own, "name") == Some(program))
 }
 
+/// Whether a board of the system publishes a sensor with OK and KO on this topic.
+pub(super) fn has_switch(document: &DocumentMut, topic: &Topic) -> bool {
+    sources(document).iter().any(|source| {
+        source.topic == *topic
+            && ["values", "range"].iter().all(|key| !source.sensor.contains_key(key))
+    })
+}
+
 fn is_marked(program: &Table) -> bool {
     program
         .decor()

@@ -57,6 +57,8 @@ impl Folder {
                 program.insert("sensors", toml_edit::value(sensors));
                 add_program(document, tile.board.as_str(), program, login)?;
             }
+            let is_switch =
+                tile.key.is_none() && super::displays::has_switch(document, &tile.topic);
             let only_text = || format!("{display} can only be changed in the text");
             let program = find_program(document, display).ok_or_else(only_text)?;
             // A built-in kind has no list of sensors, so it is written out.
@@ -69,7 +71,10 @@ impl Folder {
             }
             let sensors =
                 program.get_mut("sensors").and_then(Item::as_array_mut).ok_or_else(only_text)?;
-            let sensor = sensor(tile, sensors)?;
+            let mut sensor = sensor(tile, sensors)?;
+            if is_switch {
+                sensor.remove("values");
+            }
             if sensors.is_empty() {
                 sensors.push_formatted(toml_edit::Value::from(sensor).decorated("\n    ", ""));
             } else {

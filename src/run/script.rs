@@ -87,11 +87,6 @@ impl Script {
         &self.steps
     }
 
-    /// Ends the present step without waiting for it.
-    pub(crate) fn skip_wait(&mut self) {
-        self.finish_step();
-    }
-
     /// The next action for this snapshot at time `now`. After [`ScriptAction::Send`] and
     /// [`ScriptAction::StepDone`], call this again at once.
     pub fn next_action(&mut self, snapshot: &Snapshot, now: Duration) -> ScriptAction {

@@ -19,6 +19,7 @@ impl System {
         needs_relay(broker, remote, &broker.settings.bridges[bridge])
     }
 
+    #[cfg(feature = "live")]
     pub(crate) fn has_relay(&self) -> bool {
         self.brokers().any(|(.., broker)| {
             (0..broker.bridges.len()).any(|bridge| self.is_relay(broker, bridge))

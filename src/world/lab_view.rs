@@ -64,8 +64,8 @@ pub(crate) struct LiveView {
     pub network: BTreeMap<HostName, NetworkView>,
     /// The ports that the listeners of each broker have now.
     pub ports: BTreeMap<HostName, Vec<u16>>,
-    /// The status and the body of the answer to the user's last HTTP request, or why there is none.
-    pub http_answer: Option<HttpAnswer>,
+    /// The status and the body of the answer to the user's last HTTP request to each board; none until it comes.
+    pub http_answers: BTreeMap<HostName, Option<HttpAnswer>>,
 }
 
 pub(crate) type HttpAnswer = Result<(u16, Arc<str>), String>;

@@ -42,6 +42,7 @@ const STEPS: &[(&str, &str)] = &[
     ("disk_ok = 'one'", "mend the disk of one"),
     ("end_session = { board = 'one', client = 'x' }", "end the session of x at one"),
     ("erase_disk = 'one'", "erase the disk of one"),
+    ("keep_counting = 'n'", "let n keep counting"),
     ("cut = 'b'", "cut the cable of b"),
     ("cut_silently = 'b'", "cut the cable of b silently"),
     ("hold = 'b'", "the cable of b: hold every packet"),

@@ -19,7 +19,9 @@ const FLOOD_RATE: u128 = 1_000;
 /// The time between two frames of the Lab during such a flood. A key has to wait while a frame is painted, and without a
 /// graphics card the frames would follow each other without a gap.
 const FLOOD_DELAY: Duration = Duration::from_millis(100);
-/// For so long after a command, its effects are shown without that delay.
+/// How long the windows wait with a change that no command has caused. So steady traffic takes few frames.
+const STEADY_DELAY: Duration = Duration::from_millis(400);
+/// For so long after a command, its effects are shown without these delays.
 const EFFECT_TIME: Duration = Duration::from_millis(300);
 
 /// Receives the world's snapshots. The windows and the world's thread share it.
@@ -41,6 +43,8 @@ struct State {
     clicked: Option<Instant>,
     /// The time of the last snapshot that showed a new command.
     last_command: Option<Duration>,
+    /// How long the windows may wait before they show the newest snapshot.
+    delay: Duration,
 }
 
 impl State {
@@ -54,7 +58,9 @@ impl State {
         let entries =
             u128::from(cx.entries.last_number().saturating_sub(old.entries.last_number()));
         let is_flood = entries * 1_000 > FLOOD_RATE * cx.now.saturating_sub(old.now).as_millis();
-        if is_flood && self.last_command.is_none_or(|at| cx.now >= at + EFFECT_TIME) {
+        let is_effect = self.last_command.is_some_and(|at| cx.now < at + EFFECT_TIME);
+        self.delay = if is_effect { Duration::ZERO } else { STEADY_DELAY };
+        if is_flood && !is_effect {
             cx.frame_delay = FLOOD_DELAY;
         }
         cx
@@ -85,8 +91,14 @@ impl Feed {
         for name in &state.windows {
             let window = |cx| ProgramWindow::find(cx, name);
             let both = old.as_deref().and_then(window).zip(window(&new));
+            // A sensor changes seldom, and a counter all the time.
+            let counts =
+                both.as_ref().is_some_and(|(_, new)| new.program.state.sensors().next().is_none());
             if !both.is_some_and(|(old, new)| old.looks_like(&new)) {
-                ctx.request_repaint_of(viewport(name));
+                ctx.request_repaint_after_for(
+                    if counts { state.delay } else { Duration::ZERO },
+                    viewport(name),
+                );
             }
         }
         self.received.notify_all();
@@ -126,7 +138,7 @@ impl Feed {
         let state = self.state();
         let head_start =
             state.clicked.map_or(Duration::ZERO, |at| HEAD_START.saturating_sub(at.elapsed()));
-        state.newest.as_ref().map_or(head_start, |cx| head_start.max(cx.frame_delay))
+        head_start.max(state.delay)
     }
 
     /// Waits until there is a newer snapshot than `shown`. Returns false after `timeout`.
@@ -197,13 +209,14 @@ mod tests {
                 .send(Arc::new(Snapshot { now, commands_done, ..lab.snapshot() }))
                 .expect("the feed listens");
             feed.receive(&Context::default());
-            feed.delay_of_lab()
+            (feed.delay_of_lab(), feed.newest().expect("a snapshot").frame_delay)
         };
-        assert_eq!(delay(0, (0, 0)), Duration::ZERO);
-        assert_eq!(delay(50, (30, 0)), FLOOD_DELAY);
-        assert_eq!(delay(50, (60, 1)), Duration::ZERO, "the effect of a command");
-        assert_eq!(delay(200, (400, 1)), FLOOD_DELAY);
-        assert_eq!(delay(1, (60_000, 1)), Duration::ZERO, "the flood is over");
+        let (none, flood) = ((Duration::ZERO, Duration::ZERO), (STEADY_DELAY, FLOOD_DELAY));
+        assert_eq!(delay(0, (0, 0)), none);
+        assert_eq!(delay(50, (30, 0)), flood);
+        assert_eq!(delay(50, (60, 1)), none, "the effect of a command");
+        assert_eq!(delay(200, (400, 1)), flood);
+        assert_eq!(delay(1, (60_000, 1)), (STEADY_DELAY, Duration::ZERO), "the flood is over");
     }
 
     #[test]

@@ -208,10 +208,14 @@ impl App {
     fn receive(&mut self, ctx: &Context) {
         self.feed.receive(ctx);
         self.latest = self.feed.newest();
-        if let Some(snapshot) = &self.latest
-            && let Some(added) = self.windows.update(snapshot)
-        {
-            self.geometries.make_room_for(ctx, &added, snapshot, &self.feed.windows());
+        if let Some(snapshot) = &self.latest {
+            for added in self.windows.update(snapshot) {
+                if arrangement::can_separate(snapshot, self.geometries.screen) {
+                    self.geometries.make_room_for(ctx, &added, snapshot, &self.feed.windows());
+                } else {
+                    self.windows.hide(&added);
+                }
+            }
         }
         if self.feed.has_ended() {
             // There is nothing left to show.

@@ -461,7 +461,7 @@ mod tests {
             });
             let found: Vec<_> = found.collect();
             if click {
-                found.first().expect("a button").click();
+                found.first().expect("a button").click_accesskit();
             }
             let count = found.len();
             drop(found);

@@ -12,6 +12,7 @@ use crate::gui::widgets::text::{how_many, times};
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, theme};
 use crate::program::Level;
+use crate::program::fence::is_fence;
 use crate::program::state::{self, Count, Shown};
 use crate::system::Command;
 
@@ -100,7 +101,7 @@ fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     let (name, palette) = (window.program.name.as_str(), theme::palette(ui));
     let grid = Grid::new(("messages", name)).min_row_height(theme::sizes(ui).line());
     grid.num_columns(3).striped(true).show(ui, |ui| {
-        for message in &shown.messages {
+        for message in shown.messages.iter().filter(|message| !is_fence(message.topic.as_str())) {
             let time = RichText::new(window.cx.clock.hms(message.at)).small().color(palette.weak);
             ui.label(time);
             let retained = if message.retain { " (retained)" } else { "" };

@@ -59,10 +59,10 @@ impl Windows {
         self.closed.insert(name.clone(), Closed::Hidden);
     }
 
-    /// Must see every snapshot, so that it misses no stop between two starts. Returns a program whose window opens because its
+    /// Must see every snapshot, so that it misses no stop between two starts. Returns the programs whose windows open because their
     /// board was added just now.
-    pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Option<NodeName> {
-        let mut added = None;
+    pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Vec<NodeName> {
+        let mut added = Vec::new();
         for (board, program) in snapshot.programs() {
             if !self.known.insert(program.name.clone()) {
                 continue;
@@ -72,7 +72,7 @@ impl Windows {
                 && program.setup.has_window_content()
                 && !self.boards.contains(&board.name)
             {
-                added = (!self.boards.is_empty()).then(|| program.name.clone());
+                added.extend((!self.boards.is_empty()).then(|| program.name.clone()));
             } else {
                 self.hide(&program.name);
             }
@@ -149,8 +149,8 @@ mod tests {
     fn a_board_that_is_added_later_opens_its_windows() {
         let (mut windows, mut first) = (Windows::default(), snapshot(true));
         first.hosts.pop();
-        assert_eq!(windows.update(&first), None);
-        assert!(windows.update(&snapshot(true)).is_some());
+        assert_eq!(windows.update(&first), []);
+        assert!(!windows.update(&snapshot(true)).is_empty());
         assert!(
             ["card2_monitor", "global_display"]
                 .iter()

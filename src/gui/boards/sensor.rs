@@ -63,14 +63,18 @@ impl SensorFace<'_> {
         if ui.is_rect_visible(rect) {
             let accuracy = if is_wrong && !is_marked { &Accuracy::Right } else { self.accuracy };
             // Without a line for its origin, an offline tile says that instead of its old value.
-            let offline = (*accuracy == Accuracy::Offline
-                && rect.height() < Self::height(self.sizes, 3))
-            .then(|| SensorState {
+            let is_low = rect.height() < Self::height(self.sizes, 3);
+            let word = match accuracy {
+                Accuracy::Offline if is_low => Some("offline"),
+                Accuracy::Waiting => Some("Waiting"),
+                _ => None,
+            };
+            let replaced = word.map(|word| SensorState {
                 state: None,
-                text: Some("offline".into()),
+                text: Some(word.into()),
                 ..self.sensor.clone()
             });
-            let sensor = offline.as_ref().unwrap_or(self.sensor);
+            let sensor = replaced.as_ref().unwrap_or(self.sensor);
             SensorFace { sensor, accuracy, ..*self }.paint(ui, &response);
         }
         match (self.runs, is_own) {
@@ -220,6 +224,10 @@ impl SensorFace<'_> {
                 Accuracy::Offline => {
                     (["device is offline", "offline"].map(str::to_owned).to_vec(), bold)
                 }
+                Accuracy::Waiting => (
+                    ["for the next message", "for a message"].map(str::to_owned).to_vec(),
+                    sizes.small_font(),
+                ),
                 _ if self.sensor.unsent => {
                     (["not sent yet", "unsent"].map(str::to_owned).to_vec(), bold)
                 }

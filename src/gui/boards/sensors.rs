@@ -61,10 +61,13 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let body = body.with_max_y(body.bottom() - space::XS);
     let in_a_row = how_many(body.width() + space::XS, MIN_WIDTH + space::XS).min(IN_A_ROW);
     let (rows, between) = rows(&groups, in_a_row, sizes);
-    let least = SensorFace::height(sizes, 3);
+    // In a lower window, the sensors have fewer lines.
+    let full = SensorFace::height(sizes, 3);
     // Room for a note is kept free, so that the sensors do not move when one comes.
-    let for_notes = (body.height() - between - rows * least).clamp(0.0, 2.0 * sizes.line());
-    let height = ((body.height() - between - for_notes) / rows).floor().clamp(least, MAX_HEIGHT);
+    let for_notes = (body.height() - between - rows * full).clamp(0.0, 2.0 * sizes.line());
+    let height = ((body.height() - between - for_notes) / rows)
+        .floor()
+        .clamp(SensorFace::height(sizes, 1).max(sizes.target), MAX_HEIGHT);
     controls::show_in(ui, "sensors", body, |ui| {
         ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0).show(ui, |ui| {
             for (board, sensors) in &groups {

@@ -4,6 +4,7 @@ use egui::{Label, Sense, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::Files;
+use super::Suggestion;
 use super::board::field;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::Outbox;
@@ -11,16 +12,12 @@ use crate::gui::widgets::rule_switch::{self, Switch};
 use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{text, theme};
 use crate::mqtt::{BridgeRule, BridgeRules, Direction, Filter, QoS};
-use crate::system::{BridgeName, HostName, System};
+use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
 /// The widths of the field of a topic and of a prefix, in points.
 const WIDTHS: (f32, f32) = (150.0, 84.0);
-
-/// Many expect a loop from a rule that goes both ways.
-const NO_LOOP: &str = "This makes no loop, because no broker sends a message back over the bridge that brought it. \
-                       A second bridge would, and so would \"try_private false\".";
 
 /// What the user has changed. Rules are named by their index.
 enum Change {
@@ -148,19 +145,20 @@ fn apply(change: Change, bridge: &str, files: &mut Files, outbox: &Outbox) -> Re
     };
     files.change(&what, outbox, |folder| folder.change_rule(bridge, old, new.as_ref()))?;
     let is_both = |rule: &BridgeRule| rule.direction() == Direction::Both;
-    if new.as_ref().is_some_and(is_both)
-        && !old.is_some_and(is_both)
-        && !may_loop(&*files.system()?)
-    {
-        files.message.iter_mut().for_each(|message| message.text = format!("{what}. {NO_LOOP}"));
+    if let Some(new) = new.as_ref().filter(|new| is_both(new) && !old.is_some_and(is_both)) {
+        files.suggest(Suggestion::of_rule(&*files.system()?, bridge, new));
     }
+    files.name_last(match (old, &new) {
+        (Some(old), Some(new)) if old.qos() != new.qos() => new.qos().to_string(),
+        (Some(old), Some(new)) if old.direction() != new.direction() => {
+            format!("\"{}\"", new.direction())
+        }
+        (Some(old), Some(new)) if old.pattern() != new.pattern() => "Topic".to_owned(),
+        (Some(_), Some(_)) => "Prefix".to_owned(),
+        (None, _) => "New rule".to_owned(),
+        (_, None) => "Removed rule".to_owned(),
+    });
     Ok(())
-}
-
-fn may_loop(system: &System) -> bool {
-    let mut bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
-    system.findings.iter().any(|finding| finding.id == "loop")
-        || bridges.any(|own| !own.is_known_as_bridge())
 }
 
 fn show_rule(

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::Suggestion;
 use super::origin::Origin;
 use crate::conf::EngineOverride;
 use crate::folder::Folder;
@@ -123,7 +124,7 @@ pub(crate) struct Files {
 #[derive(Debug)]
 pub(crate) struct Message {
     pub text: String,
-    pub can_undo: bool,
+    pub suggestion: Option<Suggestion>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -138,6 +139,8 @@ enum Operation {
 struct Change {
     /// In the past tense: "Added a sensor".
     what: String,
+    /// The same in a word or two, if that sentence is too long for a button.
+    name: Option<String>,
     texts: Texts,
     /// What the folder had for the real machines there. A pasted broker brings its own real files, with its passwords.
     home: Arc<Home>,
@@ -155,7 +158,13 @@ enum Kind {
 
 impl Change {
     fn new(what: &str, texts: Texts, folder: &Folder) -> Self {
-        Self { what: what.to_owned(), texts, home: Arc::clone(&folder.home), kind: Kind::Edit }
+        Self {
+            what: what.to_owned(),
+            name: None,
+            texts,
+            home: Arc::clone(&folder.home),
+            kind: Kind::Edit,
+        }
     }
 }
 
@@ -255,6 +264,7 @@ impl Files {
         let changed = edit(&mut self.source.folder).and_then(|result| {
             self.source.folder.forget_removed_bridges();
             self.source.folder.refresh_displays()?;
+            self.source.folder.retitle_after(&before)?;
             self.source.folder.forget_removed_brokers();
             Ok((result, self.system()?))
         });
@@ -317,6 +327,20 @@ impl Files {
         Ok(true)
     }
 
+    /// Gives the last change a short name.
+    pub(super) fn name_last(&mut self, name: impl Into<String>) {
+        if let Some(last) = self.undo.last_mut() {
+            last.name = Some(name.into());
+        }
+    }
+
+    /// Offers a further change with the message about the last one.
+    pub(super) fn suggest(&mut self, suggestion: Option<Suggestion>) {
+        if let Some(message) = &mut self.message {
+            message.suggestion = suggestion;
+        }
+    }
+
     pub(crate) fn undo_depth(&self) -> usize {
         self.undo.len()
     }
@@ -327,7 +351,7 @@ impl Files {
             return is_undo.then_some(TYPED);
         }
         let changes = if is_undo { &self.undo } else { &self.redo };
-        changes.last().map(|change| change.what.as_str())
+        changes.last().map(|change| change.name.as_deref().unwrap_or(&change.what))
     }
 
     /// Undoes the last change, or does it again.
@@ -370,6 +394,7 @@ impl Files {
             kind => (kind, None),
         };
         others.push(Change {
+            name: change.name.clone(),
             kind,
             ..Change::new(&change.what, self.running.clone(), &self.source.folder)
         });
@@ -402,7 +427,7 @@ impl Files {
             Operation::Redo => "Done again: ",
         };
         let text = format!("{title}{what}. {restarted}");
-        self.message = Some(Message { text, can_undo: operation != Operation::Undo });
+        self.message = Some(Message { text, suggestion: None });
         self.changes += 1;
         self.keep_draft();
         let files = Arc::new(self.source.folder.clone());

@@ -15,9 +15,11 @@ pub(crate) mod program;
 mod save_check;
 mod save_dialog;
 mod saving;
+mod suggestion;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::suggestion::Suggestion;
 pub(crate) use board::{BoardForm, add_bridge};
 pub use files::{Disk, Source};
 pub(crate) use files::{Files, Message, TEXT};

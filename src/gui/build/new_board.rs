@@ -4,6 +4,7 @@ use egui::{Key, Ui, ViewportCommand};
 use lucide_icons::Icon;
 
 use super::Files;
+use super::Suggestion;
 use crate::broker::service;
 use crate::edit::Template;
 use crate::gui::widgets::button::{self, Button};
@@ -94,7 +95,10 @@ impl NewBoard {
                 folder.add_board(template, title)
             });
             match added {
-                Ok(board) => return Some(HostName::new(&board)),
+                Ok(board) => {
+                    files.suggest(Suggestion::of_board(files, &board));
+                    return Some(HostName::new(&board));
+                }
                 Err(why) => self.error = Some(why),
             }
         }

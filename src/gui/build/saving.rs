@@ -170,7 +170,7 @@ impl Saving {
 
     fn done(&mut self, message: String, files: &mut Files) {
         self.saved = files.source.folder.clone();
-        files.message = Some(Message { text: message, can_undo: false });
+        files.message = Some(Message { text: message, suggestion: None });
         files.origin = Some(Origin::saved(self.place.clone(), &self.saved));
         files.forget_draft();
     }

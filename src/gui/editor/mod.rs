@@ -165,6 +165,18 @@ impl RuleEditor {
         Ok(())
     }
 
+    /// Makes a change that the Lab has suggested.
+    pub(crate) fn accept(
+        &mut self,
+        suggestion: &build::Suggestion,
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        let editor = self.editor()?;
+        suggestion.apply(&mut editor.files, outbox)?;
+        editor.files_changed();
+        Ok(())
+    }
+
     /// Adds what the user has copied: a board, or the text of a `mosquitto.conf`.
     ///
     /// # Errors

@@ -20,9 +20,9 @@ use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::run::script::{Script, ScriptAction, timeout_in_titles};
+use crate::system::Command;
 use crate::system::command::to_command;
 use crate::system::run_control::{RunControl, Speed};
-use crate::system::{Command, NodeName};
 use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::condition::holds;
@@ -35,10 +35,8 @@ const READING_TIME: Duration = Duration::from_secs(4);
 const RESULT_TIME: Duration = Duration::from_secs(3);
 const FAILURE_TIME: Duration = Duration::from_secs(2);
 
-/// A wait for more numbers or seconds than these can be skipped. The last numbers come at their usual rate: a counter that
-/// went on counting meanwhile would otherwise exceed its limit.
-const LAST_NUMBERS: u64 = 15;
-const LONG_WAIT: Duration = Duration::from_secs(3);
+/// The Lab has fewer frames than this during steady traffic, and a step should follow its condition soon.
+const LOOK_EVERY: Duration = Duration::from_millis(150);
 
 /// The time between the last step and the result.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -56,7 +54,6 @@ pub(super) struct Demos {
 pub(super) enum DemoAction {
     Play(bool),
     Step,
-    Skip,
     End,
 }
 
@@ -90,9 +87,15 @@ impl Demos {
         }
         // A simulated run that has a script plays it by itself after a fresh start.
         self.demo.take_if(|_| !can_play(now.cx));
+        // Its last sentence is about a state, which the next command may end.
+        let done = now.cx.commands_done;
+        self.demo.take_if(|demo| {
+            (demo.has_settled || demo.problem.is_some())
+                && *demo.last_command.get_or_insert(done) != done
+        });
     }
 
-    pub(super) fn act(&mut self, action: DemoAction, Now { cx, outbox, .. }: Now<'_>) {
+    pub(super) fn act(&mut self, action: DemoAction, Now { cx, .. }: Now<'_>) {
         let (Some(demo), clock) = (&mut self.demo, cx.clock) else { return };
         match action {
             DemoAction::Play(plays) => demo.set_playing(plays, clock),
@@ -100,14 +103,7 @@ impl Demos {
                 demo.set_playing(false, clock);
                 demo.does_one_step = true;
             }
-            DemoAction::Skip => match demo.shortcut(cx) {
-                Some(Shortcut::Publish(command)) => {
-                    outbox.send(command);
-                    demo.skipped = Some(demo.script.progress().0);
-                }
-                Some(Shortcut::EndWait) => demo.script.skip_wait(),
-                None => {}
-            },
+
             DemoAction::End => self.demo = None,
         }
     }
@@ -140,13 +136,8 @@ impl Demos {
                     .icon(Icon::StepForward)
                     .of("of the demo")
                     .hint("Do only the next step");
-                let mut notice = Notice::new(Level::Normal, sentence)
-                    .titled(progress(demo.script.steps(), demo.told));
-                if demo.shortcut(snapshot).is_some() {
-                    let skip = Button::quiet("Skip the wait").icon(Icon::FastForward);
-                    notice = notice.with(skip, Action::Demo(DemoAction::Skip));
-                }
-                notice
+                Notice::new(Level::Normal, sentence)
+                    .titled(progress(demo.script.steps(), demo.told))
                     .with(
                         Button::quiet(text).icon(icon).of("the demo"),
                         Action::Demo(DemoAction::Play(!demo.is_playing)),
@@ -222,13 +213,6 @@ pub(super) fn can_play(snapshot: &Snapshot) -> bool {
         && snapshot.run_status.as_ref().is_none_or(|run| run.script.is_none())
 }
 
-/// How a long wait is skipped.
-enum Shortcut {
-    /// Lets a counter publish at once what it would publish later.
-    Publish(Command),
-    EndWait,
-}
-
 /// The scenario's script, played step by step.
 #[derive(Debug)]
 struct Demo {
@@ -252,8 +236,8 @@ struct Demo {
     /// When the next sentence may be shown, and when the next command may be sent; in the time of the demo.
     next_at: Duration,
     command_at: Duration,
-    /// The index of the last step that was skipped.
-    skipped: Option<usize>,
+    /// How many commands were done when it was over or had stopped.
+    last_command: Option<u64>,
     /// Why it cannot continue.
     problem: Option<String>,
 }
@@ -277,7 +261,7 @@ impl Demo {
             has_settled: false,
             next_at: Duration::ZERO,
             command_at: Duration::ZERO,
-            skipped: None,
+            last_command: None,
             problem: None,
         }
     }
@@ -304,7 +288,7 @@ impl Demo {
                 }
                 ScriptAction::StepDone(step) => self.end_step(step, now),
                 ScriptAction::Wait { until: Some(until) } | ScriptAction::Sleep { until } => {
-                    ui.ctx().request_repaint_after(until.saturating_sub(now));
+                    ui.ctx().request_repaint_after(until.saturating_sub(now).min(LOOK_EVERY));
                     return;
                 }
                 ScriptAction::TimedOut(step) => {
@@ -363,26 +347,6 @@ impl Demo {
                     self.command_at = now + FAILURE_TIME;
                 }
             }
-        }
-    }
-
-    /// None unless the present step is a long wait.
-    fn shortcut(&self, snapshot: &Snapshot) -> Option<Shortcut> {
-        let next = Some(self.script.progress().0).filter(|next| self.skipped != Some(*next))?;
-        match &self.script.steps().get(next)?.action {
-            StepAction::Wait(time) if *time > LONG_WAIT => Some(Shortcut::EndWait),
-            StepAction::WaitUntil {
-                condition: Condition::Published { program, count }, ..
-            } => {
-                let (_, view) = snapshot.program(&NodeName::new(program))?;
-                let shown = Some(&view.state.shown).filter(|_| view.is_online())?;
-                let count =
-                    count.checked_sub(shown.number("published")? + shown.unsent + LAST_NUMBERS)?;
-                (count > 0).then(|| {
-                    Shortcut::Publish(Command::Publish { program: view.name.clone(), count })
-                })
-            }
-            _ => None,
         }
     }
 

@@ -1,4 +1,4 @@
-//! The place of the inspector: a column at the side while a part is selected, or the tab *Details* in a window without
+//! The place of the inspector: the right half of the lower pane while a part is selected, or the tab *Details* in a window without
 //! room for that.
 
 use egui::{Align2, Key, Rect, ScrollArea, Ui, vec2};
@@ -13,15 +13,14 @@ use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, theme};
 use crate::system::CableName;
 
-/// The width of the column at the side, and the greatest one in the tab; in points.
-pub(super) const SIDE_WIDTH: f32 = 340.0;
+/// In points.
 const MAX_WIDTH: f32 = 720.0;
 
 impl Lab {
     /// Selects a part, and shows it in the inspector.
     pub(super) fn select(&mut self, part: Selection) {
         self.map.selected = Some(part);
-        if !self.has_side_inspector {
+        if !self.has_inspector_pane {
             self.tab = Tab::Details;
         }
     }
@@ -31,7 +30,7 @@ impl Lab {
         self.map.selected.clone().filter(|part| inspector::exists(now.cx, part))
     }
 
-    pub(super) fn side_inspector(&mut self, ui: &mut Ui, rect: Rect, now: Now<'_>) {
+    pub(super) fn inspector_pane(&mut self, ui: &mut Ui, rect: Rect, now: Now<'_>) {
         let palette = theme::palette(ui);
         ui.painter().rect_filled(rect, 0.0, palette.card);
         ui.painter().vline(rect.left() + 0.5, rect.y_range(), (1.0, palette.edge));
@@ -69,7 +68,7 @@ impl Lab {
             let (close, corner) =
                 (Button::symbol(Icon::X, "Close the inspector"), ui.max_rect().right_top());
             let place = Align2::RIGHT_TOP.anchor_size(corner, close.size(ui));
-            if self.has_side_inspector
+            if self.has_inspector_pane
                 && close.show_at(ui, ui.scope_id().with("close"), place).clicked()
             {
                 self.map.selected = None;

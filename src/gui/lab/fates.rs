@@ -5,16 +5,22 @@ use std::time::Duration;
 use egui::Ui;
 use lucide_icons::Icon;
 
+use super::notice::Notice;
+use super::notice_line::Action;
 use super::{Lab, Now};
 use crate::gui::map::{Callout, Request, Selection};
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::truth::{USUAL_DELAY, lasts};
 use crate::gui::widgets::{scene_text, text};
 use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::{CableName, NodeName};
+use crate::trace::names;
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
+use crate::world::is_at_rest;
 use crate::world::truth::Tile;
 
 /// The trace is read again at most this often, in seconds.
@@ -108,6 +114,34 @@ impl Lab {
             callouts.push(callout);
         }
         self.map.callouts = callouts;
+    }
+
+    /// Offers to publish a state again if a tile stays wrong, although a new message would reach it now.
+    pub(super) fn republish_notice(&self, cx: &ViewContext) -> Option<Notice> {
+        if self.verdict.level != Level::Bad || self.demos.is_open() || !is_at_rest(cx) {
+            return None;
+        }
+        let owner = cx.tiles().iter().filter(|tile| tile.is_wrong()).find_map(|tile| {
+            let owner = tile.owner.program().filter(|owner| owner.setup.can("republish"))?;
+            let topic = tile
+                .shown
+                .topic
+                .as_ref()
+                .filter(|topic| tile.truth.topic.as_ref() == Some(topic))?;
+            cx.crossings()
+                .brings(cx.broker_of(owner)?, (cx.broker_of(tile.viewer)?, topic))
+                .then_some(owner)
+        })?;
+        let text = format!(
+            "Only a new message of {} corrects it.",
+            names::part(&cx.system, owner.name.as_str())
+        );
+        let notice = Notice::new(Level::Warn, text)
+            .titled("The way is open, but a display has missed a state.");
+        Some(notice.with(
+            Button::primary("Publish again").icon(Icon::Send),
+            Action::Republish(owner.name.clone()),
+        ))
     }
 
     /// Selects the part at which the state of a wrong tile was held up, and says why.

@@ -12,9 +12,12 @@ use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::AppRequest;
 use crate::gui::widgets::tokens::{NARROW, space};
 use crate::gui::widgets::{IN_BROWSER, text, theme};
+use crate::text::{shortened, visible};
 
 /// The room that the verdict needs at most, in points. The buttons lose their words before they come nearer.
 const VERDICT_WIDTH: f32 = 230.0;
+/// The room that is kept for *Undo*, so that no other button moves when it comes.
+const UNDO_WIDTH: f32 = 150.0;
 const MENU_WIDTH: f32 = 270.0;
 
 /// What a button of the header or of its menu does.
@@ -52,21 +55,28 @@ impl Lab {
         let mut shown = self.main_items(ui, now);
         let hidden =
             shown.extract_if(.., |(entry, ..)| is_narrow && *entry != Entry::Lessons).collect();
-        let buttons = |with_text: bool| -> Vec<_> {
+        // The buttons with the lowest ranks are the first to lose their words.
+        let buttons = |least_rank: u8| -> Vec<_> {
             let all = shown.iter().map(|(entry, icon, text, hint)| {
                 let button = Button::quiet(*text).hint(*hint);
                 let button = match entry {
                     // Its text is as small as an icon.
                     Entry::Enlarge => button,
-                    _ => button.icon(*icon).with_text(with_text),
+                    Entry::Open | Entry::Export | Entry::Lessons => {
+                        button.icon(*icon).with_text(least_rank == 0)
+                    }
+                    _ => button.icon(*icon).with_text(least_rank <= 1),
                 };
                 button.enabled(*entry != Entry::Demo || demo::can_play(snapshot))
             });
             all.chain([Button::symbol(Icon::Menu, "Menu")]).collect()
         };
         let badges = if self.is_teaching() { 0.0 } else { VERDICT_WIDTH };
-        let free = room.width() - title.size().x - badges - 2.0 * space::XL;
-        let buttons = buttons(button::row_width(ui, &buttons(true)) <= free);
+        let free = room.width() - title.size().x - badges - UNDO_WIDTH - space::XL;
+        let buttons = (0..2)
+            .map(buttons)
+            .find(|all| button::row_width(ui, all) <= free)
+            .unwrap_or_else(|| buttons(2));
         let mut left = room.with_max_x(room.right() - button::row_width(ui, &buttons) - space::S);
         // On a phone, the verdict matters more than the title.
         if !is_narrow || self.is_teaching() {
@@ -88,6 +98,11 @@ impl Lab {
             );
             left.min.x = place.right() + space::L;
         }
+        let undo = self.undo_button(ui, left.width() - badges).map(|button| {
+            let place = Align2::RIGHT_CENTER.anchor_size(left.right_center(), button.size(ui));
+            left.max.x = place.left();
+            (button, place)
+        });
         // They would tell a lesson's result before the messages do, and in other words.
         if !self.is_teaching() {
             let for_findings =
@@ -100,6 +115,10 @@ impl Lab {
                 self.show_verdict(ui, left.with_max_x(left.right() - for_findings), snapshot);
             findings::show(ui, left.with_min_x(verdict.right() + space::S), snapshot);
         }
+        if undo.is_some_and(|(button, place)| button.show_at(ui, id.with("undo"), place).clicked())
+        {
+            self.step(ui, true, now);
+        }
         let responses = button::row_at_right(ui, id, room, buttons);
         let clicked = shown.iter().zip(&responses).find(|(_, response)| response.clicked());
         let in_menu = responses
@@ -107,6 +126,20 @@ impl Lab {
             .and_then(|menu| button::menu(menu, MENU_WIDTH, |ui| self.menu(ui, hidden, now)));
         let entry = clicked.map(|((entry, ..), _)| *entry).or(in_menu.flatten())?;
         self.carry_out(ui, entry, now)
+    }
+
+    /// It names the change in as many letters as fit into `width`.
+    fn undo_button(&self, ui: &Ui, width: f32) -> Option<Button<'static>> {
+        let what = visible(self.next_step(true).filter(|_| !self.is_teaching())?);
+        let button = |letters| {
+            Button::quiet(format!("Undo: {}", shortened(&what, letters)))
+                .icon(Icon::Undo2)
+                .named(format!("Undo: {what}"))
+                .hint(what.clone())
+        };
+        let fitting =
+            [32, 24, 18, 14, 10].into_iter().map(button).find(|button| button.size(ui).x <= width);
+        Some(fitting.unwrap_or_else(|| button(32).with_text(false)))
     }
 
     /// The buttons that are in the header if it has room.
@@ -128,7 +161,7 @@ impl Lab {
                     "Start from an empty state, and play the scenario's script step by step",
                 ),
             ),
-            (is_lab, (Entry::Reset, Icon::Undo2, "Reset", reset)),
+            (is_lab, (Entry::Reset, Icon::RotateCcw, "Reset", reset)),
             (is_lab && self.rules.can_build(), (Entry::AddBoard, Icon::Plus, "Add board", "")),
             (
                 can_open,

@@ -18,9 +18,12 @@ use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, ProgramView};
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each belongs to another hint")]
 pub(crate) struct Hints {
     /// Whether the user has followed the hints or closed them, now or at an earlier start.
     pub(super) are_done: bool,
+    /// Whether the first hint was followed. A restart of the program would hide that.
+    has_tried: bool,
     /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
     pub(super) has_copies: bool,
     /// Whether to say that the programs have no windows of their own here, and how to open them.
@@ -66,7 +69,7 @@ impl Hints {
             }
             return Some(notice.closable("Close what was found", Action::Close(Hint::Copies)));
         }
-        let next = if self.are_done { None } else { next_hint(snapshot) };
+        let next = if self.are_done { None } else { next_hint(snapshot, &mut self.has_tried) };
         self.are_done = next.is_none();
         let why = "Separate windows would cover each other on this screen.";
         let notice = match next {
@@ -94,7 +97,7 @@ impl Hints {
 }
 
 /// What the user has not tried yet; none if all was tried.
-fn next_hint(snapshot: &Snapshot) -> Option<String> {
+fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     if snapshot.hosts.is_empty() {
         return Some(
             "Add two boards with \"Add board\". Then drag from one board's \"Bridge\" button to the other board."
@@ -127,7 +130,8 @@ fn next_hint(snapshot: &Snapshot) -> Option<String> {
             programs().next().is_some() || snapshot.run_status.is_some(),
         ),
     };
-    if !was_tried {
+    *has_tried |= was_tried;
+    if !*has_tried {
         return Some(first);
     }
     let has_bridges = snapshot.brokers().any(|(_, broker)| !broker.bridges.is_empty());

@@ -64,8 +64,8 @@ pub(crate) struct Lab {
     tab: Tab,
     /// Whether a Lab in which the map is one of the tabs shows another one.
     covers_map: bool,
-    /// Whether the window has room for the inspector at its side, and whether a field or a menu was in use there.
-    has_side_inspector: bool,
+    /// Whether the window has room for the inspector beside the tabs, and whether a field or a menu was in use there.
+    has_inspector_pane: bool,
     is_inspector_busy: bool,
     split: Split,
     topics: Topics,
@@ -278,7 +278,7 @@ impl Lab {
         // The text of the files follows a selected bridge, too.
         let is_cable = matches!(self.map.selected, Some(Selection::Cable(_)));
         if self.is_selection_new
-            && !self.has_side_inspector
+            && !self.has_inspector_pane
             && !(self.tab == Tab::Files && is_cable)
         {
             // In a lesson, a click may be an answer, and the map then shows the result.

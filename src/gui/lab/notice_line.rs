@@ -12,6 +12,7 @@ use super::demo::DemoAction;
 use super::hints::Hint;
 use super::notice::Notice;
 use super::{Lab, Now, missing_rule};
+use crate::gui::build::Suggestion;
 use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::map::Map;
 use crate::gui::map::{Callout, Request};
@@ -64,7 +65,7 @@ struct Confirmation {
     /// An explanation has a title.
     title: Option<String>,
     text: String,
-    can_undo: bool,
+    suggestion: Option<Suggestion>,
     /// When it was shown first, and until when it stays, in the time of egui.
     since: f64,
     until: f64,
@@ -77,7 +78,9 @@ struct Confirmation {
 pub(super) enum Action {
     /// Hides the error or the note with this text.
     Dismiss(String),
-    Undo,
+    Accept(Box<Suggestion>),
+    /// Lets a program publish its state again.
+    Republish(NodeName),
     CloseConfirmation,
     CloseMistake(Cause, SessionKey),
     Start(NodeName),
@@ -106,7 +109,7 @@ impl Line {
         self.confirmation = Some(Confirmation {
             title: None,
             text: text.into(),
-            can_undo: false,
+            suggestion: None,
             since,
             until,
             sent: None,
@@ -122,10 +125,9 @@ impl Line {
         }
     }
 
-    /// Confirms a change that may be undone.
-    pub(super) fn confirm_change(&mut self, ui: &Ui, text: impl Into<String>, can_undo: bool) {
-        self.confirm(ui, text);
-        self.confirmation.iter_mut().for_each(|own| own.can_undo = can_undo);
+    /// Ends an explanation, because its state has ended.
+    pub(super) fn end_explanation(&mut self) {
+        self.confirmation.take_if(|shown| shown.title.is_some());
     }
 
     /// The failure of an earlier frame stays until the user does something else, or another failure replaces it.
@@ -153,15 +155,19 @@ impl Line {
     }
 
     fn confirmation(&mut self, ui: &Ui, sent: u64) -> Option<Notice> {
-        self.confirmation
-            .take_if(|own| *own.sent.get_or_insert(sent) != sent || !is_before(ui, own.until));
-        let Confirmation { title, text, can_undo, .. } = self.confirmation.as_ref()?;
+        self.confirmation.take_if(|own| {
+            *own.sent.get_or_insert(sent) != sent
+                || own.suggestion.is_none() && !is_before(ui, own.until)
+        });
+        let Confirmation { title, text, suggestion, .. } = self.confirmation.as_ref()?;
         let level = if title.is_some() { Level::Normal } else { Level::Good };
         let mut notice =
             Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
-        if *can_undo {
-            notice = notice
-                .with(Button::new("Undo").icon(Icon::Undo2).of("the last change"), Action::Undo);
+        if let Some(suggestion) = suggestion {
+            let (sentence, button) = suggestion.texts();
+            notice.text = format!("{} {sentence}", notice.text);
+            notice =
+                notice.with(Button::primary(button), Action::Accept(Box::new(suggestion.clone())));
         }
         Some(notice.closable("Close the confirmation", Action::CloseConfirmation))
     }
@@ -236,7 +242,10 @@ impl Lab {
         let (ports, errors): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
         if let Some(message) = self.rules.take_message() {
-            self.line.confirm_change(ui, message.text, message.can_undo);
+            self.line.confirm(ui, message.text);
+            if let Some(confirmation) = &mut self.line.confirmation {
+                confirmation.suggestion = message.suggestion;
+            }
         }
         let (restored, command) = (self.restored(snapshot), self.line.command(ui, snapshot));
         // A new callout that has no room on the map matters more than the last confirmation.
@@ -250,6 +259,7 @@ impl Lab {
         });
         let urgent = (self.line.error(&errors).or(drawing))
             .or_else(|| missing_rule::notice(snapshot, &self.line.declined_rules))
+            .or_else(|| self.republish_notice(snapshot))
             .or_else(|| self.line.confirmation(ui, now.outbox.sent()))
             .or_else(|| self.line.mistake(snapshot))
             .or_else(|| self.unplaced(false))
@@ -270,13 +280,7 @@ impl Lab {
                 .or_else(|| self.demos.script_notice(snapshot))
                 .or_else(|| command.map(plain))
                 .or_else(|| self.line.error(&ports).or(hint).or(self.unplaced(true)))
-                .unwrap_or_else(|| plain(self.map.last_hop().to_owned()));
-        if self.next_step(true).is_some() {
-            notice.buttons.insert(
-                0,
-                (Button::quiet("Undo").icon(Icon::Undo2).of("the last change"), Action::Undo),
-            );
-        }
+                .unwrap_or_default();
         if Map::can_replay(snapshot, self.line.start.as_deref()) {
             let hint = "Show the packets of the last start, click or message again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
@@ -327,7 +331,13 @@ impl Lab {
             Action::Dismiss(text) => {
                 self.line.dismissed.insert(text);
             }
-            Action::Undo => self.step(ui, true, now),
+            Action::Accept(suggestion) => {
+                self.line.failure = self.rules.accept(&suggestion, outbox).err();
+            }
+            Action::Republish(program) => {
+                outbox.send(Command::Publish { program, count: 1 });
+                *outbox.publisher() = None;
+            }
             Action::CloseConfirmation => self.line.confirmation = None,
             Action::CloseMistake(cause, session) => {
                 self.line.known_mistakes.insert((cause, session));

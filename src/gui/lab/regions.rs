@@ -3,8 +3,8 @@
 //! ```text
 //! +------------------+     +-------------------+     +-----------+
 //! | header           |     | header            |     | header    |
-//! | map  | inspector |     | map      | tabs   |     | Map, tabs |
-//! | tabs |           |     | time bar          |     |           |
+//! | map              |     | map      | tabs   |     | Map, tabs |
+//! | tabs | inspector |     | time bar          |     |           |
 //! | time bar         |     | line              |     | time bar  |
 //! | line             |     +-------------------+     | line      |
 //! +------------------+       wide and low            +-----------+
@@ -12,7 +12,6 @@
 
 use egui::{Color32, Rangef, Rect, Ui, Vec2};
 
-use super::details::SIDE_WIDTH;
 use super::notice::Notice;
 use super::tabs::Tab;
 use super::{Lab, Now};
@@ -25,8 +24,6 @@ pub(super) const MIN_MAP: Vec2 = egui::vec2(400.0, 150.0);
 const MIN_TABS: Vec2 = egui::vec2(440.0, 176.0);
 /// A lower map could not show a board with two programs, so it gets a tab of its own; in points.
 const USEFUL_MAP: f32 = 240.0;
-/// The least width of a map that has the inspector beside it, in points.
-const MAP_BESIDE_INSPECTOR: f32 = 680.0;
 /// The part of the width or the height that the map has at first.
 const MAP_PART: f32 = 0.6;
 
@@ -81,22 +78,11 @@ impl Lab {
         let is_beside = size.x >= 1150.0 && size.x > 2.9 * size.y;
         let is_small =
             self.is_teaching() || size.x < NARROW || size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
-        self.has_side_inspector =
-            !is_small && !is_beside && size.x >= MAP_BESIDE_INSPECTOR + SIDE_WIDTH;
-        if self.has_side_inspector && self.tab == Tab::Details {
+        self.has_inspector_pane = !is_small && !is_beside && size.x >= 2.0 * MIN_TABS.x;
+        if self.has_inspector_pane && self.tab == Tab::Details {
             self.tab = Tab::default();
         }
-        let is_open = self.has_side_inspector && self.inspected(now).is_some();
-        let (body, inspector) = bars
-            .body
-            .split_left_right_at_x(bars.body.right() - if is_open { SIDE_WIDTH } else { 0.0 });
-        self.show_map_and_tabs(ui, (body, size.y), (is_small, is_beside), now);
-        if is_open {
-            self.side_inspector(ui, inspector, now);
-        }
-        if self.has_side_inspector && is_open != self.inspected(now).is_some() {
-            ui.ctx().request_repaint();
-        }
+        self.show_map_and_tabs(ui, (bars.body, size.y), (is_small, is_beside), now);
     }
 
     /// Shows the tabs below the map or beside it. In a small window, the map is one of the tabs. The map is arranged for
@@ -143,12 +129,24 @@ impl Lab {
         if !self.split.is_large {
             self.show_map(ui, map, arranged, now);
         }
-        let (names, content) = tabs.split_top_bottom_at_y(tabs.top() + bar_height(ui));
+        let is_inspecting = self.has_inspector_pane && self.inspected(now).is_some();
+        let (left, inspector) = tabs.split_left_right_at_x(if is_inspecting {
+            tabs.center().x.round()
+        } else {
+            tabs.right()
+        });
+        let (names, content) = left.split_top_bottom_at_y(tabs.top() + bar_height(ui));
         let dragged = self.tab_names(ui, names, false, Some(axis));
         if dragged != 0.0 && !self.split.is_large {
             self.split.part = Some((map.size()[axis] + dragged) / size[axis]);
         }
         self.tab_content(ui, content, now);
+        if is_inspecting {
+            self.inspector_pane(ui, inspector, now);
+            if self.map.selected.is_none() {
+                ui.ctx().request_repaint();
+            }
+        }
         let edge = if is_beside { tabs.left_bottom() } else { tabs.right_top() };
         ui.painter().line_segment([tabs.left_top(), edge], (1.0, theme::palette(ui).edge));
     }

@@ -42,11 +42,7 @@ impl Lab {
         self.demos.act(DemoAction::End, now);
         (self.map.selected, self.line.failure, self.line.closed) = (None, None, None);
         self.rules.take_message();
-        self.line.confirm_change(
-            ui,
-            "Reset the system to its original files, state and layout.",
-            true,
-        );
+        self.line.confirm(ui, "Reset the system to its original files, state and layout.");
     }
 
     fn archive_and_reset(&mut self, Now { cx, outbox, .. }: Now<'_>) -> Result<(), String> {

@@ -57,10 +57,10 @@ impl Lab {
         let tabs = TABS
             .map(|(tab, text, hint)| (Some(tab), Button::tab(text, shown == Some(tab)).hint(hint)));
         let mut all: Vec<_> = map.into_iter().chain(tabs).collect();
-        all.retain(|(tab, _)| !self.has_side_inspector || *tab != Some(Tab::Details));
+        all.retain(|(tab, _)| !self.has_inspector_pane || *tab != Some(Tab::Details));
         let needed: f32 = all.iter().map(|(_, button)| button.size(ui).x).sum();
         let room = rect.width() - axis.map_or(0.0, |_| theme::sizes(ui).control + space::M);
-        let gap = ((room - needed) / 8.0).clamp(0.0, space::L + space::XS);
+        let gap = ((room - needed) / 8.0).clamp(0.0, space::M);
         let mut left = rect.left() + gap;
         for (index, (tab, button)) in all.into_iter().enumerate() {
             let place =
@@ -68,6 +68,10 @@ impl Lab {
             left = place.right() + gap;
             if button.show_at(ui, id.with(index), place).clicked() {
                 (self.tab, self.covers_map) = (tab.unwrap_or(self.tab), tab.is_some());
+                // Their tables need the whole width.
+                self.map.selected.take_if(|_| {
+                    self.has_inspector_pane && matches!(tab, Some(Tab::Topics | Tab::Packets))
+                });
             }
         }
         if axis.is_some() {
@@ -96,7 +100,7 @@ impl Lab {
                 Tab::Topics => {
                     let folder = self.rules.folder().filter(|_| !self.is_teaching());
                     if let Some(hops) = self.topics.show(ui, cx, folder.map(|own| own.0), outbox) {
-                        self.map.show_hops(ui, cx, &hops);
+                        self.map.show_hops(ui, &hops);
                     }
                     if let Some(tile) = self.topics.new_tile.take() {
                         self.line.failure = self.rules.add_tile(&tile, outbox).err();

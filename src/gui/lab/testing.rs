@@ -16,6 +16,7 @@ use crate::gui::widgets::{controls, findings};
 use crate::run::trials::{Grade, Next, Subject, Tester, Trial, Who};
 use crate::system::command::to_command;
 use crate::text::{capitalized, visible};
+use crate::trace::names;
 
 /// The longest time between two looks at the tester.
 const TICK: Duration = Duration::from_millis(100);
@@ -62,7 +63,7 @@ impl Testing {
             self.0 = Some(Tester::new(subject, trials, false));
         }
         if let Some(tester) = self.0.as_ref().filter(|_| is_own) {
-            show_results(ui, tester, cx.clock.now());
+            show_results(ui, tester, cx);
         }
     }
 }
@@ -92,7 +93,8 @@ fn repair(tester: &Tester, outbox: &Outbox) {
     }
 }
 
-fn show_results(ui: &mut Ui, tester: &Tester, now: Duration) {
+fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
+    let visible = |text: String| visible(names::unquoted(&cx.system, &text));
     if let Some(text) = tester.introduction() {
         controls::remark(ui, visible(text));
     }
@@ -115,6 +117,6 @@ fn show_results(ui: &mut Ui, tester: &Tester, now: Duration) {
             let result = if tester.count(Grade::Failed) > 0 { "Failed" } else { "Passed" };
             controls::remark(ui, format!("{result}: {}.", tester.summary()))
         }
-        None => controls::remark(ui, format!("{}…", capitalized(&tester.progress(now)))),
+        None => controls::remark(ui, format!("{}…", capitalized(&tester.progress(cx.clock.now())))),
     };
 }

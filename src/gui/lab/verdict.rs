@@ -287,24 +287,25 @@ impl Verdict {
             let text = format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"));
             return Self::new(Level::Warn, text, format!("{} queued", cut.queued));
         }
-        let counted = tallies
+        let sums = tallies
             .iter()
             .fold((0, 0), |(missing, doubled), own| (missing + own.0, doubled + own.1));
         // The tallies and the trace may show the same messages, so they are not added.
         let faults = [
-            (counted.0.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
-            (counted.1.max(counts.repeats), "duplicated"),
+            (sums.0.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
+            (sums.1.max(counts.repeats), "duplicated"),
         ];
         let faults = faults.iter().filter(|(count, _)| *count > 0);
         let faults: Vec<_> = faults.map(|(count, what)| format!("{count} {what}")).collect();
         let published = counts.published.saturating_sub(snapshot.lab.history.fences);
         if let Some(first) = faults.first() {
-            let text = format!("{published} published; {}, as MQTT allows", faults.join(", "));
+            let text =
+                format!("{}; {}, as MQTT allows", counted(published, "message"), faults.join(", "));
             Self::new(Level::Warn, text, first).leading_to(Cause::Missing)
         } else if published > 0 {
             Self::new(
                 Level::Good,
-                format!("{published} published, none lost or duplicated"),
+                format!("{}, none lost or duplicated", counted(published, "message")),
                 "None lost",
             )
         } else if snapshot.lab.history.has_messages {
@@ -339,6 +340,9 @@ impl Lab {
             Verdict::of(cx, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
         };
         if !verdict.is_premature_after(&self.verdict, cx) {
+            if verdict.level != self.verdict.level {
+                self.line.end_explanation();
+            }
             self.verdict = verdict;
         }
     }
@@ -391,7 +395,7 @@ impl Lab {
                 self.line.explain(
                     ui,
                     "Messages so far:",
-                    format!("{published} published, {lost} lost or dropped, {twice} duplicated."),
+                    format!("{published} published by all clients, {lost} lost or dropped, {twice} duplicated."),
                 );
                 None
             }
@@ -439,10 +443,10 @@ mod tests {
         };
         let counts = Counts { published: 12, delivered: 30, ..Counts::default() };
         check(Counts::default(), 0, "No messages yet");
-        check(counts, 0, "12 published, none lost or duplicated");
-        check(counts, 3, "12 published; 3 missing, as MQTT allows");
+        check(counts, 0, "12 messages, none lost or duplicated");
+        check(counts, 3, "12 messages; 3 missing, as MQTT allows");
         let repeated = Counts { lost_on_the_way: 5, repeats: 1, ..counts };
-        check(repeated, 3, "12 published; 5 missing, 1 duplicated, as MQTT allows");
+        check(repeated, 3, "12 messages; 5 missing, 1 duplicated, as MQTT allows");
         check(Counts { under_way: 2, ..counts }, 0, "2 messages are on the way");
         check(Counts { waiting: 1, ..counts }, 0, "1 message is queued");
         check(Counts { missed: 300, ..counts }, 0, "Incomplete: 300 packets not seen");

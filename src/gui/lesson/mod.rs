@@ -405,8 +405,12 @@ impl LessonPage {
             let task = typed.as_ref().unwrap_or(task);
             let run = (Arc::new(course::play(lab.files, &[task])?), Arc::new(lab.files.clone()));
             tries.is_right |= run.0.unmet.is_none();
-            (tries.given, tries.is_shown) =
-                (vec![if tries.is_right { "goal reached" } else { "tried" }.to_owned()], false);
+            let result = match (run.0.unmet.is_none(), tries.is_right) {
+                (true, _) => "goal reached",
+                (false, true) => "solved earlier, but not in the last try",
+                (false, false) => "tried",
+            };
+            (tries.given, tries.is_shown) = (vec![result.to_owned()], false);
             self.play(&run, lab.outbox);
             (self.page.run, self.page.error) = (Some(run), None);
         }

@@ -52,8 +52,12 @@ pub(super) struct Sources<'a> {
 
 impl BoardCard {
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
-        let mut nodes: Vec<_> =
-            host.nodes.iter().map(|node| NodeCard::new(sources, host, node)).collect();
+        let mut nodes: Vec<_> = host
+            .nodes
+            .iter()
+            .filter(|node| !client::has_left(sources.cx, node))
+            .map(|node| NodeCard::new(sources, host, node))
+            .collect();
         if let Some(listener) = NodeCard::of_http(sources.cx, host).filter(|_| !sources.are_tiles) {
             nodes.insert(1, listener);
         }

@@ -65,6 +65,10 @@ impl Canvas<'_> {
         let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
         let found =
             [column, sizes.text * 16.0, 2.0 * column, view.width()].into_iter().find_map(|width| {
+                let network =
+                    places.boards.iter().take(cards.taps.len()).map(|board| {
+                        board.with_min_y(board.top() - super::cluster::network::HEIGHT)
+                    });
                 let mut job = LayoutJob::default();
                 job.append(
                     &callout.title,
@@ -84,7 +88,12 @@ impl Canvas<'_> {
                     + 2.0 * padding;
                 let size = size.max(Vec2::splat(for_close + space::S)).ceil();
                 Some((
-                    free_place(places.cards().chain(self.taken.iter().copied()), view, size, near)?,
+                    free_place(
+                        places.cards().chain(network).chain(self.taken.iter().copied()),
+                        view,
+                        size,
+                        near,
+                    )?,
                     galley,
                 ))
             });
@@ -94,7 +103,11 @@ impl Canvas<'_> {
         // A click on it is no click on the map.
         self.ui.interact(rect, id, Sense::CLICK);
         painter.rect(rect, radius::M, fill, Stroke::new(1.5, colour), StrokeKind::Inside);
-        painter.extend(card.map(|card| pointer(rect, card, places.cards(), colour)));
+        let boards = cards.boards.iter().zip(&places.boards);
+        let nodes =
+            boards.flat_map(|(board, rect)| board.nodes(*rect, places.look)).map(|(_, rect)| rect);
+        let others: Vec<_> = places.cards().chain(nodes).collect();
+        painter.extend(card.map(|card| pointer(rect, card, &others, colour)));
         let place = Rect::from_min_size(rect.min + padding, galley.size());
         painter.galley(place.min, galley, self.palette.text);
         let words = format!("{}. {}", callout.title, callout.text);
@@ -120,21 +133,26 @@ impl Canvas<'_> {
 }
 
 /// A small triangle on the edge of `rect` that faces `card`. If it would point at another one of the `cards`, it is a line
-/// that ends on `card`.
-fn pointer(
-    rect: Rect,
-    card: Rect,
-    mut cards: impl Iterator<Item = Rect>,
-    colour: Color32,
-) -> Shape {
+/// that ends on `card` and crosses no other. Without room for that, the outline of `card` must do.
+fn pointer(rect: Rect, card: Rect, cards: &[Rect], colour: Color32) -> Shape {
     let end = card.clamp(rect.center());
     let start = rect.clamp(end);
-    let way = Rect::from_two_pos(start, end).expand(0.5);
-    if start.distance(end) > NEAR
-        || cards.any(|other| other.intersects(way) && !other.contains_rect(card))
-    {
-        let line = Shape::line_segment([start, end], Stroke::new(1.5, colour));
-        return Shape::Vec(vec![line, Shape::circle_filled(end, 3.0, colour)]);
+    let is_clear = |line: &[Pos2]| {
+        line.windows(2).all(|ends| {
+            let way = Rect::from_two_pos(ends[0], ends[1]).expand(0.5);
+            !cards.iter().any(|other| other.intersects(way) && !other.contains_rect(card))
+        })
+    };
+    if start.distance(end) > NEAR || !is_clear(&[start, end]) {
+        let around = [(card.left_center(), -space::XS), (card.right_center(), space::XS)].map(
+            |(end, aside)| {
+                let corner = end + vec2(aside, 0.0);
+                let start = rect.clamp(corner);
+                vec![start, pos2(corner.x, start.y), corner, end]
+            },
+        );
+        let line = [vec![start, end]].into_iter().chain(around).find(|line| is_clear(line));
+        return line.map_or(Shape::Noop, |line| Shape::line(line, Stroke::new(1.5, colour)));
     }
     let inner = rect.shrink(space::L.min(rect.height() / 2.0));
     let near = inner.clamp(card.center());
@@ -188,4 +206,25 @@ pub(super) fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
     let node = nodes.find(|(node, _)| node.id.as_str() == id).map(|(_, rect)| rect);
     let board = || boards().find(|(board, _)| board.has_node(id)).map(|(_, rect)| *rect);
     node.or(cable.map(|index| places.cables[index]).filter(Rect::is_positive)).or_else(board)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_goes_round_the_card_between_a_callout_and_its_own() {
+        let card = |top: f32| Rect::from_min_size(pos2(20.0, top), vec2(200.0, 40.0));
+        let Shape::Path(line) =
+            pointer(card(120.0), card(0.0), &[card(0.0), card(50.0)], Color32::RED)
+        else {
+            panic!("there is no line");
+        };
+        assert!(
+            line.points
+                .windows(2)
+                .all(|ends| !card(50.0).intersects(Rect::from_two_pos(ends[0], ends[1])))
+        );
+        assert_eq!(line.points.last(), Some(&card(0.0).left_center()));
+    }
 }

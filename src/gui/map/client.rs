@@ -13,7 +13,7 @@ use crate::text::{counted, visible};
 use crate::trace::{Connection, Endpoint};
 use crate::verdict::Client;
 use crate::world::Snapshot;
-use crate::world::snapshot::{HostView, ProgramView};
+use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState};
 
 /// A board has cards for so many clients from outside, and one for all others.
 const MAX_CARDS: usize = 5;
@@ -43,6 +43,15 @@ pub(super) fn outside_cards(snapshot: &Snapshot, host: &HostView) -> Vec<NodeCar
         cards.push(card);
     }
     cards
+}
+
+/// Whether it is a client of the console that has ended, and has neither a session nor a mistake.
+pub(super) fn has_left(snapshot: &Snapshot, node: &NodeView) -> bool {
+    let NodeView::Program(program) = node else { return false };
+    node.is_of_console()
+        && program.run == RunState::Stopped
+        && program.setup.facts.session.clean_session
+        && clients::mistakes(snapshot, |client| client.belongs_to(&program.name)).next().is_none()
 }
 
 fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>) -> NodeCard {

@@ -13,6 +13,7 @@ use crate::gui::widgets::tokens::{Sizes, radius, space};
 /// All that a label could say.
 #[derive(Debug, Clone)]
 pub(super) struct Label {
+    /// Empty if it would say no more than the line does.
     pub name: String,
     /// In ever fewer words.
     pub notes: Vec<String>,
@@ -41,7 +42,10 @@ impl Label {
         let name = &self.name;
         let both = self.notes.iter().map(|note| vec![name.clone(), note.clone()]);
         let notes = self.notes.iter().filter(|_| self.is_special).map(|note| vec![note.clone()]);
-        both.chain(notes).chain([vec![name.clone()]]).map(LabelText)
+        both.chain(notes).chain([vec![name.clone()]]).map(|mut lines| {
+            lines.retain(|line| !line.is_empty());
+            LabelText(lines)
+        })
     }
 }
 

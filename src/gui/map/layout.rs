@@ -4,6 +4,7 @@
 use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
 use super::board::BoardCard;
+use super::cluster::network;
 use super::grid::{Cell, Grid, Structure};
 use super::look::{Detail, Look};
 use super::{Cards, Style, wires};
@@ -59,13 +60,23 @@ impl Conditions {
         match style {
             // Wires pass at the sides.
             Style::Wires => (vec2(space::XL, space::M), vec2(GUTTER.min, wires::band(self.sizes))),
+            Style::Network => (
+                vec2(space::XL, space::M + network::HEIGHT),
+                vec2(space::L, wires::network_band(self.sizes) + network::HEIGHT),
+            ),
             _ if is_narrow => (Vec2::splat(space::M), Vec2::splat(space::L)),
+            Style::Open if self.room.width < 3.0 * WIDTHS.min + 6.0 * space::L => {
+                (vec2(space::XS, space::L), vec2(space::S, space::XL))
+            }
             _ => (Vec2::splat(space::L), vec2(2.0 * space::L, space::XL)),
         }
     }
 
     /// How many cards fit side by side.
     fn per_row(self, style: Style) -> usize {
+        if style == Style::Open {
+            return if self.room.width < NARROW { 1 } else { 3 };
+        }
         let ((margin, gap), width) =
             (self.gaps(style), if style == Style::Tiles { TILE_WIDTH } else { WIDTHS.min });
         how_many(self.room.width - 2.0 * margin.x + gap.x, width + gap.x)
@@ -132,7 +143,7 @@ impl Layout {
             let plans = match cards.style {
                 Style::Wires => Grid::plans(structure, per_row),
                 Style::Open => vec![Grid::dense(structure, 2)],
-                Style::Tiles => vec![Grid::dense(structure, per_row)],
+                Style::Network | Style::Tiles => vec![Grid::dense(structure, per_row)],
             };
             (self.plans, self.state) = (((structure.clone(), per_row), plans), None);
         }
@@ -155,7 +166,7 @@ impl Layout {
         let custom = custom.filter(|grid| match cards.style {
             Style::Wires => grid.fits(conditions.per_row(cards.style)),
             Style::Open => true,
-            Style::Tiles => false,
+            Style::Network | Style::Tiles => false,
         });
         let grids = if custom.is_some() { custom.as_slice() } else { &self.plans.1 };
         let all = grids.iter().map(|grid| (grid, Draft { grid, cards, conditions }.best(None)));
@@ -172,7 +183,7 @@ impl Layout {
         let below = rows.last()?.max + space::S;
         let rows = rows.iter().copied().chain([Rangef::new(below, below + look.head())]);
         let places: Vec<_> = match style {
-            Style::Tiles => return None,
+            Style::Network | Style::Tiles => return None,
             // The card of the cable is between the boards.
             Style::Open if per_row >= 3 => {
                 let first = rows.take(1).flat_map(|y| [0, 2].map(|column| (column, y)));
@@ -223,7 +234,7 @@ impl Draft<'_> {
             * if self.cards.boards.iter().any(BoardCard::has_sensors) { 1.5 } else { 1.0 };
         let looks = Look::all(sizes).into_iter().filter(|look| {
             let has_room = width >= look.scale * least
-                && (self.cards.style == Style::Wires
+                && (self.cards.style != Style::Open
                     || self.cards.cables.iter().all(|cable| cable.width(*look) <= width));
             (look.scale <= 1.0 || has_room)
                 && (look.detail != Detail::Least || !needs_programs)
@@ -251,7 +262,7 @@ impl Draft<'_> {
         let count = match self.cards.style {
             Style::Open if self.is_side_by_side() => 3.0,
             Style::Open => 1.0,
-            Style::Wires => f32::from(self.grid.last().column) / 2.0 + 1.0,
+            Style::Network | Style::Wires => f32::from(self.grid.last().column) / 2.0 + 1.0,
             Style::Tiles => times(self.conditions.per_row(Style::Tiles)),
         };
         self.conditions.columns(self.cards.style, count)
@@ -310,6 +321,9 @@ impl Draft<'_> {
         let (cables, below) = match cards.style {
             Style::Open => (rects.collect(), margin.y),
             Style::Tiles => (marks(cards, &boards, look), margin.y),
+            Style::Network => {
+                (vec![Rect::ZERO; cards.cables.len()], wires::network_band(look.sizes))
+            }
             Style::Wires => {
                 let has_band = wires::pass_below(cards, &cells);
                 (

@@ -66,12 +66,17 @@ enum StripKind {
     Missing,
 }
 
+/// When a command has last started a program.
+pub(super) fn last_start(snapshot: &Snapshot, program: &NodeName) -> Option<std::time::Duration> {
+    let mut changes = snapshot.lab.history.part(program.as_str()).iter();
+    Some(changes.rfind(|change| change.command().is_some_and(is_start))?.at)
+}
+
 /// The numbers since the program's last start, as it counts them.
 pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
     let history = &snapshot.lab.history;
     let Some(numbers) = history.numbers(program) else { return Vec::new() };
-    let start =
-        history.part(program.as_str()).iter().rfind(|own| own.command().is_some_and(is_start));
+    let start = last_start(snapshot, program);
     let board = |name: Option<&HostName>| {
         let found = snapshot.hosts.iter().enumerate().find(|(_, host)| Some(&host.name) == name);
         found.map_or(StripKind::From(0, String::new()), |(index, host)| {
@@ -79,7 +84,7 @@ pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
         })
     };
     let mut parts: Vec<StripPart> = Vec::new();
-    for batch in numbers.0.iter().filter(|own| start.is_none_or(|start| own.to >= start.at)) {
+    for batch in numbers.0.iter().filter(|own| start.is_none_or(|start| own.to >= start)) {
         let gap = numbers.gap_before(batch).map(|(count, _)| (count, StripKind::Missing));
         let kind = if batch.is_repeat { StripKind::Repeated } else { board(batch.broker.as_ref()) };
         for (count, kind) in gap.into_iter().chain([(batch.last - batch.first + 1, kind)]) {

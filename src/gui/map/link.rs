@@ -5,11 +5,11 @@ use lucide_icons::Icon;
 
 use super::board::Sources;
 use super::label::Label;
+use crate::gui::parts::balancer;
 use crate::gui::parts::standby::Replication;
-use crate::gui::parts::{balancer, cluster};
 use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::part_text;
 use crate::gui::widgets::tokens::Palette;
-use crate::gui::widgets::{names, part_text};
 use crate::mqtt::BridgeRule;
 use crate::system::{NodeName, Role};
 use crate::text::counted;
@@ -143,7 +143,7 @@ fn usual_label(
         is_special: false,
         icon: Icon::Cable,
     };
-    let ends = [cable.dialer.as_ref().and_then(Endpoint::as_board), cable.target.as_board()];
+
     if let Some(behind) = balancer::behind(cx, &cable.name) {
         let notes = vec![behind.state_text(), behind.health.words().0.to_owned()];
         (label(&behind.rank_text(), notes), true)
@@ -154,18 +154,8 @@ fn usual_label(
             label("replication", replication.texts().iter().map(|own| (*own).to_owned()).collect()),
             true,
         )
-    } else if bridges.len() > 1 && ends[0].is_some_and(|board| cluster::is_node(&cx.system, board))
-    {
-        let last = sources.forwarding.iter().filter(|own| ends.contains(&Some(&own.origin)));
-        let mut outcomes = last.flat_map(|last| last.outcomes.iter().map(move |own| (last, own)));
-        let found = outcomes.find(|(_, (node, _))| ends.contains(&Some(node)));
-        let told = found.map(|(last, (node, outcome))| {
-            let title = names::board(&cx.system, node.as_str());
-            Label { is_special: true, ..label(last.topic.as_str(), outcome.texts(&title)) }
-        });
-        (told.unwrap_or(label("link", Vec::new())), false)
     } else if bridges.len() > 1 {
-        (label("peers", Vec::new()), false)
+        (label("", Vec::new()), false)
     } else if bridges.is_empty() {
         let node = cx.system.find(&NodeName::new(cable.name.as_str()));
         let is_http =

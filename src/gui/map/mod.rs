@@ -39,11 +39,13 @@ use self::board::{BoardCard, Sources};
 use self::cable::CableCard;
 pub(crate) use self::callout::Callout;
 use self::canvas::Canvas;
+use self::cluster::network;
 pub(crate) use self::grid::Grid;
 use self::grid::Structure;
 use self::held::Held;
 pub(crate) use self::layout::Room;
 use self::layout::{Conditions, Layout, Places};
+use self::link::Condition;
 use self::new_bridge::NewBridge;
 pub(crate) use self::picture::Picture;
 use self::routes::Routes;
@@ -151,6 +153,8 @@ pub(crate) struct Map {
 struct Cards {
     boards: Vec<BoardCard>,
     cables: Vec<CableCard>,
+    /// One for each board on a network.
+    taps: Vec<network::Tap>,
     structure: Structure,
     style: Style,
 }
@@ -162,6 +166,8 @@ enum Style {
     Open,
     /// As lines with a label.
     Wires,
+    /// As one network, if all boards are nodes of a cluster. Only a link with a fault has a wire.
+    Network,
     /// As marks in the tiles of the boards.
     Tiles,
 }
@@ -175,6 +181,11 @@ impl Cards {
     ) -> Self {
         let hosts = shown_hosts(cx);
         let style = match hosts.len() {
+            1..=MANY
+                if hosts.iter().all(|host| parts::cluster::is_node(&cx.system, &host.name)) =>
+            {
+                Style::Network
+            }
             ..=FEW => Style::Open,
             count if count <= MANY => Style::Wires,
             _ => Style::Tiles,
@@ -188,8 +199,9 @@ impl Cards {
             can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
-            folds_sensors: style == Style::Wires && parts::has_any(&cx.system),
-            forwarding: (style == Style::Wires)
+            folds_sensors: matches!(style, Style::Wires | Style::Network)
+                && parts::has_any(&cx.system),
+            forwarding: (style == Style::Network)
                 .then(|| parts::cluster::last_forwarding(cx))
                 .flatten(),
         };
@@ -199,7 +211,19 @@ impl Cards {
             boards: boards.iter().map(|own| (own.id.to_string(), own.kind)).collect(),
             links: if are_tiles { Vec::new() } else { cable::possible_links(cx, &hosts, &cables) },
         };
-        Self { boards, cables, structure, style }
+        let taps = hosts
+            .iter()
+            .filter(|_| style == Style::Network)
+            .map(|host| network::Tap::new(&sources, host))
+            .collect();
+        Self { boards, cables, taps, structure, style }
+    }
+
+    /// Whether a cable has no wire of its own. The line of a node that is down stands for all its links.
+    fn is_on_network(&self, cable: &CableCard) -> bool {
+        self.style == Style::Network
+            && cable.opposite.is_some()
+            && (!cable.label.is_special || cable.condition == Condition::Down)
     }
 }
 
@@ -261,7 +285,7 @@ impl Map {
             let corner = all.min + vec2(buttons.x, above);
             let mut places = places.at(corner);
             let wires = match cards.style {
-                Style::Wires => {
+                Style::Wires | Style::Network => {
                     wires::lay(ui.painter(), &cards, &mut places, (corner.x..=all.right()).into())
                 }
                 Style::Open | Style::Tiles => Vec::new(),
@@ -294,12 +318,13 @@ impl Map {
                 taken: Vec::new(),
                 followed: None,
             };
+            network::show(&canvas, &cards.taps, &places);
             self.show_lines(&canvas, &cards, &routes, way);
             let packet = self.show_cards(&mut canvas, (&cards, &places, &wires), &routes, corner);
             self.show_callouts(&mut canvas, (&cards, &places), packet.as_ref());
             self.new_bridge.finish(&mut canvas, &cards.boards, &places.boards);
             if let Some(program) = &canvas.followed {
-                self.traffic.show_way(ui, cx, program);
+                self.traffic.show_way(ui, program);
             }
             if let Some(part) = canvas.clicked {
                 (self.selected, self.was_clicked) = (Some(part), true);
@@ -391,6 +416,9 @@ impl Map {
         for (cable, route) in
             cards.cables.iter().filter_map(|own| Some((own, routes.get(&own.id)?)))
         {
+            if cards.is_on_network(cable) && cable.condition != Condition::InUse {
+                continue;
+            }
             let (stroke, is_dashed) = cable.condition.stroke(palette);
             route.paint(painter, stroke, is_dashed);
             if cards.style == Style::Wires && !self.hides_arrows {
@@ -438,6 +466,7 @@ impl Map {
         for ((cable, wire), place) in cards.cables.iter().zip(wires).zip(&places.cables) {
             cable.show_label(canvas, *place, &wire.text);
         }
+        network::show_labels(canvas, &cards.taps, places);
         for callout in moving {
             canvas.scene_callout(callout, (cards, places));
         }
@@ -496,11 +525,6 @@ impl Map {
         self.layout.forget();
     }
 
-    /// The last hop of a message, in words; empty if there was none.
-    pub(crate) fn last_hop(&self) -> &str {
-        &self.traffic.last_hop
-    }
-
     /// Whether [`Self::replay`] has something to show.
     pub(crate) fn can_replay(cx: &ViewContext, start: Option<&Entry>) -> bool {
         start.is_some() || cx.last_action().is_some()
@@ -516,7 +540,7 @@ impl Map {
     }
 
     /// Lights up the hops of a message.
-    pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[PacketEvent]) {
-        self.traffic.show_hops(ui, snapshot, hops);
+    pub(crate) fn show_hops(&mut self, ui: &Ui, hops: &[PacketEvent]) {
+        self.traffic.show_hops(ui, hops);
     }
 }

@@ -233,10 +233,21 @@ impl NodeCard {
             };
         if let Some((numbers, level)) = state.shown.summary() {
             let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
+            // A tally counts only numbers, and only since its start.
+            let numbers = match state.ignored_count {
+                0 => numbers,
+                others => format!("{numbers} + {others} other"),
+            };
+            let since = line::last_start(sources.cx, &program.name)
+                .filter(|_| state.shown.number("received").is_some())
+                .into_iter()
+                .flat_map(|_| {
+                    [format!("{numbers} since its restart"), format!("{numbers}, restarted")]
+                });
             let parts: Vec<_> = numbers.split(" · ").collect();
             // What is wrong comes last, and is the last to be left out.
             let texts = (0..parts.len()).map(|first| parts[first..].join(" · "));
-            self.lines.push(Line::Numbers(texts.collect(), level));
+            self.lines.push(Line::Numbers(since.chain(texts).collect(), level));
         }
         let system = &sources.cx.system;
         if !sources.are_tiles && parts::can_move(system, &program.name) {
@@ -294,6 +305,17 @@ impl NodeCard {
             return Some((with_place.chain(texts.iter().cloned()).collect(), level));
         }
         self.sensors.first().filter(|_| self.are_sensors_folded(look))?;
+        if self.sensors.iter().any(|sensor| matches!(sensor.accuracy, Accuracy::Wrong(_))) {
+            return Some((
+                ["shows a wrong state", "wrong"].map(str::to_owned).to_vec(),
+                Level::Warn,
+            ));
+        } else if self.sensors.iter().any(|sensor| sensor.old_since.is_some()) {
+            return Some((
+                ["may be out of date", "stale"].map(str::to_owned).to_vec(),
+                Level::Warn,
+            ));
+        }
         let with = |state| self.sensors.iter().filter(move |own| own.state.state == state);
         let failed: Vec<_> = with(Some(false)).map(|own| own.state.name.title()).collect();
         Some(match (&failed[..], with(Some(true)).count()) {
@@ -487,7 +509,7 @@ impl NodeCard {
                 canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
             }
             CardAction::KeepCounting => {
-                canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())))
+                canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())));
             }
             CardAction::Client(request) => canvas.outbox.send(request.clone()),
         }

@@ -21,6 +21,10 @@ pub(super) struct Route(Vec<Vec<Pos2>>);
 pub(super) type Routes = BTreeMap<CableName, Route>;
 
 impl Route {
+    pub(super) fn of(line: Vec<Pos2>) -> Self {
+        Self(vec![line])
+    }
+
     /// The point after this part of the way; 0 is the start, 1 the end.
     pub(super) fn along(&self, part: f32) -> Pos2 {
         let lines = || self.0.iter().flat_map(|leg| leg.windows(2));

@@ -1,6 +1,6 @@
-//! Packets on the map: each new one moves along its cable for a moment, and the last ones can be shown again, slowly. Steady
-//! traffic has no dots, which would keep the window busy: its wires are thick. This file also knows what each program received
-//! last, and how many messages each cable has lost.
+//! Packets on the map: those that somebody has just caused move along their cables for a moment, and the last ones can be shown
+//! again, slowly. Other traffic has no dots, which would keep the window busy: its wires are lit. This file also knows what each
+//! program received last, and how many messages each cable has lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,8 +17,9 @@ use super::{Request, held};
 use crate::cable::Direction;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::restore_text;
 use crate::gui::widgets::theme::packet_colour;
-use crate::gui::widgets::{names, restore_text};
+use crate::mqtt::packet::Packet;
 use crate::mqtt::{PacketKind, Topic};
 use crate::program;
 use crate::program::count::CountMessage;
@@ -59,8 +60,10 @@ const REORDERED: u64 = 50;
 const SAME_MOMENT: Duration = Duration::from_millis(5);
 /// A cable is in use for so long after a message.
 const IN_USE: Duration = Duration::from_millis(2_500);
-/// The traffic of a cable is steady when it has been in use for so long without a command of the user.
+/// The traffic of a cable is steady when it has been in use for so long.
 const STEADY: Duration = Duration::from_secs(2);
+/// Packets within this time after a command or a new connection count as its effect.
+const EFFECT: Duration = Duration::from_millis(500);
 /// More dots than this would only be a blur.
 const MAX_DOTS: usize = 200;
 /// If more packets came since the last frame, only the last ones are looked at.
@@ -79,8 +82,8 @@ pub(crate) struct Traffic {
     busy: BTreeMap<CableName, (Duration, Duration)>,
     /// The same time now, and how many commands the world had done at the last frame.
     world: (Duration, u64),
-    /// The last hop of a message, in words.
-    pub last_hop: String,
+    /// When the last command was seen, and when the last connection was accepted; in the time of the world.
+    caused: (Option<Duration>, Option<Duration>),
     /// When a message that is shown again arrives, in egui's time. Before that, the map does not say who got it.
     arrivals: BTreeMap<CableName, f64>,
     /// What sensors showed before the messages that are shown again, and until when they show it.
@@ -116,7 +119,7 @@ impl Received {
             (true, true) => "retained will message",
             (false, true) => "will message",
             (true, false) => "retained",
-            (false, false) if was_queued => "queued",
+            (false, false) if was_queued => "delivered from a queue",
             (false, false) => "live",
         };
         Some(Self {
@@ -158,8 +161,7 @@ struct Dot {
     /// What it is, and the packet, if it is shown again.
     label: Option<String>,
     packet: Option<PacketEvent>,
-    /// The same in words.
-    text: Option<String>,
+
     /// How long its way stays lit after that.
     lit: f64,
 }
@@ -187,22 +189,32 @@ impl Traffic {
         if std::mem::replace(&mut self.world, (cx.clock.now(), cx.commands_done)).1
             != cx.commands_done
         {
-            self.busy.values_mut().for_each(|(since, _)| *since = cx.now);
+            self.caused.0 = Some(cx.now);
         }
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
-        let (mut last_hop, mut received) = (None, BTreeMap::new());
+        let mut received = BTreeMap::new();
         for entry in cx.entries.since(since + 1) {
             match &entry.event {
                 Event::Packet(event) => {
                     if event.message().is_some() && event.outcome.arrived() {
-                        last_hop = Some((entry, event));
                         received.extend(news_for(cx, event).map(|program| (program, entry)));
                     } else if event.message().is_some() {
                         *self.lost.entry(event.connection.cable.clone()).or_default() += 1;
                     }
                     let is_steady = self.note_use(entry.at, event);
+                    if matches!(event.packet(), Some(Packet::ConnAck(answer)) if !answer.reason.is_error())
+                    {
+                        self.caused.1 = Some(entry.at);
+                    }
+                    let follows =
+                        |cause: Option<Duration>| cause.is_some_and(|at| entry.at <= at + EFFECT);
+                    let is_caused = follows(self.caused.0)
+                        || !is_steady && (follows(self.caused.1) || !cx.clock.is_real_time());
                     // What happened before the window opened is over.
-                    if is_new && !is_steady && !slow.contains(&event.connection.cable) {
+                    if is_new
+                        && (is_caused || !event.outcome.arrived())
+                        && !slow.contains(&event.connection.cable)
+                    {
                         self.add(event, now);
                     }
                 }
@@ -221,10 +233,7 @@ impl Traffic {
         if let Some(left) = next_end.filter(|_| cx.clock.is_real_time()) {
             ui.ctx().request_repaint_after(left);
         }
-        if let Some((entry, event)) = last_hop {
-            let will = if cx.lab.journeys.is_will(entry) { ", will message" } else { "" };
-            self.last_hop = hop_text(cx, event) + will;
-        }
+
         self.received.extend(received.into_iter().filter_map(|(program, entry)| {
             Some((CableName::new(program.as_str()), Received::of(cx.follower(), entry)?))
         }));
@@ -275,9 +284,6 @@ impl Traffic {
         self.dots.retain(|dot| dot.start + dot.takes + dot.lit > now);
         let mut newest = None;
         for dot in self.dots.iter().filter(|dot| dot.start <= now) {
-            if let Some(text) = dot.text.as_ref().filter(|_| dot.start + dot.takes > now) {
-                self.last_hop.clone_from(text);
-            }
             let Some(route) = routes.get(&dot.cable) else { continue };
             let is_clicked = dot.paint(canvas, route, now);
             if let Some((label, packet)) = dot.label.as_ref().zip(dot.packet.as_ref()) {
@@ -387,10 +393,10 @@ impl Traffic {
         for (event, remark) in events.take(MAX_SHOWN_AGAIN) {
             let Some(mut dot) = Dot::new(event) else { continue };
             let is_message = dot.kind == PacketKind::PUBLISH;
-            (dot.label, dot.text) = if is_message {
-                (hop_label(event).map(|label| label + remark), Some(hop_text(snapshot, event)))
+            dot.label = if is_message {
+                hop_label(event).map(|label| label + remark)
             } else {
-                (Some(dot.kind.to_string()), None)
+                Some(dot.kind.to_string())
             };
             dot.packet = Some(event.clone());
             dot.takes = if is_message || dots.is_empty() { SLOWLY.0 } else { SLOWLY.1 };
@@ -465,18 +471,18 @@ impl Traffic {
     }
 
     /// Lights up the whole way of the message that a program received last, hop by hop.
-    pub(crate) fn show_way(&mut self, ui: &Ui, snapshot: &Snapshot, program: &CableName) {
+    pub(crate) fn show_way(&mut self, ui: &Ui, program: &CableName) {
         let Some(received) = self.received.get(program).cloned() else { return };
-        self.show_hops(ui, snapshot, &received.way);
+        self.show_hops(ui, &received.way);
     }
 
     /// Lights up these hops, one after the other.
-    pub(crate) fn show_hops(&mut self, ui: &Ui, snapshot: &Snapshot, hops: &[PacketEvent]) {
+    pub(crate) fn show_hops(&mut self, ui: &Ui, hops: &[PacketEvent]) {
         let mut start = ui.input(|input| input.time) - self.paused;
         self.stop();
         for event in hops {
             let Some(mut dot) = Dot::new(event) else { continue };
-            (dot.label, dot.text) = (hop_label(event), Some(hop_text(snapshot, event)));
+            dot.label = hop_label(event);
             dot.packet = Some(event.clone());
             (dot.start, dot.takes, dot.lit) = (start, SLOWLY.1, LIT.1);
             start += dot.takes;
@@ -508,6 +514,7 @@ fn stopped_callout(snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
 /// The program that a message has reached. A board reads its own retained messages, too; that is no news.
 fn news_for<'a>(snapshot: &Snapshot, event: &'a PacketEvent) -> Option<&'a NodeName> {
     let Endpoint::Program(name) = event.receiver() else { return None };
+    event.topic().filter(|topic| !crate::program::fence::is_fence(topic.as_str()))?;
     let (_, program) = snapshot.program(name)?;
     program.setup.facts.publishes.iter().all(|(own, _)| Some(own) != event.topic()).then_some(name)
 }
@@ -516,21 +523,6 @@ fn news_for<'a>(snapshot: &Snapshot, event: &'a PacketEvent) -> Option<&'a NodeN
 fn hop_label(event: &PacketEvent) -> Option<String> {
     let publish = event.message()?;
     Some(format!("{}, {}", message_text(event.topic()?, &publish.payload), publish.qos))
-}
-
-/// `garden/door "open" reached Ben with QoS 2`.
-fn hop_text(snapshot: &Snapshot, event: &PacketEvent) -> String {
-    let (Some(publish), Some(topic)) = (event.message(), event.topic()) else {
-        return String::new();
-    };
-    let receiver = match event.receiver().as_board() {
-        Some(_) if snapshot.brokers().count() == 1 => "the broker".to_owned(),
-        Some(board) => names::part(&snapshot.system, board.as_str()),
-        None => names::endpoint(&snapshot.system, event.receiver()),
-    };
-    let payload = payload_text(&publish.payload);
-    let payload = if payload.is_empty() { payload } else { format!(" \"{payload}\"") };
-    format!("{topic}{payload} reached {receiver} with {}", publish.qos)
 }
 
 impl Dot {
@@ -547,7 +539,7 @@ impl Dot {
             takes: MOVES,
             label: None,
             packet: None,
-            text: None,
+
             lit: 0.0,
         })
     }

@@ -3,11 +3,12 @@
 
 use egui::{Painter, Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
-use super::Cards;
 use super::cable::CableCard;
+use super::cluster::network;
 use super::grid::Cell;
 use super::label::{self, LabelText};
 use super::layout::Places;
+use super::{Cards, Style};
 use crate::gui::widgets::text::times;
 use crate::gui::widgets::tokens::{Sizes, space};
 
@@ -17,6 +18,11 @@ const ALONG: [f32; 9] = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
 /// The height of the room between two rows, in points.
 pub(super) fn band(sizes: Sizes) -> f32 {
     label::height(sizes, true) + space::L
+}
+
+/// The room below each row of a network. It is always there, so that a cut moves nothing.
+pub(super) fn network_band(sizes: Sizes) -> f32 {
+    sizes.target + space::L
 }
 
 /// Whether a wire needs a band below the last row. `cells` are those of the boards.
@@ -61,13 +67,16 @@ pub(super) fn lay(
     let mut wires: Vec<_> = (0..cards.cables.len()).map(|index| router.wire(index)).collect();
     let sizes = places.look.sizes;
     // Each label gets its least room first. Then they grow, those with most to say first.
-    for (index, wire) in wires.iter().enumerate() {
+    let mut order: Vec<_> =
+        (0..wires.len()).filter(|index| !cards.is_on_network(&cards.cables[*index])).collect();
+    for &index in &order {
+        let wire = &wires[index];
         let size = Vec2::splat(sizes.target);
         places.cables[index] = free_place(places, index, wire, size, view)
             .or_else(|| place_nearby(places, index, wire, size, view))
             .unwrap_or(Rect::ZERO);
     }
-    let mut order: Vec<_> = (0..wires.len()).collect();
+
     order.sort_by_key(|index| !cards.cables[*index].label.is_special);
     for index in order {
         let grown = cards.cables[index].label.texts().find_map(|text| {
@@ -120,16 +129,18 @@ fn place_nearby(
 }
 
 struct Router<'a> {
-    cables: &'a [CableCard],
+    cards: &'a Cards,
     places: &'a Places,
     ends: Vec<End>,
 }
 
 impl<'a> Router<'a> {
     fn new(cards: &'a Cards, places: &'a Places) -> Self {
-        let mut router = Self { cables: &cards.cables, places, ends: Vec::new() };
+        let mut router = Self { cards, places, ends: Vec::new() };
         let middle = |board: usize| places.boards[board].center().x;
-        for (cable, own) in cards.cables.iter().enumerate() {
+        for (cable, own) in
+            cards.cables.iter().enumerate().filter(|(_, cable)| !cards.is_on_network(cable))
+        {
             let Some(to) = own.to.filter(|to| *to != own.from) else {
                 let (board, towards) = (own.from, middle(own.from));
                 router.ends.push(End { cable, board, is_top: false, towards });
@@ -161,7 +172,9 @@ impl<'a> Router<'a> {
             Rangef::new(boards[one].left(), boards[other].left()).as_positive().shrink(1.0);
         let is_between =
             |own: usize| self.row(own) == self.row(one) && between.contains(boards[own].left());
-        self.row(one) == self.row(other) && !(0..boards.len()).any(is_between)
+        self.cards.style == Style::Wires
+            && self.row(one) == self.row(other)
+            && !(0..boards.len()).any(is_between)
     }
 
     /// Where a wire meets the upper or the lower edge of a board.
@@ -177,16 +190,24 @@ impl<'a> Router<'a> {
 
     /// The middle of the band below a row.
     fn band_below(&self, row: usize) -> f32 {
-        self.places.rows[row].max + self.places.gap.y / 2.0
+        self.places.rows[row].max
+            + if self.cards.style == Style::Network {
+                network_band(self.places.look.sizes)
+            } else {
+                self.places.gap.y
+            } / 2.0
     }
 
     fn wire(&self, index: usize) -> Wire {
-        let (from, to) = (self.cables[index].from, self.cables[index].to);
+        let (from, to) = (self.cards.cables[index].from, self.cards.cables[index].to);
         let (line, track) = match to.filter(|to| *to != from) {
             None => {
                 let start = self.port(index, from);
                 let end = pos2(start.x, self.band_below(self.row(from)));
                 (vec![start, end], [end; 2])
+            }
+            Some(to) if self.cards.is_on_network(&self.cards.cables[index]) => {
+                (network::way(self.places, from, to), [Pos2::ZERO; 2])
             }
             Some(to) if self.are_neighbours(from, to) => self.across(index, from, to),
             Some(to) if self.row(from) <= self.row(to) => self.downwards(index, from, to),
@@ -203,7 +224,7 @@ impl<'a> Router<'a> {
     fn across(&self, index: usize, from: usize, to: usize) -> (Vec<Pos2>, [Pos2; 2]) {
         let is_parallel =
             |own: &&CableCard| [(from, Some(to)), (to, Some(from))].contains(&(own.from, own.to));
-        let earlier = self.cables[..index].iter().filter(is_parallel).count();
+        let earlier = self.cards.cables[..index].iter().filter(is_parallel).count();
         let (look, one, other) =
             (self.places.look, self.places.boards[from], self.places.boards[to]);
         let y = one.top()

@@ -6,9 +6,11 @@ use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::names;
 use crate::mqtt::{Filter, Topic};
 use crate::program::fence::is_fence;
+use crate::system::CableName;
 use crate::system::{HostName, System};
 use crate::trace::Event;
 use crate::world::Snapshot;
+use crate::world::snapshot::CableState;
 use crate::world::snapshot::{BridgeState, HostView};
 
 /// So many entries of the trace are searched for the last message.
@@ -22,6 +24,8 @@ pub(crate) struct Member {
     pub board: HostName,
     pub title: String,
     pub is_up: bool,
+    /// The link to it, and whether that is cut.
+    pub link: (CableName, bool),
     /// What it has subscribed to here, for its clients.
     pub filters: Vec<Filter>,
     /// How many messages wait here for it.
@@ -61,6 +65,7 @@ pub(crate) fn members(snapshot: &Snapshot, host: &HostView) -> Vec<Member> {
             title: names::board(&snapshot.system, board.as_str()),
             board,
             is_up: matches!(bridge.state, BridgeState::Connected { .. }),
+            link: (CableName::new(bridge.name.as_str()), bridge.cable != CableState::Whole),
             filters: filters.filter(is_of_client).cloned().collect(),
             queued: session.map_or(0, |own| own.queued),
         })

@@ -42,6 +42,9 @@ fn buttons_of_the_lab_send_their_commands() {
         ),
     ] {
         app.select(part);
+        if app.find(name).is_none() {
+            app.click("More faults");
+        }
         app.click(name);
         assert_eq!(app.take_commands(), [expected], "{name}");
     }
@@ -272,6 +275,7 @@ fn a_fault_that_waits_for_its_packet_moves_no_button() {
     let mut lab = SimLab::builtin("dual-board");
     let mut app = TestApp::new(&lab.snapshot());
     app.select("bridge_to_broker1");
+    app.click("More faults");
     let places = |app: &TestApp| {
         let buttons = ["Delay the cable of", "drop it the cable of", "Kill"];
         buttons.map(|name| app.harness.get_by_label(&format!("{name} bridge_to_broker1")).rect())

@@ -124,7 +124,9 @@ fn tiles(lab: &mut SimLab) -> Vec<(String, Accuracy)> {
 }
 
 fn right<const N: usize>(values: [&str; N]) -> [(String, Accuracy); N] {
-    values.map(|value| (value.to_owned(), Accuracy::Right))
+    values.map(|value| {
+        (value.to_owned(), if value == "unknown" { Accuracy::Waiting } else { Accuracy::Right })
+    })
 }
 
 const AT_GREENHOUSE: &str = "-p 1883 -i plug";

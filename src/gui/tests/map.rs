@@ -172,9 +172,9 @@ fn the_cluster_gets_more_and_fewer_nodes() {
     let mut app = TestApp::new(&world.snapshot());
     let shows_node = |app: &TestApp| app.shows("Select Node 4: has power");
     assert!(app.shows("3") && !shows_node(&app));
-    // The two bridges between two nodes share a wire, and one button cuts both.
-    app.select("Node 1 and Node 2");
-    app.click("Cut both directions");
+    // The two bridges between two nodes are one link, and one button cuts both.
+    app.select("Node 1's broker");
+    app.click("Cut the link to Node 2");
     let cut = |cable| Command::Cable { cable: CableName::new(cable), command: CableCommand::cut() };
     assert_eq!(app.take_commands(), [cut("node1_from_node2"), cut("node2_from_node1")]);
 

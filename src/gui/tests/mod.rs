@@ -11,7 +11,9 @@ mod notices;
 mod opening;
 mod own_clients;
 mod programs;
+mod stillness;
 mod systems;
+mod teacher;
 mod time;
 mod truth;
 

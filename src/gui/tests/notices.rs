@@ -131,7 +131,7 @@ fn the_conclusion_of_a_simulated_script_stays_if_it_is_true() {
                 ..end.clone()
             });
         }
-        assert_eq!(app.shows_part("no state was lost"), is_shown);
+        assert_eq!(app.shows_part("have brought the states back"), is_shown);
     }
 }
 

@@ -108,7 +108,7 @@ fn reset_returns_to_the_original_system_and_can_be_undone() {
     app.click_all(&["Reset", "Reset"]);
     app.expect(&["Reset the system to its original files, state and layout."]);
     assert_eq!(state(&mut app), original);
-    app.click("Undo the last change");
+    app.click("Undo: *");
     assert_eq!(state(&mut app), changed);
     // A demo begins with a fresh start, too.
     app.click_all(&["Reset", "Play demo", "End the demo"]);

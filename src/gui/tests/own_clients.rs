@@ -180,7 +180,7 @@ fn each_outside_client_has_its_own_row_and_its_own_cut() {
     assert!(!answers_ping(&ann) && answers_ping(&ben));
 
     lab.app.click("Mend the cable of ann");
-    lab.wait_until(|lab| lab.app.shows("Select ann: Disconnected"));
+    lab.wait_until(|lab| !lab.app.shows_part("Select ann"));
     assert!(connect(address, *b"ann").is_some());
 }
 
@@ -218,7 +218,7 @@ fn the_button_test_cuts_a_client_off_and_stopping_it_mends_the_cable() {
             .any(|cable| cable.name.as_str() == "board1" && cable.state == CableState::Cut)
     };
     lab.wait_until(is_cut);
-    assert!(!answers_ping(&ann) && lab.app.shows_part("It connects as `ann`"));
+    assert!(!answers_ping(&ann) && lab.app.shows_part("It connects as \"ann\""));
     lab.app.click("Stop the test");
     lab.wait_until(|lab| !is_cut(lab) && lab.app.shows("Test the client ann"));
 }

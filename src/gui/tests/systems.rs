@@ -74,6 +74,7 @@ fn a_standby_shows_its_takeover_and_who_delivered_the_numbers() {
     app.click("Kill Primary's broker");
     app.frames(100);
     app.expect(&["Has taken over"]);
+    app.click("Close the inspector");
     let painted = app.painted();
     assert!(
         ["from Primary", "from Backup"]
@@ -89,24 +90,13 @@ fn requests_have_their_status_in_the_packets_and_in_the_inspector() {
     let mut app = TestApp::new(
         &lab.execute(Command::Publish { program: program("shop"), count: 1 }).snapshot(),
     );
-    app.click_all(&["Select Gateway's HTTP*", "Packets"]);
+    app.click_all(&["Packets", "Select Gateway's HTTP*"]);
     app.expect(&["http://localhost:8080", "Shop: POST /publish"]);
     app.write("Filter packets", "shop");
     app.expect(&["Shop -> Gateway: POST /publish orders", "Gateway -> Shop: 200 OK"]);
     assert!(!app.shows_part("Shop -> Gateway: CONNECT"));
     app.click("HTTP as MQTT");
     app.expect(&["Shop -> Gateway: CONNECT"]);
-}
-
-#[test]
-fn the_long_wait_of_a_demo_can_be_skipped() {
-    let mut app = running("primary-backup");
-    app.click("Play demo");
-    app.frames(40);
-    app.expect(&["Step 2 of"]);
-    app.click("Skip the wait");
-    app.frames(40);
-    assert!(!app.shows_part("Step 2 of"), "{:?}", app.names());
 }
 
 #[test]

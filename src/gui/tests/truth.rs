@@ -114,11 +114,11 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
     for (change, expected) in [
         (
             "QoS 0 for sensors/card1",
-            "Sensor 2 = KO: dropped by Board 1's broker. A broker does not queue QoS 0 messages, and the bridge is offline.",
+            "Sensor 2 = KO: dropped by Board 1's broker. A broker does not queue QoS 0 messages, and the bridge was offline.",
         ),
         (
             "Persistent session",
-            "The broker queues nothing for the bridge, which is offline and has a clean session.",
+            "The broker queued nothing for the bridge, which was offline and has a clean session.",
         ),
     ] {
         let mut app = lab();
@@ -159,7 +159,7 @@ fn rules_are_added_and_removed() {
 #[test]
 fn an_older_message_overwrites_the_click_and_the_command_line_agrees() {
     let mut app = lab();
-    app.click_all(&["Settings of bridge_to_broker1", "drop it *"]);
+    app.click_all(&["Settings of bridge_to_broker1", "More faults", "drop it *"]);
     click_sensor(&mut app, 1);
     app.expect(&[
         "1 message is stalled",

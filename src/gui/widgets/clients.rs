@@ -14,9 +14,6 @@ use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, SessionView};
 
-/// So many clients stay on a board after they have left without a session.
-const MAX_GONE: usize = 2;
-
 /// A client that is no part of the system.
 #[derive(Debug, Clone)]
 pub(crate) struct OutsideClient<'a> {
@@ -28,8 +25,17 @@ pub(crate) struct OutsideClient<'a> {
 }
 
 impl<'a> OutsideClient<'a> {
-    /// Those of a board, in the order in which they came.
+    /// Those of a board, in the order in which they came. One that has left counts only with a session or a mistake.
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
+        let mut all = Self::known(snapshot, host);
+        all.retain(|client| {
+            !client.is_gone()
+                || snapshot.lab.mistakes.iter().any(|mistake| mistake.session == client.session)
+        });
+        all
+    }
+
+    fn known(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let Some(broker) = host.broker() else { return Vec::new() };
         let board = Endpoint::Board(host.name.clone());
         // A standby and its primary have the same sessions. A client is shown at the machine to which it has connected.
@@ -76,27 +82,22 @@ impl<'a> OutsideClient<'a> {
             session,
             seen,
         });
-        let mut all: Vec<_> = all.collect();
-        let mut gone: Vec<_> = all.iter().filter_map(Self::gone_since).collect();
-        gone.sort_unstable();
-        let oldest = gone.iter().rev().nth(MAX_GONE - 1).copied();
-        all.retain(|own| {
-            own.gone_since().zip(oldest).is_none_or(|(since, oldest)| since >= oldest)
-        });
-        all
+        all.collect()
     }
 
     pub(crate) fn find(snapshot: &'a Snapshot, session: &SessionKey) -> Option<Self> {
         let (own, others): (Vec<_>, Vec<_>) =
             snapshot.hosts.iter().partition(|host| Some(&host.name) == session.broker.as_board());
-        let mut all = own.into_iter().chain(others).flat_map(|host| Self::all(snapshot, host));
+        let mut all = own.into_iter().chain(others).flat_map(|host| Self::known(snapshot, host));
         all.find(|own| own.session == *session)
     }
 
-    /// When it has left, if nothing of it is left at the broker.
-    fn gone_since(&self) -> Option<std::time::Duration> {
-        let is_gone = |own: &&Client| own.connection.is_none() && !own.connect.keeps_session();
-        Some(self.seen.filter(is_gone).filter(|_| !self.is_cut)?.since)
+    /// Whether it has left, and nothing of it is left at the broker.
+    fn is_gone(&self) -> bool {
+        !self.is_cut
+            && self.seen.is_some_and(|client| {
+                client.connection.is_none() && !client.connect.keeps_session()
+            })
     }
 
     pub(crate) fn name(&self) -> String {
@@ -116,11 +117,11 @@ impl<'a> OutsideClient<'a> {
     }
 
     pub(crate) fn state(&self) -> (&'static str, Level) {
-        match (self.is_cut, self.is_connected(), self.gone_since()) {
+        match (self.is_cut, self.is_connected(), self.is_gone()) {
             (true, ..) => ("Cable cut", Level::Bad),
             (false, true, _) => ("Connected", Level::Good),
-            (false, false, Some(_)) => ("Disconnected", Level::Normal),
-            (false, false, None) => ("Not connected", Level::Warn),
+            (false, false, true) => ("Disconnected", Level::Normal),
+            (false, false, false) => ("Not connected", Level::Warn),
         }
     }
 

@@ -51,8 +51,9 @@ pub(crate) fn with_code(ui: &Ui, text: &str, colour: Color32) -> LayoutJob {
 /// One line about a finding, which unfolds. Returns whether it is open.
 pub(crate) fn show_folded(ui: &mut Ui, finding: &Finding) -> bool {
     let id = ui.scope_id().with((finding.id, &finding.file, finding.line));
-    let title =
-        format!("{}: {}", capitalized(&finding.severity.to_string()), finding.id.replace('-', " "));
+    let about =
+        crate::lint::explain(finding.id).map_or(finding.id, |check| check.about).replace('`', "");
+    let title = format!("{}: {}", capitalized(&finding.severity.to_string()), about);
     let look = (&*title, theme::sizes(ui).font(), colour(theme::palette(ui), finding.severity));
     controls::fold(ui, id, look, false)
 }

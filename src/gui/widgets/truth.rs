@@ -24,6 +24,8 @@ pub(crate) enum Accuracy {
     Wrong(String),
     /// It has the last value of a device that is gone.
     Offline,
+    /// Its device has published nothing since the tile was added.
+    Waiting,
 }
 
 impl Accuracy {
@@ -32,6 +34,7 @@ impl Accuracy {
         match self {
             Self::Wrong(truth) => format!("; wrong, the sensor is {truth}"),
             Self::Offline => "; its device is offline".to_owned(),
+            Self::Waiting => "; it waits for the next message".to_owned(),
             Self::Right | Self::Late(_) => String::new(),
         }
     }
@@ -46,6 +49,8 @@ impl Accuracies {
         let all = tiles.iter().filter_map(|tile| {
             let accuracy = if tile.is_wrong() {
                 Accuracy::Wrong(tile.truth.words().to_owned())
+            } else if tile.owner.program().is_none() && tile.shown.state.is_none() {
+                Accuracy::Waiting
             } else if tile.offline_device(snapshot).is_some() {
                 Accuracy::Offline
             } else {

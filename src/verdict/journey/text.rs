@@ -176,11 +176,11 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
         ),
         Loss::NoSession { .. } | Loss::SessionLost => {
             let session = match loss {
-                Loss::NoSession { is_clean: true } => "which is offline and has a clean session",
+                Loss::NoSession { is_clean: true } => "which was offline and has a clean session",
                 Loss::SessionLost => "whose session the broker has lost",
-                _ => "which has no session with a subscription there yet",
+                _ => "which had no session with a subscription there yet",
             };
-            let why = format!("The broker queues nothing for {to}, {session}.");
+            let why = format!("The broker queued nothing for {to}, {session}.");
             if visit.is_some_and(|visit| visit.retain) {
                 let why = format!("{why} The retained message is sent at the next subscription.");
                 Words::new(format!("not queued for {to}"), why)
@@ -211,7 +211,7 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
 fn drop_reason(reason: DropReason, reader: &str) -> String {
     match reason {
         DropReason::Away => {
-            format!("A broker does not queue QoS 0 messages, and {reader} is offline.")
+            format!("A broker does not queue QoS 0 messages, and {reader} was offline.")
         }
         DropReason::QueueFull => format!("The queue of {reader} is full."),
         DropReason::SlowReader => {

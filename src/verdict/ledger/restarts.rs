@@ -41,6 +41,7 @@ impl Ledger {
         self.machine_serves(board, inventory);
         if self.is_diverged(&broker) {
             self.adopt_sessions(&broker, inventory);
+            self.reopen_deliveries(&broker, inventory);
         } else {
             self.reconcile(&broker, inventory, Loss::QueueGone);
         }
@@ -197,6 +198,31 @@ impl Ledger {
         for listed in &inventory.sessions.items {
             let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
             self.adopt_session(&key, listed, self.entries.last_number());
+        }
+    }
+
+    /// A machine takes over with a session that has ended only on the other one.
+    fn reopen_deliveries(&mut self, broker: &Endpoint, inventory: &Inventory) {
+        for listed in &inventory.sessions.items {
+            let to = SessionKey { broker: broker.clone(), client: listed.client.clone() };
+            for (queued, _) in &listed.queue.items {
+                let key = self.messages.key_by_number(broker, queued.number);
+                let Some(message) = key
+                    .and_then(|key| self.messages.get_mut(key))
+                    .filter(|message| !message.retain)
+                else {
+                    continue;
+                };
+                let Some(index) = message.deliveries.iter().position(|delivery| {
+                    delivery.to == to && delivery.progress == DeliveryProgress::SessionEnded
+                }) else {
+                    continue;
+                };
+                let delivery = &mut message.deliveries[index];
+                (delivery.progress, delivery.owed) = (DeliveryProgress::NotSent, false);
+                let (key, content) = ((message.key, index), message.sent_content(index));
+                self.session(&to).add_pending(key, content);
+            }
         }
     }
 

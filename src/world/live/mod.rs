@@ -239,8 +239,8 @@ struct World {
     network: fn() -> Vec<IpAddr>,
     /// This machine's addresses in its networks, at the start of the world.
     own_addresses: Vec<IpAddr>,
-    /// The answer to the last HTTP request of the user.
-    http_answer: Arc<Mutex<Option<HttpAnswer>>>,
+    /// The answer to the last HTTP request of the user, for each board.
+    http_answers: BTreeMap<HostName, Arc<Mutex<Option<HttpAnswer>>>>,
     /// For the snapshots.
     requests: Sender<Request>,
     report_sender: ReportSender,
@@ -292,7 +292,7 @@ impl World {
             open_boards: BTreeSet::new(),
             network: lab.network,
             own_addresses: (lab.network)(),
-            http_answer: Arc::default(),
+            http_answers: BTreeMap::new(),
             requests,
             report_sender,
             reports,

@@ -57,8 +57,8 @@ impl World {
         let address = self.node_mut(index).ports().and_then(|own| own.address_of(call.listener));
         let address = address.filter(|_| is_http).ok_or("this is no listener for plain HTTP")?;
         // An answer to an earlier request goes to the old place.
-        self.http_answer = Arc::default();
-        let (place, reports) = (Arc::clone(&self.http_answer), self.report_sender.clone());
+        let (place, reports) = (Arc::default(), self.report_sender.clone());
+        self.http_answers.insert(board.clone(), Arc::clone(&place));
         tokio::spawn(async move {
             let login = Some(call.login.as_str()).filter(|login| !login.is_empty());
             let answer =

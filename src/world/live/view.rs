@@ -129,7 +129,11 @@ impl World {
         });
         LiveView {
             ports: ports.collect(),
-            http_answer: self.http_answer.lock().clone(),
+            http_answers: self
+                .http_answers
+                .iter()
+                .map(|(board, answer)| (board.clone(), answer.lock().clone()))
+                .collect(),
             held_lines: held_lines.collect(),
             requests: self.requests.clone(),
             programs: programs.collect(),

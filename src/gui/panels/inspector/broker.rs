@@ -32,10 +32,15 @@ pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, bro
         ui,
         format!("Port {} on 127.0.0.1, broker software: {}", broker.port, broker.engine),
     );
-    let transports =
-        parts::broker(&snapshot.system, &board.name).into_iter().flat_map(|own| &own.transports);
+    let settings = parts::broker(&snapshot.system, &board.name);
+    let transports = settings.into_iter().flat_map(|own| &own.transports);
     for (index, transport) in transports.enumerate().skip(1) {
         let protocol = match transport.protocol {
+            _ if settings
+                .is_some_and(|broker| broker.conf.origins.text_listeners.contains(&index)) =>
+            {
+                "lines of text"
+            }
             Protocol::Mqtt => "MQTT",
             Protocol::WebSockets => "WebSockets",
             Protocol::Http => "HTTP",

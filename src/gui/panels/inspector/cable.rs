@@ -128,7 +128,6 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
     };
     let is_public = cable.is_some_and(|cable| cable.dialer.is_none());
     let cable_text = if is_public { "Cable for clients from outside" } else { "Cable" };
-    controls::status(ui, level, &format!("{cable_text} {text}"));
     let faults = cable.map_or(&[][..], |cable| &cable.faults);
     let held = cable.map_or(&[][..], |cable| &cable.held);
     let is_held = cable.is_some_and(CableView::is_holding);
@@ -140,7 +139,7 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
     let delay = Delay { ms: DELAY_MS, ..Delay::default() };
     let delay = CableCommand::Set(Fault::both(delay));
     let silent = "Neither end notices the cut until an answer is overdue";
-    let buttons = [
+    let [cut, rare @ ..] = [
         if is_open && faults.is_empty() {
             (
                 Button::new("Cut").icon(Icon::Scissors).hint("Both ends notice it"),
@@ -167,17 +166,27 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         (Button::new("Delay").hint("Each packet takes half a second more").enabled(is_open), delay),
     ];
     let what = format!("the cable of {}", cx.name_of(name.as_str()));
-    ui.horizontal_wrapped(|ui| {
-        ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
-        // Two of them change their texts, and no button may move then.
-        for ((button, command), width) in buttons.into_iter().zip([6.2, 0.0, 8.0, 0.0]) {
-            let response = button.of(&what).min_width(width * theme::sizes(ui).text).show(ui);
-            if response.clicked() && !response.double_clicked() {
-                outbox.send(Command::Cable { cable: name.clone(), command });
-            }
+    // Some change their texts, and no button may move then.
+    let show = |ui: &mut Ui, (button, command): (Button<'_>, CableCommand), width: f32| {
+        let response = button.of(&what).min_width(width * theme::sizes(ui).text).show(ui);
+        if response.clicked() && !response.double_clicked() {
+            outbox.send(Command::Cable { cable: name.clone(), command });
         }
+    };
+    ui.horizontal_wrapped(|ui| {
+        show(ui, cut, 6.2);
+        controls::status(ui, level, &format!("{cable_text} {text}"));
     });
-    ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
+    let look = ("More faults", theme::sizes(ui).font(), palette.text);
+    if controls::fold(ui, ui.scope_id().with(("faults", name)), look, is_held) {
+        ui.horizontal_wrapped(|ui| {
+            ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
+            rare.into_iter()
+                .zip([0.0, 8.0, 0.0])
+                .for_each(|(button, width)| show(ui, button, width));
+        });
+        ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
+    }
     // Below the buttons, which stay in their places while faults and packets come and go.
     // The state above the buttons says that it is cut.
     for fault in faults.iter().filter(|_| is_open) {

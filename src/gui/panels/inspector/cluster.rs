@@ -2,7 +2,10 @@
 
 use egui::{Label, Ui};
 
+use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::parts::cluster::{self, Member};
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{controls, dialog};
 use crate::mqtt::Topic;
 use crate::text::{joined, visible};
@@ -10,24 +13,33 @@ use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
 /// Shows nothing for any other broker, or while the node does not run.
-pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView) {
+pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) {
     let runs = host.broker().is_some_and(|own| own.run.is_alive());
     if !runs || !cluster::is_node(&snapshot.system, &host.name) {
         return;
     }
     let members = cluster::members(snapshot, host);
-    super::subheading(ui, "Members that it knows, and their subscriptions");
+
     if members.is_empty() {
         controls::remark(ui, "It knows no other node.");
         return;
     }
     for member in &members {
         let filters: Vec<_> = member.filters.iter().map(visible).collect();
-        super::row(ui, &member.title, member.state());
-        controls::remark(
-            ui,
-            if filters.is_empty() { "no subscribers".to_owned() } else { filters.join(", ") },
-        );
+        let wants = if filters.is_empty() {
+            "has no subscribers".to_owned()
+        } else {
+            format!("wants {}", filters.join(", "))
+        };
+        ui.horizontal(|ui| {
+            let (link, is_cut) = &member.link;
+            let button = if *is_cut { Button::primary("Mend") } else { Button::new("Cut") };
+            if button.of(&format!("the link to {}", member.title)).min_width(60.0).clicked(ui) {
+                cut_or_mend(snapshot, link, outbox);
+            }
+            let (state, level) = member.state();
+            controls::status(ui, level, &format!("{} is {state}, and {wants}", member.title));
+        });
     }
     super::subheading(ui, "Where a message goes from here");
     let id = egui::Id::unique("topic in a cluster");

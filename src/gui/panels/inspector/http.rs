@@ -31,7 +31,6 @@ struct Form {
     route: usize,
     body: String,
     login: String,
-    was_sent: bool,
 }
 
 impl Form {
@@ -53,7 +52,6 @@ impl Form {
                 serde_json::Value::from(topic)
             ),
             login: login.map(|(user, password)| format!("{user}:{password}")).unwrap_or_default(),
-            was_sent: false,
         }
     }
 
@@ -141,14 +139,13 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, board: &HostName, outbox: &Out
             .clicked(ui)
         {
             outbox.send(LiveRequest::SendHttp(board.clone(), form.call(listener)));
-            form.was_sent = true;
         }
         Button::new("Copy as curl").copies(ui, || curl_line(&listener.url(), &form.call(listener)))
     });
     if let Err(why) = copied.inner {
         dialog::error(ui, &why);
     }
-    match cx.lab.live.as_ref().filter(|_| form.was_sent).map(|live| &live.http_answer) {
+    match cx.lab.live.as_ref().and_then(|live| live.http_answers.get(board)) {
         None => drop(obstacle.map(|text| controls::remark(ui, text))),
         Some(None) => drop(controls::remark(ui, "Waiting for the answer…")),
         Some(Some(Err(why))) => dialog::error(ui, &visible(format!("No answer: {why}."))),

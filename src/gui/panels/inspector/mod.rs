@@ -158,10 +158,10 @@ fn node(ui: &mut Ui, cx: &ViewContext, (host, node): (&HostView, &NodeView), out
     }
     match node {
         NodeView::Broker(own) => {
+            cluster::show(ui, cx, host, outbox);
             broker::show_state(ui, cx, host, own);
             client::network(ui, cx, host, outbox);
             standby::show(ui, cx, host);
-            cluster::show(ui, cx, host);
         }
         NodeView::Program(program) if program.setup.is_built_in() => {
             program_part(ui, host, program);

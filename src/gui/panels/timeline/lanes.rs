@@ -73,8 +73,12 @@ pub(super) enum SpanKind {
 }
 
 /// All lanes, from the top down: the sensor in `focus`, what the system is about, the bridges and brokers, the other sensors,
-/// the programs, and the links between peers.
-pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<'a>> {
+/// the programs, and the links between peers. But those in which nothing has happened `until` then come last.
+pub(super) fn sources<'a>(
+    cx: &'a ViewContext,
+    focus: Option<&Subject>,
+    until: Duration,
+) -> Vec<Source<'a>> {
     let (tiles, mut sensors) = (cx.tiles(), Vec::<Vec<_>>::new());
     let owned: BTreeSet<_> =
         tiles.iter().map(|tile| (&tile.viewer.name, &tile.shown.name)).collect();
@@ -145,10 +149,34 @@ pub(super) fn sources<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<S
     all.extend(bridges.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
     all.extend(lanes(brokers).chain(numbers).chain(sensors.flatten()).chain(lanes(programs)));
     all.extend(peers.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
+    all.sort_by_cached_key(|source| !source.has_events(cx, until));
     all
 }
 
 impl<'a> Source<'a> {
+    fn has_events(self, snapshot: &'a Snapshot, until: Duration) -> bool {
+        let marks = || self.marks(snapshot).into_iter().filter(|mark| mark.at <= until);
+        match self {
+            // A tile stays below its sensor.
+            Self::Shown(.., Some(tile)) => {
+                Self::Truth(tile.owner, &tile.truth.name).has_events(snapshot, until)
+            }
+            Self::Truth(Owner::Device(_), _) | Self::Members => true,
+            Self::Truth(..) | Self::Shown(..) => {
+                let mut values = marks().filter_map(|mark| match &mark.what {
+                    What::Value(Some(state), text) => Some((state, text)),
+                    _ => None,
+                });
+                values.next().is_some_and(|first| values.any(|later| later != first))
+            }
+            Self::Node(_, node) if parts::can_move(&snapshot.system, node.name()) => true,
+            Self::Node(..) | Self::Bridge(_) => marks().next().is_some(),
+            Self::Numbers(_) | Self::Requests(_) => {
+                self.spans(snapshot, until).iter().any(|span| span.from <= until)
+            }
+        }
+    }
+
     /// Its title, which is bold, and the words after it.
     pub(super) fn title(self, snapshot: &Snapshot) -> (String, String) {
         let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
@@ -169,7 +197,7 @@ impl<'a> Source<'a> {
             }
             Self::Members => ("Nodes that run".to_owned(), String::new()),
             Self::Requests(host) => ("Requests".to_owned(), format!("to {}", host.title)),
-            Self::Numbers(program) => ("Numbers".to_owned(), format!("at {}", name(program))),
+            Self::Numbers(program) => (name(program), "numbers".to_owned()),
         }
     }
 

@@ -21,7 +21,7 @@ use crate::gui::widgets::button;
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::widgets::tokens::space;
 use crate::gui::widgets::{controls, text, theme};
 use crate::run::story::Subject;
 use crate::system::Command;
@@ -49,6 +49,8 @@ pub(crate) struct Timeline {
     explanation: Option<Explanation>,
     /// The sensor whose lanes are at the top.
     focus: Option<Subject>,
+    /// The time until which events count for the order of the lanes.
+    sorted_at: Duration,
     /// The end of the axis in the last frame. It stays there while the user goes back in simulated time.
     end: Duration,
 }
@@ -71,11 +73,17 @@ impl Timeline {
         focus: Option<&Subject>,
         outbox: &Outbox,
     ) -> Option<u64> {
-        self.focus = focus.cloned().or(self.focus.take());
+        // No lane moves under the pointer.
+        if !ui.rect_contains_pointer(ui.max_rect()) {
+            self.focus = focus.cloned().or(self.focus.take());
+            self.sorted_at = cx.now;
+        }
         let start = cx.lab.history.start.unwrap_or_default();
         self.explanation.take_if(|own| own.change.number < start.0 || own.change.at > cx.now);
-        let (sources, mut all) =
-            (lanes::sources(cx, self.focus.as_ref()), ui.available_rect_before_wrap());
+        let (sources, mut all) = (
+            lanes::sources(cx, self.focus.as_ref(), self.sorted_at),
+            ui.available_rect_before_wrap(),
+        );
         let mut packet = None;
         if let Some(explanation) = &mut self.explanation {
             let place = all.with_min_x(if all.width() < 2.0 * EXPLANATION {
@@ -96,6 +104,8 @@ impl Timeline {
         }
         if all.is_positive() {
             controls::show_in(ui, "lanes", all, |ui| {
+                // No label reaches into the explanation.
+                ui.shrink_clip_rect(ui.clip_rect().with_max_x(all.right()));
                 self.show_lanes(ui, cx, &sources, outbox);
             });
         }
@@ -147,7 +157,7 @@ impl Timeline {
     ) {
         let (all, sizes, now) = (ui.available_rect_before_wrap(), theme::sizes(ui), cx.clock.now());
         // On a phone, the title of a lane is above it.
-        let titles = if all.width() < NARROW { 0.0 } else { TITLES };
+        let titles = if all.width() < 2.0 * TITLES { 0.0 } else { TITLES };
         let has_charts =
             cx.programs().any(|(_, own)| own.state.sensors().any(|own| own.text.is_some()));
         let range = Rangef::new(
@@ -201,6 +211,7 @@ impl Timeline {
         canvas.spans(&spans, matches!(source, Source::Truth(..)));
         let mut marks = source.marks(snapshot);
         marks.retain(|mark| axis.contains(mark.at));
+
         let chosen =
             self.explanation.as_ref().filter(|own| own.is_of(&name)).map(|own| own.change.number);
         for (index, mark) in marks.iter().enumerate() {

@@ -177,7 +177,7 @@ fn the_lab_tells_the_truth_about_the_cluster() {
 
 #[test]
 fn the_lab_tells_the_truth_about_primary_and_backup() {
-    judge("primary-backup", &[989, 991, 1054, 1060, 1162]);
+    judge("primary-backup", &[107, 989, 991, 1054, 1060, 1162]);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The number of nodes of a cluster, and buttons to change it.
 
+pub(super) mod network;
+
 use egui::{Rect, Ui, Vec2, vec2};
 use lucide_icons::Icon;
 

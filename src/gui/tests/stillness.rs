@@ -1,0 +1,116 @@
+//! Nothing on the map moves unless the system or the window changes.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::conf::builtin;
+use egui_kittest::kittest::Queryable;
+
+/// The Lab beside the three windows on a laptop, alone there, and below them on a large screen.
+const SIZES: [egui::Vec2; 3] = [vec2(1028.0, 724.0), vec2(1354.0, 724.0), vec2(1918.0, 546.0)];
+
+fn parts(app: &TestApp) -> Vec<String> {
+    let names = app.names();
+    names
+        .iter()
+        .filter_map(|name| Some(name.strip_prefix("Select ")?.split_once(": ")?.0.to_owned()))
+        .collect()
+}
+
+/// The boards with the cards inside them, and some buttons of the header and the tabs. The label of a wire grows with its text.
+fn places(app: &mut TestApp) -> BTreeMap<String, egui::Rect> {
+    let snapshot = app.snapshot();
+    let hosts = crate::gui::map::shown_hosts(&snapshot);
+    let boards = hosts.iter().map(|host| format!("Power off {}", host.title));
+    let brokers = hosts
+        .iter()
+        .filter(|host| host.broker().is_some())
+        .map(|host| format!("Select {}'s broker: *", host.title));
+    let names =
+        boards.chain(brokers).chain(["Reset", "Menu", "Timeline", "Files"].map(str::to_owned));
+    // The inspector, which comes last, has buttons with the same names.
+    let first = |name: &str| {
+        app.harness
+            .query_all_by(|node| {
+                node.label().is_some_and(|label| {
+                    name.strip_suffix('*').map_or(label == name, |start| label.starts_with(start))
+                })
+            })
+            .next()
+            .map(|node| node.rect())
+            .expect(name)
+    };
+    names
+        .map(|name| {
+            let place = first(&name);
+            (name, place)
+        })
+        .collect()
+}
+
+#[test]
+fn neither_a_selection_nor_a_failure_moves_a_board() {
+    for (name, size) in builtin::NAMES.iter().flat_map(|name| SIZES.map(|size| (name, size))) {
+        if size != SIZES[1] && *name != "dual-board" {
+            continue;
+        }
+        let mut app = TestApp::playing(name, size);
+        app.frames(10);
+        let before = places(&mut app);
+        for part in parts(&app) {
+            app.select(&part);
+            assert_eq!(places(&mut app), before, "{name} at {size}: {part} is selected");
+            let faults = [
+                format!("Kill {part}"),
+                "Cut the link to *".to_owned(),
+                "Cut the cable of *".to_owned(),
+            ];
+            for fault in faults.iter().rev() {
+                if app.find(fault).is_some() {
+                    app.click(fault);
+                    assert_eq!(places(&mut app), before, "{name} at {size}: {fault}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn two_boards_are_stacked_only_on_a_phone() {
+    for size in [PHONE, vec2(640.0, 700.0), vec2(1160.0, 450.0)].into_iter().chain(SIZES) {
+        let app = TestApp::playing("dual-board", size);
+        let [one, two] = ["Select Board 1: *", "Select Board 2: *"].map(|board| app.place(board));
+        assert_eq!(one.right() < two.left(), size != PHONE, "{size}");
+    }
+}
+
+#[test]
+fn a_lane_with_an_event_comes_first_but_not_under_the_pointer() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    let first = |app: &TestApp| {
+        app.names().into_iter().find(|name| name.starts_with("Timeline of")).expect("a lane")
+    };
+    app.harness.hover_at(app.place("Timeline of Sensor 1 at*").center());
+    app.press(Key::C);
+    assert!(first(&app).starts_with("Timeline of Sensor 1"));
+    app.harness.hover_at(egui::Pos2::ZERO);
+    app.frames(2);
+    assert!(first(&app).starts_with("Timeline of Bridge"));
+}
+
+#[test]
+fn only_a_cut_link_of_a_cluster_has_a_wire() {
+    let mut app = TestApp::playing("cluster", LAPTOP);
+    let wires = |app: &TestApp| {
+        parts(app).into_iter().filter(|part| part.contains(" and ")).collect::<Vec<_>>()
+    };
+    app.frames(20);
+    assert_eq!(wires(&app), [""; 0]);
+    app.select("Node 2's broker");
+    app.click("Cut the link to Node 3");
+    assert_eq!(wires(&app), ["Node 2 and Node 3"]);
+    app.expect(&["this may be out of date"]);
+    app.click("Mend the link to Node 3");
+    app.frames(60);
+    assert_eq!(wires(&app), [""; 0]);
+}

@@ -1,0 +1,87 @@
+//! Each step that the Lab suggests has a button, and the promised effect.
+
+use super::*;
+
+fn dual_board() -> TestApp {
+    let mut app = TestApp::playing("dual-board", vec2(1028.0, 724.0));
+    app.frames(10);
+    app
+}
+
+#[test]
+fn the_suggested_second_bridge_makes_a_loop() {
+    for topic in ["sensors/all", "sensors/card1"] {
+        let mut app = dual_board();
+        app.click(&format!("Direction both for {topic} on the map"));
+        app.frames(20);
+        assert!(app.snapshot().found_loop.is_none());
+        app.click("Add that bridge");
+        app.frames(30);
+        assert!(app.snapshot().found_loop.is_some(), "{topic}");
+    }
+}
+
+#[test]
+fn the_sensor_of_a_new_board_is_offered_to_the_display() {
+    let mut app = dual_board();
+    app.click_all(&["Add board", "Sensor board", "Show it on Global display"]);
+    app.frames(20);
+    let shown = |app: &mut TestApp| {
+        let snapshot = app.snapshot();
+        let (_, display) = snapshot.program(&program("global_display")).expect("the display");
+        display.state.remote_sensors[6].state
+    };
+    assert_eq!(shown(&mut app), Some(true));
+    let sensor = app
+        .names()
+        .into_iter()
+        .find(|name| name.starts_with("Click ") && name.contains("of Board 3"))
+        .expect("its sensor");
+    app.click(&sensor);
+    assert_eq!(shown(&mut app), Some(false));
+    assert_eq!(app.snapshot().system.title, "My system");
+}
+
+#[test]
+fn the_last_sentence_of_a_demo_ends_with_the_next_command() {
+    let mut app = TestApp::playing("redundant-tree", LAPTOP);
+    app.click("Play demo");
+    assert!((0..100).any(|_| {
+        app.frames(10);
+        app.shows_part("The demo is over")
+    }));
+    app.expect(&["Select Kitchen: 0 received since its restart"]);
+    app.select("Parent's broker");
+    app.click("Kill Parent's broker");
+    assert!(!app.shows_part("All three brokers run again"));
+}
+
+#[test]
+fn a_state_that_was_sent_with_an_undone_prefix_is_corrected_with_one_click() {
+    let change = |rule| {
+        let mut folder = Folder::builtin("dual-board").expect("built in");
+        folder.files.values_mut().for_each(|text| *text = text.replace("sensors/card1 in 2", rule));
+        Command::ChangeSystem(SimLab::of(&folder).snapshot().system, Arc::new(folder))
+    };
+    let mut lab = SimLab::builtin("dual-board");
+    lab.execute(change("sensors/card1 in 2 far/ \"\"")).click("card1_monitor", 3);
+    let mut app = TestApp::new(&lab.snapshot());
+    app.frames(10);
+    app.click("Close the explanation");
+    assert!(app.find("Publish again").is_none(), "the prefix is still there");
+    app.update(&lab.execute(change("sensors/card1 in 2")).snapshot());
+    app.click("Publish again");
+    app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
+    app.expect(&["The displays show the truth"]);
+}
+
+#[test]
+fn undo_names_its_change_and_moves_no_button() {
+    let mut app = dual_board();
+    let before = app.place("Play demo");
+    assert!(app.find("Undo*").is_none());
+    app.click_all(&["QoS 0 for sensors/card1 on the map", "Cut cable *"]);
+    assert!(app.painted().contains(&"Undo: QoS 0") && app.place("Play demo") == before);
+    app.click("Undo: QoS 0");
+    assert!(app.find("Undo*").is_none());
+}
