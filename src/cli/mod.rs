@@ -307,7 +307,12 @@ fn supervise(lab: i32, command: &[OsString]) -> anyhow::Result<ExitCode> {
     let (program, arguments) = command.split_first().context("no program is given")?;
     // It must outlive its program, also if a signal is sent to its group or to all processes of this name.
     let is_stopping = process::signals::stop_flag()?;
-    let status = crate::engine::process_tree::supervise(lab, program, arguments, &is_stopping);
+    let status =
+        crate::engine::process_tree::supervise(lab, program, arguments, &is_stopping, || {
+            output::errln!(
+                "[Twinboard ends its background processes: a program must stay in the foreground]"
+            );
+        });
     let status = status.with_context(|| format!("{} cannot be started", program.display()))?;
     Ok(u8::try_from(status).map_or(ExitCode::FAILURE, ExitCode::from))
 }

@@ -33,6 +33,8 @@ pub(crate) struct Output(Arc<Mutex<Tail>>);
 #[derive(Debug, Default)]
 struct Tail {
     bytes: VecDeque<u8>,
+    /// The number of all bytes so far.
+    position: usize,
     /// The same as a text, until more is printed.
     text: Option<Arc<str>>,
     /// False while it has only lines of the lab.
@@ -41,10 +43,22 @@ struct Tail {
 
 impl Output {
     pub(crate) fn push(&self, new: &[u8]) {
-        let Tail { bytes, text, .. } = &mut *self.0.lock();
+        let Tail { bytes, text, position, .. } = &mut *self.0.lock();
         bytes.extend(new);
+        *position = position.wrapping_add(new.len());
         bytes.drain(..bytes.len().saturating_sub(MAX_OUTPUT));
         *text = None;
+    }
+
+    pub(crate) fn position(&self) -> usize {
+        self.0.lock().position
+    }
+
+    /// What is kept of the output after an earlier position.
+    pub(crate) fn since(&self, earlier: usize) -> String {
+        let Tail { bytes, position, .. } = &mut *self.0.lock();
+        let start = bytes.len().saturating_sub(position.wrapping_sub(earlier));
+        String::from_utf8_lossy(&bytes.make_contiguous()[start..]).into()
     }
 
     pub(crate) fn has_printed(&self) -> bool {
@@ -193,11 +207,15 @@ impl OwnProgram {
 
     /// Asks it to end (`cleanly`), or kills it. Returns false if it has ignored the request, and was killed.
     pub(crate) async fn end(mut self, cleanly: bool) -> bool {
-        let has_obeyed =
-            !cleanly || !self.signal(Signal::Stop) || self.wait(STOP_TIMEOUT).await.is_some();
+        let has_obeyed = !cleanly || !self.ask_to_stop() || self.wait(STOP_TIMEOUT).await.is_some();
         self.kill();
         self.wait(STOP_TIMEOUT).await;
         has_obeyed
+    }
+
+    /// Returns false if this system has no signal for that.
+    pub(crate) fn ask_to_stop(&self) -> bool {
+        self.signal(Signal::Stop)
     }
 
     /// Stops it without ending it, or lets it continue. Returns false if this system cannot do that.

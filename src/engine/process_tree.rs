@@ -24,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// After the program has ended, its children have this time to end properly.
 const CHILDREN_TIME: Duration = Duration::from_secs(1);
 /// The same during a stop, in which the lab has signalled them already, and kills them before this time is over.
-const STOP_TIME: Duration = Duration::from_secs(3);
+const STOP_TIME: Duration = Duration::from_secs(15);
 /// Shells report the end by a signal as this exit status plus the number of the signal.
 const SIGNALLED: i32 = 128;
 
@@ -36,7 +36,8 @@ pub(super) fn command(own_executable: &Path, program: &Path) -> Command {
 }
 
 /// Runs a program until it ends or the process `lab` does, and then ends all that it has started. Returns its exit status.
-/// `is_stopping` becomes true when this process gets a stop signal.
+/// `is_stopping` becomes true when this process gets a stop signal. `on_orphans` is called if the program has ended with
+/// success, and has left other processes behind.
 ///
 /// # Errors
 /// If the program cannot be started.
@@ -45,6 +46,7 @@ pub(crate) fn supervise(
     program: &OsString,
     arguments: &[OsString],
     is_stopping: &AtomicBool,
+    on_orphans: impl Fn(),
 ) -> io::Result<i32> {
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(getpid()))?;
@@ -73,6 +75,9 @@ pub(crate) fn supervise(
             sleep(POLL_INTERVAL);
             let is_stopping = is_stopping.load(Ordering::Relaxed);
             if !is_stopping {
+                if status == Some(0) {
+                    on_orphans();
+                }
                 send(getpid(), Signal::TERM);
             }
             deadline = Some(Instant::now() + if is_stopping { STOP_TIME } else { CHILDREN_TIME });

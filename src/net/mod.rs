@@ -33,6 +33,7 @@ pub(crate) use self::broker::handle::StateHandler;
 pub use self::broker::handle::{BrokerHandle, EventHandler, StartOptions, StopError};
 pub use self::broker::inbox::LocalConnector;
 pub use self::broker::known_nodes::KnownNodes;
+pub(crate) use self::cable::closed_ports::ClosedPorts;
 pub use self::cable::event::{
     CableEvent, CableEventHandler, CableEventKind, ConnectionCounter, Observer,
 };

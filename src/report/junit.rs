@@ -37,7 +37,7 @@ pub fn xml(report: &Report) -> String {
     document.to_string().expect("memory can be written")
 }
 
-fn suite(report: &Report, name: &str, cases: Vec<TestCase>) -> TestSuite {
+pub(super) fn suite(report: &Report, name: &str, cases: Vec<TestCase>) -> TestSuite {
     let name = clean(&format!("{}.{name}", report.scenario));
     let mut suite = TestSuite::new(&name);
     suite.set_time(cases.iter().filter_map(|case| case.time).sum());
@@ -48,13 +48,13 @@ fn suite(report: &Report, name: &str, cases: Vec<TestCase>) -> TestSuite {
     suite
 }
 
-fn case(name: &str, duration: Duration, status: TestCaseStatus) -> TestCase {
+pub(super) fn case(name: &str, duration: Duration, status: TestCaseStatus) -> TestCase {
     let mut case = TestCase::new(clean(name), status);
     case.set_time(duration);
     case
 }
 
-fn failure(message: &str, text: &str) -> TestCaseStatus {
+pub(super) fn failure(message: &str, text: &str) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_message(clean(message)).set_type("failure").set_description(clean(text));
     status
@@ -62,7 +62,7 @@ fn failure(message: &str, text: &str) -> TestCaseStatus {
 
 /// Replaces characters that XML 1.0 does not allow. `quick_junit` would remove them, and also tabs
 /// and what looks like a command to a terminal. [XML 1.0, section 2.2]
-fn clean(text: &str) -> String {
+pub(super) fn clean(text: &str) -> String {
     let allowed = |letter| match letter {
         '\t' => ' ',
         '\u{fffe}' | '\u{ffff}' => '\u{fffd}',

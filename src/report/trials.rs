@@ -1,86 +1,120 @@
-//! The report of `twinboard test`: its lines for a terminal, and the same as a [`Report`] for the other formats.
+//! The reports of `twinboard test`. Each shows the ruling of [`Results`].
 
-use super::{ExpectationReport, Report};
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, TestCaseStatus};
+use time::UtcOffset;
+
+use super::junit::{case, clean, failure, suite};
+use super::{ExpectationReport, Report, html};
 use crate::compat::markers::{cause_in, cause_note};
-use crate::run::trials::{Grade, Tester, Trial};
-use crate::text::{brief, counted};
-use crate::verdict::{Cause, Ruling};
+use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
+use crate::text::{brief, visible};
+use crate::verdict::Cause;
 use crate::world::Snapshot;
 
 /// The causes that the trials bring about and judge by themselves.
-const JUDGED_BY_TRIALS: [Cause; 4] =
-    [Cause::NoSubscribe, Cause::CleanSession, Cause::Qos0Subscription, Cause::StaleWill];
+const JUDGED_BY_TRIALS: [Cause; 5] = [
+    Cause::NoSubscribe,
+    Cause::CleanSession,
+    Cause::Qos0Subscription,
+    Cause::StaleWill,
+    Cause::Refused,
+];
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
-pub(crate) fn lines(tester: &Tester) -> Vec<String> {
+pub(crate) fn lines(results: &Results) -> Vec<String> {
     let width = Trial::ALL.iter().map(|trial| trial.to_string().len()).max().unwrap_or_default();
-    let failure = tester.failure.iter().map(|why| format!("{why}."));
-    let mut lines: Vec<_> = tester.introduction().into_iter().chain(failure).map(brief).collect();
-    for outcome in &tester.outcomes {
+    let mut lines: Vec<_> = results.introduction.iter().map(brief).collect();
+    for outcome in &results.outcomes {
         let (grade, trial) = (outcome.grade.to_string(), outcome.trial.to_string());
         lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(&outcome.text)));
+        lines.extend(outcome.error.iter().map(|error| format!("        it printed: {error}")));
         lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
     }
+    lines.extend(results.failure.iter().map(|why| visible(format!("{why}."))));
     lines
-}
-
-/// Turns the report of the run into that of the test: each trial that was played is an expectation. The broker is not on
-/// trial, so no breach of it counts.
-pub(crate) fn report(run: Report, tester: &Tester, last: &Snapshot) -> Report {
-    let start = tester.failure.iter().map(|why| ExpectationReport {
-        what: "the client connects and keeps running".to_owned(),
-        kept: false,
-        why: Some(why.clone()),
-    });
-    let played = || tester.outcomes.iter().filter(|outcome| outcome.grade != Grade::Skipped);
-    let trials = played().filter(|outcome| outcome.grade != Grade::Undecided).map(|outcome| {
-        let text = outcome
-            .fixes
-            .iter()
-            .fold(outcome.text.clone(), |text, fix| format!("{text}. Fix: {fix}"));
-        let kept = outcome.grade != Grade::Failed;
-        ExpectationReport { what: outcome.trial.to_string(), kept, why: (!kept).then_some(text) }
-    });
-    let expectations: Vec<_> = start.chain(trials).collect();
-    let kinds: Vec<_> = run.verdict.breaches.iter().map(|breach| breach.kind).collect();
-    let mut verdict = run.verdict.expecting(&kinds);
-    let doubtful =
-        played().filter(|outcome| matches!(outcome.grade, Grade::Warning | Grade::Undecided));
-    let doubtful = doubtful.map(|outcome| format!("{}: {}", outcome.trial, outcome.text));
-    let unheard = last
-        .programs()
-        .filter(|_| tester.failure.is_some())
-        .flat_map(|(_, program)| last.remarks_on(program));
-    let mistakes = last
-        .lab
-        .causes
-        .iter()
-        .filter(|own| !JUDGED_BY_TRIALS.contains(&own.cause))
-        .map(ToString::to_string);
-    verdict.notes = unheard.chain(mistakes).map(cause_note).chain(doubtful).collect();
-    let passed =
-        tester.is_done() && expectations.iter().all(|own| own.kept) && verdict.counts.missed == 0;
-    Report { passed, expectations, verdict, findings: Vec::new(), ..run }
 }
 
 /// The lines that follow [`lines`] at the end of a test.
-pub(crate) fn last_lines(report: &Report, tester: &Tester) -> Vec<String> {
+pub(crate) fn last_lines(report: &Report, results: &Results) -> Vec<String> {
     let causes = report.verdict.notes.iter().filter_map(|note| cause_in(note));
-    let mut lines: Vec<_> = causes.map(|cause| format!("  note  {}", brief(cause))).collect();
-    let has_result = tester.count(Grade::Ok) + tester.count(Grade::Warning) > 0;
-    let ruling = match report.ruling() {
-        Ruling::Kept if has_result => "PASSED",
-        Ruling::Kept => "NOT DECIDED",
-        Ruling::Incomplete => "INCOMPLETE",
-        Ruling::Broken => "FAILED",
+    let notes = causes.map(|cause| format!("  note  {}", brief(cause)));
+    let summary = format!("{}, in {:.0} s", results.summary(), report.seconds);
+    notes.chain(results.not_checked()).chain([summary]).map(visible).collect()
+}
+
+/// All that is known about a trial, in one line.
+fn described(outcome: &Outcome) -> String {
+    let error = outcome.error.iter().map(|error| format!(". It printed: {error}"));
+    let fixes = outcome.fixes.iter().map(|fix| format!(". Fix: {fix}"));
+    [outcome.text.clone()].into_iter().chain(error).chain(fixes).collect()
+}
+
+/// Turns the report of the run into that of the test: each decided trial is an expectation. The broker is not on
+/// trial, so no breach of it counts.
+pub(crate) fn report(run: Report, results: &Results, last: &Snapshot) -> Report {
+    let expectation =
+        |what, why: Option<String>| ExpectationReport { what, kept: why.is_none(), why };
+    let with =
+        |grades: [Grade; 3]| results.outcomes.iter().filter(move |own| grades.contains(&own.grade));
+    let start = results.failure.iter().map(|why| {
+        expectation("the client connects and keeps running".to_owned(), Some(why.clone()))
+    });
+    let decided = with([Grade::Ok, Grade::Warning, Grade::Failed]).map(|own| {
+        expectation(own.trial.to_string(), (own.grade == Grade::Failed).then(|| described(own)))
+    });
+    let kinds: Vec<_> = run.verdict.breaches.iter().map(|breach| breach.kind).collect();
+    let mut verdict = run.verdict.expecting(&kinds);
+    let mistakes = last.lab.causes.iter().filter(|own| !JUDGED_BY_TRIALS.contains(&own.cause));
+    let others = with([Grade::Warning, Grade::Undecided, Grade::Skipped])
+        .map(|own| format!("{}: {}", own.trial, described(own)));
+    let notes = mistakes.map(|own| cause_note(own.to_string())).chain(others);
+    verdict.notes = notes.chain(results.not_checked()).chain([results.summary()]).collect();
+    let (passed, expectations) =
+        (results.ruling() == TestRuling::Passed, start.chain(decided).collect());
+    Report { passed, expectations, verdict, findings: Vec::new(), ..run }
+}
+
+pub(crate) fn page(report: &Report, results: &Results, offset: UtcOffset) -> String {
+    html::page_with(report, results.ruling().words(), offset)
+}
+
+/// A case for the first connection, and one for each of the `chosen` trials.
+pub(crate) fn junit(report: &Report, results: &Results, chosen: &[Trial]) -> String {
+    let with_message = |mut status: TestCaseStatus, text: &str| {
+        status.set_message(clean(text));
+        status
     };
-    let summary = match (&tester.failure, tester.is_done()) {
-        (Some(_), _) => "no trial could be played".to_owned(),
-        (None, true) => tester.summary(),
-        (None, false) => {
-            format!("the test was stopped after {}", counted(tester.outcomes.len(), "trial"))
-        }
+    let is_cut_short = matches!(
+        results.ruling(),
+        TestRuling::Error | TestRuling::Interrupted | TestRuling::Incomplete
+    );
+    let mut error = is_cut_short.then(|| {
+        with_message(TestCaseStatus::non_success(NonSuccessKind::Error), &results.summary())
+    });
+    let mut undecided =
+        |why: &str| error.take().unwrap_or_else(|| with_message(TestCaseStatus::skipped(), why));
+    let connects = match &results.failure {
+        Some(why) => failure(why, why),
+        None if results.introduction.is_empty() => undecided("the test has ended before"),
+        None => TestCaseStatus::success(),
     };
-    lines.push(format!("{ruling}: {summary}, in {:.0} s", report.seconds));
-    lines
+    let mut cases = vec![case("the program connects", Duration::ZERO, connects)];
+    for trial in chosen {
+        let outcome = results.outcomes.iter().find(|own| own.trial == *trial);
+        let text = outcome.map_or_else(|| "it was not played".to_owned(), described);
+        let status = match outcome.map(|own| own.grade) {
+            Some(Grade::Ok | Grade::Warning) => TestCaseStatus::success(),
+            Some(Grade::Failed) => failure(&text, &text),
+            Some(Grade::Skipped) => with_message(TestCaseStatus::skipped(), &text),
+            Some(Grade::Undecided) | None => undecided(&text),
+        };
+        cases.push(case(&trial.to_string(), Duration::ZERO, status));
+    }
+    let mut suite = suite(report, "expectations", cases);
+    suite.set_system_out(clean(&[lines(results), last_lines(report, results)].concat().join("\n")));
+    let mut document = quick_junit::Report::new(&report.scenario);
+    document.set_time(Duration::from_secs_f64(report.seconds)).add_test_suite(suite);
+    document.to_string().expect("memory can be written")
 }

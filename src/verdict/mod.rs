@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 
 pub use breach::Breach;
 pub(crate) use causes::{Cause, Diagnosis};
-pub(crate) use clients::{Client, Published};
+pub(crate) use clients::Client;
 pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 

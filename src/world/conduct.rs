@@ -13,18 +13,18 @@ pub(crate) const MAX_ATTEMPTS_PER_SECOND: u32 = 20;
 
 /// What the live world has seen of a program, in all its runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent observations")]
+
 pub(crate) struct Conduct {
     /// When its last process was started.
     pub started: Option<Duration>,
-    /// How each of its last processes has ended by itself, oldest first.
-    pub exits: Vec<Exit>,
-    /// The first of all those ends that was an error.
+    /// The last time that it ended by itself.
+    pub exit: Option<Exit>,
+    /// The first such end that was an error.
     pub crash: Option<String>,
     pub has_connected: bool,
     /// Since when it runs without a connection, although its broker can be reached.
     pub absent_since: Option<Duration>,
-    pub speaks_tls: bool,
+    pub other_protocol: Option<OtherProtocol>,
     /// Whether a click waits in its standard input.
     pub has_unread_click: bool,
     /// Whether its cable got a fault while a client that may be this program was not on that cable.
@@ -34,7 +34,33 @@ pub(crate) struct Conduct {
 impl Conduct {
     /// How its last process has ended by itself; none while that runs, and after a step has ended it.
     pub(crate) fn last_exit(&self) -> Option<&Exit> {
-        self.exits.last().filter(|exit| Some(exit.at) >= self.started)
+        self.exit.as_ref().filter(|exit| Some(exit.at) >= self.started)
+    }
+}
+
+/// What a client speaks in place of plain MQTT.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OtherProtocol {
+    Tls,
+    WebSocket,
+}
+
+impl OtherProtocol {
+    /// By the first bytes of a connection. [RFC 8446, section 5.1; RFC 6455, section 4.1]
+    pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
+        match bytes {
+            [0x16, 0x03, ..] => Some(Self::Tls),
+            _ => bytes.starts_with(b"GET ").then_some(Self::WebSocket),
+        }
+    }
+}
+
+impl fmt::Display for OtherProtocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Tls => "TLS",
+            Self::WebSocket => "WebSocket",
+        })
     }
 }
 
@@ -42,8 +68,8 @@ impl Conduct {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Exit {
     pub at: Duration,
-    pub is_success: bool,
-    /// "ended with exit status 1", with the last line of its output after an error.
+
+    /// "ended with exit status 1", with the line of its error.
     pub how: String,
 }
 
@@ -169,8 +195,10 @@ impl Snapshot {
             return Vec::new();
         };
         let is_unheard = conduct.started.is_some() && !conduct.has_connected;
-        let connection = if is_unheard && conduct.speaks_tls {
-            Some("speaks TLS, but MQTT_PORT always has plain MQTT. Fix: connect there without TLS, or connect to the board's own port".to_owned())
+        let connection = if let Some(protocol) = conduct.other_protocol.filter(|_| is_unheard) {
+            Some(format!(
+                "speaks {protocol}, but MQTT_PORT always has plain MQTT. Fix: connect there without {protocol}, or connect to the board's own port"
+            ))
         } else if self.may_be_unrecognized(program) {
             Some("may be one of the clients that belong to no known program. Fix: let it use MQTT_PORT, or write its client id in `client_id`".to_owned())
         } else if is_unheard && conduct.crash.is_none() {

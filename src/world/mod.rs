@@ -12,6 +12,7 @@ pub(crate) mod conduct;
 mod consistency;
 pub(crate) mod console;
 pub(crate) mod crossing;
+pub(crate) mod error_line;
 #[cfg(test)]
 pub(crate) mod fixtures;
 pub(crate) mod follower;

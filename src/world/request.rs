@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use crate::conf::scenario::PrivateStep;
+use crate::mqtt::Message;
 use crate::system::consent::Code;
-use crate::system::{Command, HostName};
+use crate::system::{CableName, Command, HostName, NodeName};
 use crate::verdict::ledger::SessionKey;
 
 /// So many requests may wait for a world.
@@ -19,7 +20,7 @@ pub(crate) enum Request {
     Live(LiveRequest),
 }
 
-/// What only a person at a window can ask for, and only of a live world. No script can do it.
+/// What only a person at a window or a test can ask for, and only of a live world. No script can do it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LiveRequest {
     /// Allows this code until the world ends, and starts the nodes that wait for that.
@@ -36,6 +37,36 @@ pub(crate) enum LiveRequest {
     },
     /// Sends a request to the HTTP listener of this board.
     SendHttp(HostName, HttpCall),
+    Trial(TrialRequest),
+}
+
+/// The steps that only the trials of `twinboard test` have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum TrialRequest {
+    /// Sends SIGTERM to a program of the user, and does not wait for its end.
+    AskToStop(NodeName),
+    /// Counts the program's next attempt to connect to this broker, which is down.
+    WatchClosedPorts {
+        broker: NodeName,
+        program: NodeName,
+    },
+    /// Resets the connections of a cable. Until it is mended, each CONNECT gets the answer "server unavailable".
+    Refuse(CableName),
+    Publish {
+        broker: NodeName,
+        messages: Vec<Message>,
+    },
+}
+
+impl TrialRequest {
+    /// The client id of [`Self::Publish`].
+    pub(crate) const PUBLISHER: &str = "twinboard-test";
+}
+
+impl From<TrialRequest> for Request {
+    fn from(request: TrialRequest) -> Self {
+        LiveRequest::Trial(request).into()
+    }
 }
 
 /// An HTTP request without its host.

@@ -87,7 +87,8 @@ fn the_examples_of_the_guide_are_real_output() {
 }
 
 #[test]
-fn the_example_of_the_readme_is_real_output() {
+#[ignore = "needs paho-mqtt"]
+fn the_examples_of_the_readme_are_real_output() {
     follow("../../README.md", root());
 }
 

@@ -35,8 +35,14 @@ fn finish(test: Child) -> (Option<i32>, String, String) {
 #[ignore = "needs paho-mqtt"]
 fn each_mistake_is_named_in_its_trial() {
     let cases = [
-        ("none", "", "ok ok ok ok ok ok ok ok", "has the will `offline` on lamp/status"),
-        ("needs-broker", "--only late-broker,kill", "warn ok", "connect_async"),
+        (
+            "none",
+            "--skip restore",
+            "ok ok ok ok ok ok ok ok ok",
+            "has the will `offline` on lamp/status",
+        ),
+        ("needs-broker", "--only late-broker,kill", "warn ok", "catches `OSError`"),
+        ("none", "--only reset,restore --send lamp/set=off", "ok warn", "overwrote `off`"),
         ("needs-broker", "--only late-broker --restart", "ok", ""),
         ("crashes", "--only restart,kill", "FAIL ok", "exit status 1"),
         ("crashes", "--only restart --restart", "ok", ""),
@@ -57,11 +63,8 @@ fn each_mistake_is_named_in_its_trial() {
         ("will-not-retained", "--only kill,stop", "FAIL ok", "the will is not retained"),
         ("leaves-silently", "--only kill,stop", "ok FAIL", "no will after DISCONNECT"),
     ];
-    // They mostly wait, so they run side by side. Their starts would overload the machine if they came at once.
-    let tests = cases.map(|(mistake, flags, ..)| {
-        std::thread::sleep(std::time::Duration::from_millis(1_500));
-        start(flags, &["python3", LAMP, mistake])
-    });
+    // They mostly wait, so they run side by side.
+    let tests = cases.map(|(mistake, flags, ..)| start(flags, &["python3", LAMP, mistake]));
     for ((mistake, _, expected, words), (status, grades, text)) in
         cases.into_iter().zip(tests.map(finish))
     {
@@ -76,7 +79,7 @@ fn each_mistake_is_named_in_its_trial() {
 fn a_program_that_ends_by_itself_after_a_while_does_not_fail() {
     let (status, grades, text) =
         finish(start("--only reset,restart", &["python3", LAMP, "ends-later"]));
-    assert!(status == Some(0) && grades.ends_with("skip"), "{text}");
+    assert!(status != Some(1) && grades.ends_with("skip"), "{text}");
 }
 
 #[test]
@@ -85,7 +88,9 @@ fn a_program_that_ends_by_itself_after_a_while_does_not_fail() {
 fn a_device_gets_the_trials_that_apply_and_no_bad_payloads() {
     let port = free_port().to_string();
     let test = start(
-        &format!("--listen 127.0.0.1:{port} --skip restart,empty-disk,silence --report json"),
+        &format!(
+            "--listen 127.0.0.1:{port} --skip restart,empty-disk,refusal,silence --report json"
+        ),
         &[],
     );
     let device = Command::new("python3").args([LAMP, "online-once"]).env("MQTT_PORT", port).spawn();
@@ -128,6 +133,24 @@ fn a_program_that_does_not_connect_fails_with_its_output() {
         (
             &["bash", "-c", r"printf '%0120000d\nout of memory\n' 0; exit 3"],
             "status 3: out of memory",
+        ),
+        (&["sh", "-c", "sleep 60 &"], "must stay in the foreground"),
+        (&["true"], "may be fixed in its source"),
+        (
+            &[
+                "bash",
+                "-c",
+                r"exec 3<>/dev/tcp/$MQTT_HOST/$MQTT_PORT; printf '\x16\3\1\2\0\1' >&3; sleep 99",
+            ],
+            "speaks TLS",
+        ),
+        (
+            &[
+                "bash",
+                "-c",
+                r"exec 3<>/dev/tcp/$MQTT_HOST/$MQTT_PORT; printf 'GET /%099d' 0 >&3; sleep 99",
+            ],
+            "speaks WebSocket",
         ),
         (&["sh my.sh"], "write each word of the command by itself"),
     ] {
@@ -176,4 +199,43 @@ fn nothing_is_started_if_the_port_is_taken() {
     let (status, _, text) =
         finish(start(&format!("--port {port} -- touch {}", file.display()), &[]));
     assert!(status == Some(1) && text.contains("`--port`") && !file.exists(), "{text}");
+}
+
+#[test]
+#[cfg(unix)]
+fn no_report_passes_a_test_that_has_decided_nothing() {
+    let tests = ["text", "json", "junit", "html"].map(|format| {
+        start(
+            &format!("--only reset,kill --format {format}"),
+            &["bash", "-c", &one_message("exit 1")],
+        )
+    });
+    let [text, json, junit, html] = tests.map(finish).map(|(status, _, text)| {
+        assert_eq!(status, Some(3), "{text}");
+        text
+    });
+    assert!(
+        text.contains("\nNOT DECIDED")
+            && json.contains("\"passed\": false")
+            && html.contains(">NOT DECIDED<")
+    );
+    assert_eq!(["<testcase ", "<skipped"].map(|tag| junit.matches(tag).count()), [3, 2], "{junit}");
+}
+
+#[test]
+#[cfg(unix)]
+fn an_interrupted_test_says_so() {
+    // The fourth field is the parent of the supervisor.
+    let (status, _, text) =
+        finish(start("", &["sh", "-c", "kill -INT $(cut -d' ' -f4 /proc/$PPID/stat); sleep 99"]));
+    assert!(status == Some(1) && text.contains("INTERRUPTED"), "{text}");
+}
+
+#[test]
+fn nothing_is_started_if_the_report_cannot_be_written() {
+    let (status, _, text) = finish(start("--output no/such/folder", &["no-such-lamp"]));
+    assert!(
+        status == Some(1) && text.contains("cannot be written") && !text.contains("no-such-lamp"),
+        "{text}"
+    );
 }

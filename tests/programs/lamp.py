@@ -34,6 +34,8 @@ def on_disconnect(*_: object) -> None:
 
 
 def on_message(_client: Client, _userdata: object, message: MQTTMessage) -> None:
+    if message.payload == b"off":
+        client.publish(f"{NAME}/state", "off", qos=1, retain=True)
     try:
         print(json.loads(message.payload))
     except ValueError:
@@ -66,7 +68,7 @@ connect(
 client.loop_start()
 start = time.monotonic()
 while HABIT != "ends-later" or time.monotonic() < start + 9:
-    client.publish(f"{NAME}/temperature", "21")
+    client.publish(f"{NAME}/temperature", "21", qos=1)
     time.sleep(0.5)
     if HABIT == "stops-publishing" and connections and not client.is_connected():
         signal.pause()

@@ -9,6 +9,7 @@ use crossbeam_channel::{Receiver, TryRecvError, never, select};
 use crate::cli::process::signals::STOPPED;
 use crate::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
 use crate::system::Command;
+use crate::world::request::Request;
 use crate::world::{RunningWorld, Snapshot};
 
 /// How long [`LiveTarget::catch_up`] waits for the next snapshot; a live world makes one every 16
@@ -38,7 +39,7 @@ impl ScriptTarget for LiveTarget<'_> {
     }
 
     fn send(&mut self, command: Command) -> anyhow::Result<()> {
-        self.live.requests.send(command.into()).ok().context(WORLD_ENDED)
+        self.request(command.into())
     }
 
     fn next_snapshot(
@@ -71,6 +72,10 @@ impl ScriptTarget for LiveTarget<'_> {
 }
 
 impl LiveTarget<'_> {
+    pub(in crate::cli) fn request(&self, request: Request) -> anyhow::Result<()> {
+        self.live.requests.send(request).ok().context(WORLD_ENDED)
+    }
+
     /// Replaces `seen` with the newest snapshot.
     pub(super) fn catch_up(&mut self, seen: &mut Arc<Snapshot>) -> anyhow::Result<()> {
         while let Some(newer) = self.next_snapshot(SNAPSHOT_TIMEOUT, WaitFor::Change)? {

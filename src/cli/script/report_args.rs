@@ -1,5 +1,6 @@
 //! The report of a run, in real or simulated time: its options and its output.
 
+use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -37,7 +38,7 @@ pub(in crate::cli) struct ReportArgs {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Format {
+pub(in crate::cli) enum Format {
     /// A table for the terminal
     Text,
     /// JSON with all details
@@ -76,38 +77,49 @@ impl ReportArgs {
     /// packets are missing in the trace.
     pub(in crate::cli) fn show(
         &self,
-        report: Report,
-        systems: (&System, &RealSystem),
-        history: Option<RunHistory>,
-        offset: UtcOffset,
-    ) -> anyhow::Result<ExitCode> {
-        self.show_with_text(report, None, systems, history, offset)
-    }
-
-    /// The same for a command that has its own `text` in place of the usual table.
-    pub(in crate::cli) fn show_with_text(
-        &self,
         mut report: Report,
-        text: Option<String>,
         (system, real): (&System, &RealSystem),
         history: Option<RunHistory>,
         offset: UtcOffset,
     ) -> anyhow::Result<ExitCode> {
         real.judge(&mut report);
+        let width = if self.output.is_none() { terminal::width() } else { None };
+        self.write(&mut report, system, history, offset, |format, report| match format {
+            Format::Text => format!("{}{}\n", report.text_within(width).trim_end(), real.caveat()),
+            Format::Json => report::json(report),
+            Format::Junit => junit::xml(report),
+            Format::Html => html::page(report, offset),
+        })?;
+        Ok(exit_code(report.ruling()))
+    }
+
+    /// Fails if the report cannot be written. An old report stays until there is a new one.
+    pub(in crate::cli) fn check_output(&self) -> anyhow::Result<()> {
+        let Some(path) = &self.output else { return Ok(()) };
+        let checked = match path.symlink_metadata() {
+            // A pipe would take this for the report.
+            Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
+            Ok(_) => File::options().append(true).open(path).map(drop),
+            Err(_) => File::create_new(path).map(drop).and_then(|()| std::fs::remove_file(path)),
+        };
+        checked.with_context(|| format!("{} cannot be written", path.display()))
+    }
+
+    /// Adds the history to a report, and writes what `render` makes of it.
+    pub(in crate::cli) fn write(
+        &self,
+        report: &mut Report,
+        system: &System,
+        history: Option<RunHistory>,
+        offset: UtcOffset,
+        render: impl FnOnce(Format, &Report) -> String,
+    ) -> anyhow::Result<()> {
         if self.report != Format::Text {
             let topology = Topology::of(system);
             report.detail =
                 history.as_ref().map(|history| Detail::new(&system.title, topology, history));
         }
-        let width = if self.output.is_none() { terminal::width() } else { None };
-        let mut text = match self.report {
-            Format::Text => text.unwrap_or_else(|| {
-                format!("{}{}\n", report.text_within(width).trim_end(), real.caveat())
-            }),
-            Format::Json => report::json(&report),
-            Format::Junit => junit::xml(&report),
-            Format::Html => html::page(&report, offset),
-        };
+        let mut text = render(self.report, report);
         let mut paths = String::new();
         if let Some(mut history) = history.filter(|_| self.paths) {
             // Whether a message is lost also depends on the time after the last packet.
@@ -128,7 +140,7 @@ impl ReportArgs {
         if report.ruling() == Ruling::Incomplete {
             terminal::note_slow_build();
         }
-        Ok(exit_code(report.ruling()))
+        Ok(())
     }
 }
 

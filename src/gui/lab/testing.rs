@@ -1,7 +1,5 @@
 //! The button *Test* of a program or of a client from outside, and the results of its trials.
 
-use std::time::Duration;
-
 use egui::Ui;
 use lucide_icons::Icon;
 
@@ -13,13 +11,10 @@ use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{controls, findings};
-use crate::run::trials::{Grade, Next, Subject, Tester, Trial, Who};
-use crate::system::command::to_command;
+use crate::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
+
 use crate::text::{capitalized, visible};
 use crate::trace::names;
-
-/// The longest time between two looks at the tester.
-const TICK: Duration = Duration::from_millis(100);
 
 /// The last test. Only one is played at a time.
 #[derive(Debug, Default)]
@@ -34,18 +29,18 @@ impl Testing {
     pub(super) fn advance(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>) {
         let Some(tester) = self.0.as_mut().filter(|tester| !tester.is_done()) else { return };
         match tester.next(cx, cx.clock.now()) {
-            Next::Send(step) => outbox.send(to_command(&step)),
+            Next::Send(step) => outbox.send(step.request(&tester.plan.subject)),
             Next::Wait => {}
             Next::Done => repair(tester, outbox),
         }
-        ui.ctx().request_repaint_after(TICK);
+        ui.ctx().request_repaint_after(Tester::TICK);
     }
 
     /// Shows the button and the results for a part, if it can be tested.
     pub(super) fn show(&mut self, ui: &mut Ui, part: &Selection, Now { cx, outbox, .. }: Now<'_>) {
         let Some(subject) = subject(cx, part) else { return };
         let is_playing = self.is_playing();
-        let is_own = self.0.as_ref().is_some_and(|tester| tester.subject == subject);
+        let is_own = self.0.as_ref().is_some_and(|tester| tester.plan.subject == subject);
         if is_playing && is_own {
             if Button::new("Stop the test").icon(Icon::Square).clicked(ui) && let Some(tester) = self.0.take() {
                 repair(&tester, outbox);
@@ -58,9 +53,9 @@ impl Testing {
             .clicked(ui)
         {
             // The board keeps its data, and a real device gets no bad payloads.
-            let is_harmless = |trial: &Trial| *trial != Trial::EmptyDisk && (*trial != Trial::Payloads || subject.program().is_some());
+            let is_harmless = |trial: &Trial| !matches!(trial, Trial::EmptyDisk | Trial::Restore) && (*trial != Trial::Payloads || subject.program().is_some());
             let trials: Vec<_> = Trial::ALL.into_iter().filter(is_harmless).collect();
-            self.0 = Some(Tester::new(subject, trials, false));
+            self.0 = Some(Tester::new(Plan { is_in_lab: true, ..Plan::new(subject, trials) }));
         }
         if let Some(tester) = self.0.as_ref().filter(|_| is_own) {
             show_results(ui, tester, cx);
@@ -87,18 +82,16 @@ fn subject(cx: &ViewContext, part: &Selection) -> Option<Subject> {
 }
 
 fn repair(tester: &Tester, outbox: &Outbox) {
-    // Without a trial, nothing was changed.
-    if tester.failure.is_none() {
-        tester.repairs().for_each(|step| outbox.send(to_command(&step)));
-    }
+    tester.repairs().for_each(|step| outbox.send(step.request(&tester.plan.subject)));
 }
 
 fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
     let visible = |text: String| visible(names::unquoted(&cx.system, &text));
-    if let Some(text) = tester.introduction() {
+    let results = &tester.results;
+    for text in results.introduction.iter().cloned() {
         controls::remark(ui, visible(text));
     }
-    for outcome in &tester.outcomes {
+    for outcome in &results.outcomes {
         let level = match outcome.grade {
             Grade::Ok => Level::Good,
             Grade::Skipped => Level::Normal,
@@ -107,16 +100,19 @@ fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
         };
         let trial = capitalized(&outcome.trial.to_string());
         controls::status(ui, level, &visible(format!("{trial}: {}.", outcome.text)));
+        if let Some(error) = &outcome.error {
+            controls::remark(ui, format!("It printed: {error}"));
+        }
         for fix in &outcome.fixes {
             findings::show_fix(ui, fix);
         }
     }
-    match &tester.failure {
+    if let Some(text) = results.not_checked() {
+        controls::remark(ui, visible(text));
+    }
+    match &results.failure {
         Some(why) => controls::status(ui, Level::Bad, &visible(format!("{why}."))),
-        None if tester.is_done() => {
-            let result = if tester.count(Grade::Failed) > 0 { "Failed" } else { "Passed" };
-            controls::remark(ui, format!("{result}: {}.", tester.summary()))
-        }
+        None if tester.is_done() => controls::remark(ui, visible(results.summary())),
         None => controls::remark(ui, format!("{}…", capitalized(&tester.progress(cx.clock.now())))),
     };
 }

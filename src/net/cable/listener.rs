@@ -55,7 +55,10 @@ impl CableConnector {
     }
 
     /// A connection that was accepted now; none while the cable is cut.
-    fn new_connection(&self, switchboard: Option<Switchboard>) -> Option<ProxiedConnection> {
+    pub(super) fn new_connection(
+        &self,
+        switchboard: Option<Switchboard>,
+    ) -> Option<ProxiedConnection> {
         self.cable.count_attempt();
         let status = self.cable.watch();
         let current = *status.borrow();

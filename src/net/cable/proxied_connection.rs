@@ -130,6 +130,7 @@ impl ProxiedConnection {
         let target = self.connector.target.borrow().clone();
         let dialled = match self.dialled.take() {
             Some(dialled) => Ok(dialled),
+            None if self.connector.cable.refuses() => Ok(super::refusal::unavailable_broker()),
             None => dial_target(&target, &near.client()).await,
         };
         let stream = match dialled {

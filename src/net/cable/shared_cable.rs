@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -22,6 +23,7 @@ struct Inner {
     status: watch::Sender<CableStatus>,
     held: Mutex<BTreeMap<(u64, Direction), Vec<Bytes>>>,
     attempts: Mutex<AttemptCounter>,
+    refuses: AtomicBool,
 }
 
 /// Counts the attempts to connect while the cable is cut or silent.
@@ -64,16 +66,29 @@ impl Default for SharedCable {
     fn default() -> Self {
         let cable = Cable::default();
         let status = watch::Sender::new(CableStatus::new(&cable, 0));
-        let (held, attempts) = Default::default();
-        Self(Arc::new(Inner { cable: Mutex::new(cable), status, held, attempts }))
+        let (held, attempts, refuses) = Default::default();
+        Self(Arc::new(Inner { cable: Mutex::new(cable), status, held, attempts, refuses }))
     }
 }
 
 impl SharedCable {
     pub fn apply(&self, command: CableCommand) {
+        if command == CableCommand::Mend {
+            self.0.refuses.store(false, Ordering::Release);
+        }
         let mut cable = self.0.cable.lock();
         cable.apply(command);
         self.update_status(&cable);
+    }
+
+    /// Resets all connections, and refuses each CONNECT until the cable is mended.
+    pub(crate) fn refuse(&self) {
+        self.0.refuses.store(true, Ordering::Release);
+        self.apply(CableCommand::Reset);
+    }
+
+    pub(super) fn refuses(&self) -> bool {
+        self.0.refuses.load(Ordering::Acquire)
     }
 
     pub fn now(&self) -> Cable {
@@ -97,9 +112,13 @@ impl SharedCable {
 
     /// Notes that somebody tries to connect.
     pub(super) fn count_attempt(&self) {
-        if !matches!(self.0.status.borrow().state, CableState::Cut | CableState::Silent) {
-            return;
+        let state = self.0.status.borrow().state;
+        if state != CableState::Whole {
+            self.count_failed_attempt();
         }
+    }
+
+    pub(super) fn count_failed_attempt(&self) {
         let mut attempts = self.0.attempts.lock();
         let second = attempts.second.filter(|(start, _)| start.elapsed() < Duration::from_secs(1));
         let (start, count) =

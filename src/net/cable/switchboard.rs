@@ -15,7 +15,8 @@ use super::event::Observer;
 use super::forwarder::READ_BYTES;
 use super::shared_cable::SharedCable;
 use crate::cable::frame;
-use crate::mqtt::packet::ProtocolLevel;
+
+use crate::mqtt::packet::{Connect, ProtocolLevel};
 use crate::mqtt::{ClientId, Packet, codec};
 use crate::net::transport::stream::Stream;
 
@@ -95,7 +96,9 @@ impl Switchboard {
         if let Some(route) = self.owner(near.client().address).await {
             return Way::Program(route.cable, route.observer);
         }
-        let Ok(Some(client)) = timeout(CONNECT_TIME, client_id(near, early)).await else {
+        let Ok(Some(Connect { client_id: client, .. })) =
+            timeout(CONNECT_TIME, read_connect(near, early)).await
+        else {
             return Way::Public;
         };
         let is_local = near.client().address.is_none_or(|address| address.ip().is_loopback());
@@ -125,12 +128,12 @@ impl Switchboard {
 }
 
 /// None if the connection does not begin with a CONNECT.
-async fn client_id(near: &Stream, early: &mut BytesMut) -> Option<ClientId> {
+pub(super) async fn read_connect(near: &Stream, early: &mut BytesMut) -> Option<Connect> {
     loop {
         if let Some(frame) = frame::first(early).ok()? {
             let packet = codec::decode(&Bytes::copy_from_slice(frame.bytes()), ProtocolLevel::V311);
             let Ok(Packet::Connect(connect)) = packet else { return None };
-            return Some(connect.client_id);
+            return Some(*connect);
         }
         if early.len() >= READ_BYTES {
             return None;

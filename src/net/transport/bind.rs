@@ -77,13 +77,30 @@ pub fn page_address(port: u16) -> String {
 /// # Errors
 /// See [`BindError`].
 pub fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
+    bind_with(address, |_| Ok(()))
+}
+
+/// The same for a listener that drops all packets. Only Linux has that.
+pub(in crate::net) fn bind_deaf(address: SocketAddr) -> Result<TcpListener, BindError> {
+    // The BPF instruction `ret #0`. [socket(7)]
+    #[cfg(target_os = "linux")]
+    return bind_with(address, |socket| {
+        socket.attach_filter(&[socket2::SockFilter::new(0x06, 0, 0, 0)])
+    });
+    #[cfg(not(target_os = "linux"))]
+    Err(BindError::Other { address, source: io::ErrorKind::Unsupported.into() })
+}
+
+type Preparation = fn(&Socket) -> io::Result<()>;
+
+fn bind_with(address: SocketAddr, prepare: Preparation) -> Result<TcpListener, BindError> {
     let taken = || BindError::Taken { address, owner: port_owner(address.port()) };
     // Windows and macOS let 127.0.0.1 and 0.0.0.0 be bound side by side. One of the two listeners would then get the
     // local clients of the other.
     if !cfg!(target_os = "linux") && has_listener(address) {
         return Err(taken());
     }
-    listen(address).map_err(|source| match source.kind() {
+    listen(address, prepare).map_err(|source| match source.kind() {
         io::ErrorKind::AddrInUse => taken(),
         io::ErrorKind::PermissionDenied => BindError::Denied(address),
         io::ErrorKind::AddrNotAvailable => BindError::NoSuchAddress(address),
@@ -91,7 +108,7 @@ pub fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
     })
 }
 
-fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+fn listen(address: SocketAddr, prepare: Preparation) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {
         // Another listener can then use the same port with IPv4.
@@ -100,6 +117,7 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     // On Windows this option would let two programs share the port.
     #[cfg(unix)]
     socket.set_reuse_address(true)?;
+    prepare(&socket)?;
     socket.bind(&address.into())?;
     socket.listen(BACKLOG)?;
     Ok(socket.into())

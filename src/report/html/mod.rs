@@ -24,10 +24,15 @@ const STYLE: &str = include_str!("style.css");
 
 /// The whole file. `offset` is the distance of local time from UTC.
 pub fn page(report: &Report, offset: UtcOffset) -> String {
+    page_with(report, if report.passed { "passed" } else { "failed" }, offset)
+}
+
+/// The same with the words for the result.
+pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> String {
     let mut page = Page::default();
     let title =
         report.detail.as_ref().map_or(report.scenario.as_str(), |detail| detail.title.as_str());
-    let verdict = if report.passed { "passed" } else { "failed" };
+
     page.text += &format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
@@ -35,7 +40,7 @@ pub fn page(report: &Report, offset: UtcOffset) -> String {
          <title>{title}: {verdict}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n<main>\n",
         title = escape(title)
     );
-    page.head(report, title, offset);
+    page.head(report, title, verdict, offset);
     page.breaches(&report.verdict);
     page.expectations(report);
     if let Some(detail) = &report.detail {
@@ -68,14 +73,15 @@ impl Page {
         self.text += &format!("<figure>{svg}</figure>\n");
     }
 
-    fn head(&mut self, report: &Report, title: &str, offset: UtcOffset) {
-        let verdict = if report.passed { "passed" } else { "failed" };
+    fn head(&mut self, report: &Report, title: &str, verdict: &str, offset: UtcOffset) {
+        let class = if report.passed { "passed" } else { "failed" };
+
         let when = report
             .detail
             .as_ref()
             .map(|detail| format!(" · {}", date_time(detail.began_s, offset)));
         self.text += &format!(
-            "<header>\n<h1>{} <span class=\"badge {verdict}\">{}</span></h1>\n\
+            "<header>\n<h1>{} <span class=\"badge {class}\">{}</span></h1>\n\
              <p class=\"quiet\">{}{} · {:.1} s</p>\n</header>\n",
             escape(title),
             verdict.to_uppercase(),
@@ -253,7 +259,7 @@ impl Page {
 
     fn notes(&mut self, report: &Report) {
         if !report.verdict.notes.is_empty() {
-            self.section("Notes: what MQTT allows");
+            self.section("Notes");
             self.text += "<ul>\n";
             for note in &report.verdict.notes {
                 self.text += &format!("<li>{}</li>\n", escape(note));

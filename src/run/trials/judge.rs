@@ -1,207 +1,175 @@
 //! Compares what a client does after a failure with what it did before.
 
+use std::ops::Range;
 use std::time::Duration;
 
-use super::Trial;
-use super::outcome::Problem;
-use super::plan::OUTAGE;
-use super::profile::{Profile, Style};
-use super::subject::Seen;
+use super::log::Log;
+use super::problem::Problem;
+use super::profile::Profile;
+use super::series::{GREETING, Rhythm, Series, differing_ids};
 use crate::mqtt::QoS;
-use crate::text::counted;
+use crate::text::listed;
 use crate::trace::payload_preview;
-use crate::world::conduct::MAX_ATTEMPTS_PER_SECOND;
-
-/// What is noted during one trial.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Round {
-    /// When the trial began, when its failure had begun, and when that was over.
-    pub began: Duration,
-    pub failed: Duration,
-    pub repaired: Duration,
-    /// The client's counts when the trial began.
-    pub attempts: u64,
-    pub received: u64,
-    /// The payload that was retained on the topic of its will then, unless it is that of the will.
-    pub online: Option<Vec<u8>>,
-    /// How long it needed to notice a silent cable.
-    pub noticed: Option<Duration>,
-    /// The limit of the last wait that ran out.
-    pub waited: Duration,
-    /// Whether a reset is to show that it has survived bad payloads.
-    pub is_probed: bool,
-    pub problems: Vec<Problem>,
-    /// Whether it has left the client in a state in which the next trial cannot be judged.
-    pub needs_restart: bool,
-}
 
 pub(super) struct Judge<'a> {
-    pub seen: Seen<'a>,
+    pub log: &'a Log,
     pub profile: &'a Profile,
-    pub round: &'a Round,
-    /// Whether the program is started again when it ends.
-    pub is_supervised: bool,
+    /// From the beginning of the failure to its repair.
+    pub failure: Range<Duration>,
+    pub now: Duration,
 }
 
 impl Judge<'_> {
-    /// The payload that says that it is there.
-    pub(super) fn online_payload(seen: Seen<'_>, profile: &Profile) -> Option<Vec<u8>> {
-        let will = &profile.will()?.message;
-        seen.topics().find(|(topic, own)| **topic == will.topic && own.is_retained)?;
-        seen.retained(&will.topic)
-            .filter(|retained| !is_same(retained, &will.payload))
-            .map(Vec::from)
+    /// From this time on, its messages are no backlog and no greeting.
+    pub(super) fn recovered(&self) -> Duration {
+        let usual = self.log.links().take(self.profile.connections.len());
+        usual.last().map_or(self.failure.end, |link| link.began.max(self.failure.end) + GREETING)
     }
 
-    /// How long after the end of the failure it connected.
-    pub(super) fn back_after(&self) -> Option<Duration> {
-        Some(self.seen.connected_after(self.round.failed)?.saturating_sub(self.round.repaired))
+    /// Whether it has been back for long enough to show all differences.
+    pub(super) fn has_seen_enough(&self) -> bool {
+        let window = self.countable().map(|(_, rhythm, _)| rhythm.window()).max();
+        self.now >= self.recovered() + window.unwrap_or_default()
     }
 
-    /// What a client that is back does not do as before. A new topic may stand for an old one, because topics can contain a
-    /// random id.
-    pub(super) fn omissions(&self, trial: Option<Trial>) -> Vec<Problem> {
-        let Self { seen, profile, round, .. } = self;
-        let present = seen.subscriptions();
-        let missing = profile.subscriptions.keys().filter(|own| !present.contains_key(own));
-        let back = seen.connected_after(round.failed).unwrap_or_default();
-        let published = || seen.topics().filter(|(_, own)| own.last >= back);
-        let new = || published().filter(|(topic, _)| !profile.topics.contains(topic));
-        let silent = profile.rhythm.as_ref().filter(|rhythm| {
-            published().all(|(topic, _)| *topic != rhythm.topic)
-                && new().all(|(_, own)| own.count < 2)
-        });
-        let will = profile.will().and(seen.main()).and_then(|client| client.connect.will.as_ref());
-        let stale = will.map(|will| &will.message).filter(|will| {
-            seen.retained(&will.topic).is_some_and(|retained| is_same(retained, &will.payload))
-        });
-        let lost: Vec<_> =
-            profile.retained.iter().filter(|topic| seen.retained(topic).is_none()).collect();
-        let is_lost = trial == Some(Trial::EmptyDisk)
-            && lost.len() > new().filter(|(_, own)| own.is_retained).count();
-        let all = [
-            (present.len() < profile.subscriptions.len())
-                .then(|| Problem::NotSubscribed(missing.cloned().collect())),
-            silent.map(|own| Problem::StoppedPublishing {
-                topic: own.topic.clone(),
-                is_certain: own.is_certain,
-            }),
-            stale.map(|will| Problem::StillOffline {
-                topic: will.topic.clone(),
-                payload: payload_preview(&will.payload),
-            }),
-            is_lost.then(|| Problem::NotRepublished(lost[0].clone())),
-        ];
-        all.into_iter().flatten().collect()
+    /// What it does not do as before, so far.
+    pub(super) fn differences(&self) -> Vec<Problem> {
+        let mut all: Vec<_> = self.connections().into_iter().collect();
+        if matches!(all[..], [] | [Problem::MoreConnections { .. }]) {
+            let others = [
+                self.subscriptions(),
+                self.silent_topics(),
+                self.faster_topic(),
+                self.status(),
+                self.retained(),
+            ];
+            all.extend(others.into_iter().flatten());
+        }
+        all
     }
 
-    /// The status that a client has left behind, if it is wrong.
-    pub(super) fn stale_status(&self) -> Option<Problem> {
-        let (will, online) = (&self.profile.will()?.message, self.round.online.as_deref()?);
-        (self.seen.retained(&will.topic) == Some(online)).then(|| Problem::StillOnline {
-            topic: will.topic.clone(),
-            payload: payload_preview(online),
-            is_will_retained: will.retain,
-        })
-    }
-
-    /// What bad payloads have done to the client.
-    pub(super) fn harm(&self) -> Option<Problem> {
-        let Self { seen, round, .. } = self;
-        let unacknowledged: usize =
-            seen.connected().map(crate::verdict::Client::unacknowledged).sum();
-        Some(if let Some(exit) = seen.exit_after(round.began) {
-            Problem::BadPayload(exit.how.clone())
-        } else if seen.received() == round.received {
-            Problem::Undecided("the messages did not reach it".to_owned())
-        } else if !seen.is_connected() {
-            Problem::BadPayload("lost its connection".to_owned())
-        } else if unacknowledged > 0 {
-            Problem::BadPayload(format!(
-                "left {} without an acknowledgement",
-                counted(unacknowledged, "message")
-            ))
+    fn connections(&self) -> Option<Problem> {
+        let usual = self.profile.connections.len();
+        let open = self.log.links_from(self.now.saturating_sub(GREETING));
+        let made = self.log.connections_since(self.failure.end).len();
+        if open == usual || !self.profile.stays() {
+            None
+        } else if open > usual {
+            Some(Problem::MoreConnections { open, usual })
+        } else if made > 3 * usual {
+            Some(Problem::KeepsReconnecting(made))
         } else {
-            return None;
+            Some(Problem::FewerConnections { open, usual })
+        }
+    }
+
+    fn subscriptions(&self) -> Option<Problem> {
+        let (before, present) = (&self.profile.subscriptions, self.log.subscriptions());
+        let mut new: Vec<_> = present.keys().filter(|own| !before.contains_key(own)).collect();
+        let mut missing = Vec::new();
+        for old in before
+            .keys()
+            .filter(|own| !present.contains_key(own) && !self.log.unsubscribed.contains(own))
+        {
+            match new.iter().position(|own| differing_ids(old.as_str(), own.as_str()).is_some()) {
+                Some(index) => drop(new.remove(index)),
+                None => missing.push(old.clone()),
+            }
+        }
+        if missing.len() > new.len() {
+            return Some(Problem::NotSubscribed(missing));
+        } else if !missing.is_empty() {
+            let (new, old) = (listed(new, 3), listed(missing, 3));
+            return Some(Problem::Changed(format!("subscribes to {new} in place of {old}")));
+        }
+        before.iter().find_map(|(filter, old)| {
+            let new = present.get(filter).filter(|new| *new < old)?;
+            Some(Problem::Changed(format!("subscribes to {filter} with {new} in place of {old}")))
         })
     }
 
-    /// What has gone well in a trial, and what has not.
-    pub(super) fn verdict(&self, trial: Trial) -> (Option<String>, Vec<Problem>) {
-        let mut problems = self.round.problems.clone();
-        let fact = match trial {
-            Trial::Payloads => problems.is_empty().then(|| {
-                if self.round.is_probed {
-                    "it still runs, and reconnects"
-                } else {
-                    "it still acknowledges"
-                }
-                .to_owned()
-            }),
-            Trial::Kill | Trial::Stop => {
-                problems.extend(self.stale_status());
-                self.profile.will().filter(|_| problems.is_empty()).map(|will| {
-                    let topic = &will.message.topic;
-                    match self.seen.retained(topic) {
-                        Some(payload) => format!("{topic} says `{}`", payload_preview(payload)),
-                        None => format!("nothing is retained on {topic}"),
-                    }
-                })
-            }
-            _ => self.recovery(trial, &mut problems),
-        };
-        (fact, problems)
+    fn silent_topics(&self) -> Option<Problem> {
+        let (series, recovered) = (&self.log.series, self.recovered());
+        let silent = self.profile.rhythms.keys().filter(|index| series[**index].last() < recovered);
+        let silent: Vec<_> = silent.map(|index| (*index, series[*index].topic.clone())).collect();
+        (!silent.is_empty()).then_some(Problem::StoppedPublishing(silent))
     }
 
-    /// Judges a trial after which the client must come back.
-    fn recovery(&self, trial: Trial, problems: &mut Vec<Problem>) -> Option<String> {
-        let Self { seen, profile, round, is_supervised } = self;
-        let (back, exit) = (self.back_after(), seen.exit().filter(|_| !is_supervised));
-        let attempts = seen.attempts() - round.attempts;
-        if trial == Trial::Reset && attempts > u64::from(MAX_ATTEMPTS_PER_SECOND) * OUTAGE.as_secs()
-        {
-            problems.push(Problem::NoPause { attempts, within: OUTAGE });
-        }
-        match (exit, back, profile.style) {
-            (Some(exit), None, Style::RunsOnce) if exit.is_success => {
-                problems.push(Problem::FalseSuccess);
-            }
-            (Some(exit), None, Style::RunsOnce) => {
-                return Some(format!("it reports the failure: it {}", exit.how));
-            }
-            (Some(exit), Some(_), Style::RunsOnce) if exit.is_success => {}
-            (Some(exit), None, _) if trial == Trial::LateBroker => {
-                problems.push(Problem::EndedWithoutBroker(exit.how.clone()));
-            }
-            (Some(exit), ..) => problems.push(Problem::Ended(exit.how.clone())),
-            (None, None, _) if problems.iter().any(|own| matches!(own, Problem::NotNoticed(_))) => {
-            }
-            (None, None, _) => problems.push(Problem::NotBack(round.waited)),
-            (None, Some(_), _) => {
-                problems.extend(self.omissions(Some(trial)));
-                let (open, usual) = (seen.connected().count(), profile.connections);
-                problems.extend((open < usual).then(|| {
-                    Problem::Undecided(format!("it has only {open} of its {usual} connections"))
-                }));
-                problems.extend(self.missed_meanwhile().filter(|_| trial == Trial::Reset));
-            }
-        }
-        let seconds = |time: Duration| format!("{:.1} s", time.as_secs_f32());
-        match trial {
-            Trial::Silence => round.noticed.map(|time| format!("noticed after {}", seconds(time))),
-            Trial::LateBroker => back.map(|time| format!("connected after {}", seconds(time))),
-            _ => back.map(|time| format!("back after {}", seconds(time))),
-        }
+    /// The series that go on since the failure, and have no messages in the `calm` times.
+    pub(super) fn new_series(&self, calm: &[Range<Duration>]) -> impl Iterator<Item = &Series> {
+        let new = self
+            .log
+            .series
+            .iter()
+            .filter(|own| calm.iter().all(|time| own.messages(time.clone()) == 0));
+        new.filter(|own| own.beats(self.recovered()..Duration::MAX).len() > 1)
+    }
+
+    /// The series whose messages can be counted, each with its messages per second.
+    fn countable(&self) -> impl Iterator<Item = (&Series, Rhythm, f64)> {
+        let rhythms = self.profile.rhythms.iter().filter(|_| self.profile.stays());
+        rhythms
+            .filter_map(|(index, rhythm)| Some((&self.log.series[*index], *rhythm, rhythm.rate?)))
+    }
+
+    /// How many more messages than usual it has published since the last one before the failure.
+    fn surplus(&self, series: &Series, rate: f64) -> Option<f64> {
+        let before = series.beats(Duration::ZERO..self.failure.start).last()?.at;
+        let usual = rate * series.last().saturating_sub(before).as_secs_f64();
+        Some(f64::from(series.messages(self.failure.start..Duration::MAX)) - usual)
+    }
+
+    fn faster_topic(&self) -> Option<Problem> {
+        self.countable().find_map(|(series, rhythm, rate)| {
+            let recent = series.messages(self.now.saturating_sub(rhythm.window())..self.now);
+            let is_faster = f64::from(recent) > 1.6 * rate * rhythm.window().as_secs_f64();
+            is_faster.then(|| Problem::MoreMessages(series.topic.clone()))
+        })
+    }
+
+    /// Whether a difference is only a backlog that the client works off slowly.
+    pub(super) fn is_backlog(&self, problem: &Problem) -> bool {
+        let Problem::MoreMessages(topic) = problem else { return false };
+        let mut own = self.countable().filter(|(series, ..)| series.topic == *topic);
+        own.all(|(series, _, rate)| self.surplus(series, rate) < Some(0.5))
+    }
+
+    /// The readings that were due during the failure, and have not come later.
+    pub(super) fn dropped_readings(&self) -> Option<Problem> {
+        let outage = self.failure.end.saturating_sub(self.failure.start).as_secs_f64();
+        let is_status =
+            |series: &Series| self.log.wills().any(|will| will.message.topic == series.topic);
+        self.countable().filter(|(series, ..)| !is_status(series)).find_map(|(series, _, rate)| {
+            let count = -self.surplus(series, rate)?;
+            (count > (rate * outage / 2.0).max(0.7))
+                .then(|| Problem::DroppedReadings { topic: series.topic.clone(), count })
+        })
+    }
+
+    fn status(&self) -> Option<Problem> {
+        let mut wills = self.log.wills().filter(|_| self.profile.stays()).map(|will| &will.message);
+        let stale = wills.find(|will| self.log.retained.get(&will.topic) == Some(&will.payload));
+        let stale = stale.map(|will| Problem::StillOffline {
+            topic: will.topic.clone(),
+            payload: payload_preview(&will.payload),
+        });
+        let has_lost_will = self.log.wills().count() < self.profile.wills().count();
+        stale.or(has_lost_will.then(|| Problem::Changed("connects without its will".to_owned())))
+    }
+
+    fn retained(&self) -> Option<Problem> {
+        let series = self.profile.retained.iter().map(|index| &self.log.series[*index]);
+        let lost =
+            series.filter(|own| own.is_retained && !self.log.retained.contains_key(&own.topic));
+        let lost: Vec<_> = lost.map(|own| own.topic.clone()).collect();
+        (!lost.is_empty()).then_some(Problem::NotRepublished(lost))
     }
 
     /// Why its broker keeps no messages for it while it is away.
-    fn missed_meanwhile(&self) -> Option<Problem> {
-        let mut subscribers =
-            self.seen.connected().filter(|client| !client.subscriptions.is_empty());
-        subscribers.find_map(|client| {
-            if client.connect.keeps_session() {
-                client
-                    .subscriptions
+    pub(super) fn missed_meanwhile(&self) -> Option<Problem> {
+        self.log.links().filter(|link| !link.subscriptions.is_empty()).find_map(|link| {
+            if link.connect.keeps_session() {
+                link.subscriptions
                     .values()
                     .any(|qos| *qos == QoS::AtMostOnce)
                     .then_some(Problem::Qos0Subscription)
@@ -210,9 +178,4 @@ impl Judge<'_> {
             }
         })
     }
-}
-
-/// A snapshot has only the first bytes of a long payload.
-fn is_same(retained: &[u8], payload: &[u8]) -> bool {
-    retained == &payload[..payload.len().min(crate::broker::topics::MAX_PAYLOAD)]
 }

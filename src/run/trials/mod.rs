@@ -1,24 +1,78 @@
 //! Tests whether one of the user's clients survives failures: `twinboard test`, and the button *Test* in the Lab.
 //!
 //! ```text
-//! Snapshot ---> Tester ---> a step, such as "cut the cable" ---> the world
-//!                 \---> Profile: what the client does ---> an Outcome for each Trial
+//! trace ---> Tester ---> Player ---> a Step, such as "cut the cable" ---> the world
+//!                          |
+//!                         Log ---> Profile: what it does undisturbed ---> Judge ---> Results
 //! ```
 //!
-//! It reads no clock and owns no world: its caller passes the snapshots in, and sends the steps.
+//! Each grade follows from the trace. The tester reads no clock and owns no world: its caller passes the entries and the
+//! time in, and carries out the steps.
 
+mod advice;
 mod judge;
-mod outcome;
-mod plan;
+mod log;
+mod payload;
+mod player;
+mod problem;
 mod profile;
+mod results;
+mod series;
+mod step;
 mod subject;
 mod tester;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
+use std::time::Duration;
 
-pub(crate) use self::outcome::Grade;
+pub(crate) use self::advice::Language;
+pub(crate) use self::results::{Grade, Results};
+#[cfg(feature = "live")]
+pub(crate) use self::results::{Outcome, TestRuling};
+pub(crate) use self::step::Step;
 pub(crate) use self::subject::{Subject, Who};
 pub(crate) use self::tester::{Next, Tester};
+use crate::mqtt::Message;
+
+/// What is tested, and how.
+#[derive(Debug, Clone)]
+pub(crate) struct Plan {
+    pub subject: Subject,
+    pub trials: Vec<Trial>,
+    /// Whether the client is watched long enough to find what it publishes once a minute.
+    pub is_thorough: bool,
+    /// Whether the program is started again when it ends.
+    pub is_supervised: bool,
+    /// Whether the broker and the client are part of a running system, whose data must stay.
+    pub is_in_lab: bool,
+    /// Whether the world notices an attempt to connect while the broker is down.
+    pub sees_closed_ports: bool,
+    /// No wait that ends in a failure is shorter.
+    pub patience: Duration,
+    /// A message that the client should answer.
+    pub command: Option<Message>,
+    pub language: Option<Language>,
+}
+
+impl Plan {
+    /// Those trials are left out that need a program, if the subject is none.
+    pub(crate) fn new(subject: Subject, trials: impl IntoIterator<Item = Trial>) -> Self {
+        let is_program = subject.program().is_some();
+        Self {
+            subject,
+            trials: trials.into_iter().filter(|own| is_program || !own.needs_program()).collect(),
+            is_thorough: false,
+            is_supervised: false,
+            is_in_lab: false,
+            sees_closed_ports: is_program && cfg!(target_os = "linux"),
+            patience: Duration::ZERO,
+            command: None,
+            language: None,
+        }
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trial {
@@ -26,28 +80,57 @@ pub(crate) enum Trial {
     Reset,
     Restart,
     EmptyDisk,
+    Refusal,
     Silence,
     Payloads,
+    Restore,
     Kill,
     Stop,
 }
 
 impl Trial {
     /// In the order in which they are played.
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::LateBroker,
         Self::Reset,
         Self::Restart,
         Self::EmptyDisk,
+        Self::Refusal,
         Self::Silence,
         Self::Payloads,
+        Self::Restore,
         Self::Kill,
         Self::Stop,
     ];
 
+    /// Its name in `--only` and `--skip`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::LateBroker => "late-broker",
+            Self::Reset => "reset",
+            Self::Restart => "restart",
+            Self::EmptyDisk => "empty-disk",
+            Self::Refusal => "refusal",
+            Self::Silence => "silence",
+            Self::Payloads => "payloads",
+            Self::Restore => "restore",
+            Self::Kill => "kill",
+            Self::Stop => "stop",
+        }
+    }
+
     /// Whether it starts or ends the client, which is possible only for a program.
-    pub(crate) fn needs_program(self) -> bool {
-        matches!(self, Self::LateBroker | Self::Kill | Self::Stop)
+    fn needs_program(self) -> bool {
+        matches!(self, Self::LateBroker | Self::Restore | Self::Kill | Self::Stop)
+    }
+
+    /// Whether it takes the connection from a client that runs.
+    fn is_outage(self) -> bool {
+        !self.needs_program() && self != Self::Payloads
+    }
+
+    fn stops_broker(self) -> bool {
+        matches!(self, Self::LateBroker | Self::Restart | Self::EmptyDisk)
     }
 }
 
@@ -58,8 +141,10 @@ impl fmt::Display for Trial {
             Self::Reset => "the connection is reset",
             Self::Restart => "the broker restarts",
             Self::EmptyDisk => "the broker restarts with an empty disk",
+            Self::Refusal => "the broker refuses CONNECT for a moment",
             Self::Silence => "the network goes silent",
             Self::Payloads => "an empty and a malformed payload arrive",
+            Self::Restore => "the program restarts after a command",
             Self::Kill => "the program is killed",
             Self::Stop => "the program is stopped",
         })

@@ -41,10 +41,9 @@ pub(crate) struct Client {
     pub messages: Arc<VecDeque<Seen>>,
     /// Whether it has sent DISCONNECT on its last connection.
     pub has_left: bool,
-    /// When its last connection began.
-    pub connected_at: Duration,
-    /// The first topics on which it has published.
-    pub topics: Arc<BTreeMap<Topic, Published>>,
+
+    /// The first topics on which it has published, and when it last did.
+    pub(super) topics: Arc<BTreeMap<Topic, Duration>>,
     /// When it last sent a packet.
     pub(super) last_sent: Duration,
     /// The messages of this connection that it has not acknowledged, and when they came.
@@ -53,17 +52,6 @@ pub(crate) struct Client {
     pub(super) has_started_clean: bool,
     /// The filters of each SUBSCRIBE that has no answer yet.
     requests: BTreeMap<PacketId, Vec<(Filter, SubscribeOptions)>>,
-}
-
-/// What a client has published on a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Published {
-    /// The number of messages on the last connection that had any, and the times of the first and the last one.
-    pub count: u32,
-    pub first: Duration,
-    pub last: Duration,
-    /// Whether the last one is to be retained.
-    pub is_retained: bool,
 }
 
 /// A message of a client.
@@ -102,7 +90,7 @@ impl Client {
             received: 0,
             messages: Arc::default(),
             has_left: false,
-            connected_at: at,
+
             topics: Arc::default(),
             last_sent: at,
             unacknowledged: Arc::default(),
@@ -126,7 +114,7 @@ impl Client {
     }
 
     /// How many messages of its present connection it has not acknowledged.
-    pub(crate) fn unacknowledged(&self) -> usize {
+    pub(super) fn unacknowledged(&self) -> usize {
         self.connection.map_or(0, |_| self.unacknowledged.len())
     }
 
@@ -196,16 +184,6 @@ impl Client {
         all.filter(|(filter, _)| filter.group().is_none() && filter.matches(topic))
     }
 
-    fn note_topic(&mut self, at: Duration, topic: &Topic, is_retained: bool) {
-        if self.topics.len() < MAX_TOPICS || self.topics.contains_key(topic) {
-            let earlier = self.topics.get(topic).filter(|own| own.last >= self.since);
-            let (count, first) =
-                earlier.map_or((1, at), |own| (own.count.saturating_add(1), own.first));
-            Arc::make_mut(&mut self.topics)
-                .insert(topic.clone(), Published { count, first, last: at, is_retained });
-        }
-    }
-
     /// Follows a packet. For SUBACK, this returns the subscriptions that were granted.
     pub(super) fn packet(
         &mut self,
@@ -250,8 +228,8 @@ impl Client {
             Packet::Publish(publish) if !publish.dup => {
                 *if is_sent { &mut self.published } else { &mut self.received } += 1;
                 let topic = event.topic().unwrap_or(&publish.topic).clone();
-                if is_sent {
-                    self.note_topic(at, &topic, publish.retain && !publish.payload.is_empty());
+                if is_sent && (self.topics.len() < MAX_TOPICS || self.topics.contains_key(&topic)) {
+                    Arc::make_mut(&mut self.topics).insert(topic.clone(), at);
                 }
                 let payload = payload_preview(&publish.payload);
                 let messages = Arc::make_mut(&mut self.messages);

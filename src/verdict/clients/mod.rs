@@ -25,7 +25,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use self::client::{Client, Published};
+pub(crate) use self::client::Client;
 
 use self::presence::RetainedWills;
 use self::publishing::Publishing;

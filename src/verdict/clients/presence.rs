@@ -58,7 +58,7 @@ impl RetainedWills {
                     "is connected with the id `{new}`, but the will `{payload}` of the id `{old}`"
                 )
             };
-            let why = match client.topics.get(topic).filter(|own| own.last >= client.since) {
+            let why = match client.topics.get(topic).filter(|last| **last >= client.since) {
                 Some(_) => ": it has published its status there without the retain flag",
                 None => "",
             };

@@ -51,6 +51,8 @@ pub(crate) struct BrokerNode {
     /// The broker has the same name.
     host: HostName,
     pub ports: PublicPorts,
+    /// A test may watch its ports while it does not run.
+    pub closed_ports: Option<net::ClosedPorts>,
     /// Where cables connect to it, while it runs.
     target: Target,
     /// For the cables of the user's programs that send lines of text. Each start has its own.
@@ -103,6 +105,7 @@ impl BrokerNode {
             target: Target::Nowhere,
             text: Translator::for_text(None),
             text_hold: None,
+            closed_ports: None,
             observers,
             thread,
         })
@@ -156,6 +159,7 @@ impl BrokerNode {
         disk: &Disk,
         context: &WorldContext<'_>,
     ) -> Result<RunningBroker, String> {
+        self.closed_ports = None;
         let public = self.ports.open()?;
         let ports = public.iter().map(|own| own.local_addr().map_or(0, |own| own.port()));
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();

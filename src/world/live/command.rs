@@ -17,14 +17,10 @@ use crate::program::command::{Mirror, Settings};
 use crate::program::{self, ConnectionState, Input, Program as _, ProgramState};
 use crate::system::{NodeName, Program, System};
 use crate::trace::{Endpoint, Event};
-use crate::world::conduct::{Conduct, Exit};
+use crate::world::conduct::{Conduct, Exit, OtherProtocol};
+use crate::world::error_line::error_line;
 use crate::world::lab_view::CommandView;
 use crate::world::snapshot::RunState;
-
-/// So many ends of a program are remembered.
-const MAX_EXITS: usize = 100;
-/// The first bytes of a TLS handshake. [RFC 8446, section 5.1]
-const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 
 pub(crate) struct CommandNode {
     settings: Arc<Settings>,
@@ -38,6 +34,10 @@ pub(crate) struct CommandNode {
     connections: BTreeSet<u64>,
     pub conduct: Conduct,
     output: Output,
+    /// Where the output of the last process begins.
+    output_start: usize,
+    /// Whether that process has got SIGTERM.
+    is_stopping: bool,
     pub cable: DialledCable,
     observers: ObserverFactory,
 }
@@ -68,6 +68,8 @@ impl CommandNode {
             connections: BTreeSet::new(),
             conduct: Conduct::default(),
             output: Output::default(),
+            output_start: 0,
+            is_stopping: false,
             cable,
             observers,
         })
@@ -133,6 +135,7 @@ impl CommandNode {
         let slot = Arc::clone(&finder);
         let owns: Ownership = Arc::new(move |address| owns_all || finder.wait()(address.port()));
         self.cable.route_client(&self.client_id, Some(&owns), &self.observers);
+        (self.output_start, self.is_stopping) = (self.output.position(), false);
         let reports = context.reports.clone();
         let started = OwnProgram::start(OwnProgramOptions {
             words: &self.settings.words,
@@ -173,29 +176,45 @@ impl CommandNode {
         self.ended(RunState::ended(cleanly));
     }
 
+    pub(crate) fn ask_to_stop(&mut self) {
+        self.is_stopping = self.process.as_ref().is_some_and(OwnProgram::ask_to_stop);
+    }
+
+    /// Notices that the program has ended after [`Self::ask_to_stop`].
+    pub(crate) async fn has_stopped(&mut self) -> bool {
+        let Some(process) = self.process.as_mut().filter(|_| self.is_stopping) else {
+            return false;
+        };
+        let has_stopped = process.exit_status().await.is_some();
+        if has_stopped {
+            self.process = None;
+            self.say("stopped");
+            self.ended(RunState::Stopped);
+        }
+        has_stopped
+    }
+
     /// Notices that the program has ended by itself. Returns how: "ended with exit status 1".
     pub(crate) async fn check_exit(&mut self, now: Duration) -> Option<String> {
-        let status = self.process.as_mut()?.exit_status().await?;
+        let status = self.process.as_mut().filter(|_| !self.is_stopping)?.exit_status().await?;
         let how = status.code().map_or_else(
             || format!("ended ({status})"),
             |code| format!("ended with exit status {code}"),
         );
-        let last =
-            self.view().last_lines(1).pop().map(|line| format!(": {line}")).unwrap_or_default();
+        let own = self.output.since(self.output_start);
+        let last = error_line(&own)
+            .or_else(|| self.view().last_lines(1).pop().filter(|_| !own.is_empty()));
+        let last = last.map(|line| format!(": {line}")).unwrap_or_default();
         let command = program::command::shown(&self.settings.words);
         self.process = None;
         self.say(&how);
         let is_success = status.success();
-        let exit = Exit {
-            at: now,
-            is_success,
-            how: if is_success { how.clone() } else { format!("{how}{last}") },
-        };
+        let exit =
+            Exit { at: now, how: if is_success { how.clone() } else { format!("{how}{last}") } };
         if !is_success {
             self.conduct.crash.get_or_insert_with(|| exit.how.clone());
         }
-        self.conduct.exits.drain(..self.conduct.exits.len().saturating_sub(MAX_EXITS));
-        self.conduct.exits.push(exit);
+        self.conduct.exit = Some(exit);
         self.ended(if is_success {
             RunState::Stopped
         } else {
@@ -263,7 +282,8 @@ impl CommandNode {
             }
             Event::Packet(event) => {
                 let number = event.connection.number;
-                self.conduct.speaks_tls |= event.bytes.starts_with(&TLS_HANDSHAKE);
+                self.conduct.other_protocol =
+                    self.conduct.other_protocol.or(OtherProtocol::of(&event.bytes));
                 self.conduct.has_connected |= matches!(event.packet(), Some(Packet::ConnAck(answer)) if !answer.reason.is_error());
                 match (event.packet(), event.topic().cloned()) {
                     _ if self.process.is_none() => None,

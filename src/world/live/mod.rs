@@ -28,6 +28,7 @@ mod reports;
 mod requests;
 #[cfg(test)]
 mod tests;
+mod trial_steps;
 mod view;
 
 pub use self::broker::seed;

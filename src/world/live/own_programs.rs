@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::World;
 use super::host::Node;
-use crate::system::{CableName, HostName, NodeIndex, NodeName, Role, Target};
+use crate::system::{Action, CableName, HostName, NodeIndex, NodeName, Role, Target};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::world::console;
@@ -31,9 +31,10 @@ impl World {
     pub(super) async fn check_programs(&mut self) {
         for (name, index) in self.commands.clone() {
             let now = self.clock.now();
-            if let Node::Command(command) = self.node_mut(index)
-                && let Some(how) = command.check_exit(now).await
-            {
+            let Node::Command(command) = self.node_mut(index) else { continue };
+            if command.has_stopped().await {
+                self.record_now(Event::Node { node: name, action: Action::Stop });
+            } else if let Some(how) = command.check_exit(now).await {
                 let is_success = command.run == RunState::Stopped;
                 self.record_now(Event::Note(format!("{name} {how}")));
                 self.record_now(Fact::ProgramEnded { program: name, is_success }.into());

@@ -77,6 +77,10 @@ impl PublicPorts {
         self.listen.get(listener).copied().map(reachable)
     }
 
+    pub(crate) fn addresses(&self) -> &[SocketAddr] {
+        &self.listen
+    }
+
     /// The port of each listener.
     pub(crate) fn all(&self) -> Vec<u16> {
         self.listen.iter().map(SocketAddr::port).collect()

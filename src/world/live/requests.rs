@@ -42,6 +42,7 @@ impl World {
                 self.update_network(&board).await?;
             }
             LiveRequest::SendHttp(board, call) => self.send_http(&board, call)?,
+            LiveRequest::Trial(request) => self.carry_out_trial_step(request).await?,
         }
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! `twinboard test`: plays the trials of `run/trials` with one program or device, and a broker that exists only for that.
 
+mod temp_folder;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
@@ -9,32 +11,30 @@ use anyhow::{Context, anyhow, bail};
 use clap::builder::PossibleValue;
 use clap::{ArgGroup, Args, ValueEnum};
 use crossbeam_channel::bounded;
-use indicatif::ProgressBar;
+
 use time::UtcOffset;
 
 use super::open;
 use super::process::output::{errln, outln};
 use super::process::{signals, terminal};
 use super::script::live_target::LiveTarget;
-use super::script::real_system::RealSystem;
-use super::script::report_args::ReportArgs;
+
+use self::temp_folder::TempFolder;
+use super::script::report_args::{Format, ReportArgs};
 use super::script::script_run::{ScriptRun, print_output};
-use crate::conf::scenario::{SCENARIO_FILE, StepAction};
+use crate::conf::scenario::SCENARIO_FILE;
 use crate::folder::Folder;
+use crate::mqtt::{Message, QoS, Topic};
 use crate::net::{self, BindError};
-use crate::report::trials;
-use crate::report::{Report, StepReport};
+use crate::report::{self, Report, StepReport, trials};
 use crate::run::player::{ScriptTarget, WaitFor};
-use crate::run::trials::{Next, Subject, Tester, Trial, Who};
-use crate::system::command::to_command;
+use crate::run::trials::{Language, Next, Plan, Subject, TestRuling, Tester, Trial, Who};
 use crate::system::{HostName, NodeName};
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
 
 const BOARD: &str = "broker";
 const PROGRAM: &str = "program";
-/// The longest time between two looks at the tester.
-const TICK: Duration = Duration::from_millis(100);
 
 /// Test whether your program survives restarts and network failures.
 #[derive(Debug, Args)]
@@ -62,6 +62,12 @@ pub(crate) struct Test {
     /// Leave these trials out
     #[arg(long, value_name = "TRIAL", value_delimiter = ',', hide_possible_values = true)]
     skip: Vec<Trial>,
+    /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure
+    #[arg(long, value_name = "TOPIC=PAYLOAD", value_parser = message)]
+    send: Option<Message>,
+    /// Wait at least this long for a program that retries, wakes up or publishes rarely
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    patience: Option<u64>,
     #[command(flatten)]
     report_args: ReportArgs,
 }
@@ -69,10 +75,11 @@ pub(crate) struct Test {
 const AFTER_HELP: &str = "\
 Twinboard starts a broker and your program, learns what the program does, and then plays a fixed set of
 trials. The program finds the broker by the environment variables MQTT_HOST and MQTT_PORT, or at
-localhost:1883. Any login is accepted. The exit status is 1 if a trial has failed.
+localhost:1883. Any login is accepted. The exit status is 1 if a trial has failed, and 3 if none was decided.
 
 Examples:
   twinboard test -- python3 lamp.py
+  twinboard test --send lamp/set=ON -- python3 lamp.py
   twinboard test --restart --skip silence -- node index.js
   twinboard test --listen 0.0.0.0:1883";
 
@@ -82,25 +89,23 @@ impl ValueEnum for Trial {
     }
 
     fn to_possible_value(&self) -> Option<PossibleValue> {
-        let name = match self {
-            Self::LateBroker => "late-broker",
-            Self::Reset => "reset",
-            Self::Restart => "restart",
-            Self::EmptyDisk => "empty-disk",
-            Self::Silence => "silence",
-            Self::Payloads => "payloads",
-            Self::Kill => "kill",
-            Self::Stop => "stop",
-        };
-        Some(PossibleValue::new(name).help(self.to_string()))
+        Some(PossibleValue::new(self.name()).help(self.to_string()))
     }
 }
 
-/// The exit status is 0 if no trial has failed, 1 if one has, and 3 if packets are missing in the trace.
+fn message(text: &str) -> Result<Message, String> {
+    let (topic, payload) =
+        text.split_once('=').ok_or("write a topic, `=` and a payload, such as lamp/set=ON")?;
+    let topic = Topic::parse(topic).map_err(|error| error.to_string())?;
+    Ok(Message::new(topic, payload.to_owned(), QoS::AtLeastOnce, false))
+}
+
 pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    let mut tester = test.tester()?;
+    let mut tester = Tester::new(test.plan()?);
+    test.report_args.check_output()?;
     let system = open::system(&test.folder(&test.addresses()?), &[], &open::host_name())?;
-    let folder = tempfile::tempdir().context("the broker needs a temporary folder")?;
+    let folder =
+        TempFolder::new_in(&std::env::temp_dir()).context("the broker needs a temporary folder")?;
     let data = Data::new(Some(folder.path()), &system.name).map_err(|error| anyhow!(error))?;
     let trace_sink = test.report_args.trace_sink(&system, Some(offset))?;
     let (changed, entries, program_path) =
@@ -119,14 +124,24 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     // Before the end of the world, so that the shutdown is not part of the trace.
     let history = trace_sink.finish();
     live.end();
-    let (report, rest) = played?;
-    test.report_args.show_with_text(
-        report,
-        Some(rest),
-        (&system, &RealSystem::default()),
+    let ((mut report, rest), results) = (played?, &tester.results);
+    test.report_args.write(
+        &mut report,
+        &system,
         history,
         offset,
-    )
+        |format, report| match format {
+            Format::Text => rest,
+            Format::Json => report::json(report),
+            Format::Junit => trials::junit(report, results, &tester.plan.trials),
+            Format::Html => trials::page(report, results, offset),
+        },
+    )?;
+    Ok(match results.ruling() {
+        TestRuling::Passed => ExitCode::SUCCESS,
+        TestRuling::Failed | TestRuling::Interrupted | TestRuling::Error => ExitCode::FAILURE,
+        TestRuling::NotDecided | TestRuling::Incomplete => ExitCode::from(3),
+    })
 }
 
 /// Plays the trials, and prints each outcome when it is known. Returns the report, and the text of it that is still to be
@@ -142,72 +157,72 @@ fn play(
         bail!(why);
     }
     let (mut received, mut printed) = (Instant::now(), 0);
-    while run.player.target.end_reason().is_none() {
+    while !tester.is_done() {
+        if run.player.target.end_reason().is_some() {
+            tester.interrupt();
+            break;
+        }
         let now = run.player.snapshot.now + received.elapsed();
         let next = tester.next(&run.player.snapshot, now);
-        let lines = trials::lines(tester);
-        print(&spinner, &lines[printed..], is_live);
-        printed = lines.len();
+        for line in trials::lines(&tester.results).split_off(printed) {
+            spinner.suspend(|| if is_live { outln!("{line}") } else { errln!("{line}") });
+            printed += 1;
+        }
         spinner.set_prefix(tester.progress(now));
-        match next {
-            Next::Send(step) => send(&mut run, &step)?,
-            Next::Wait => {
-                if let Some(snapshot) = run.player.target.next_snapshot(TICK, WaitFor::Change)? {
-                    (run.player.snapshot, received) = (snapshot, Instant::now());
-                }
-            }
-            Next::Done => break,
+        if let Next::Send(step) = next {
+            let (number, what, at_seconds) = (run.steps.len() + 1, step.to_string(), run.seconds());
+            run.steps.push(StepReport { number, what, at_seconds, failed: None });
+            run.player.commands_sent += 1;
+            run.player.target.request(step.request(&tester.plan.subject))?;
+        } else if let Some(snapshot) =
+            run.player.target.next_snapshot(Tester::TICK, WaitFor::Change)?
+        {
+            (run.player.snapshot, received) = (snapshot, Instant::now());
         }
     }
     spinner.finish_and_clear();
-    let snapshot = std::sync::Arc::clone(&run.player.snapshot);
-    let report = trials::report(
-        run.report("test".to_owned(), (&[], &[]), Duration::ZERO)?,
-        tester,
-        &snapshot,
-    );
-    if !report.passed {
+    let (snapshot, results) = (std::sync::Arc::clone(&run.player.snapshot), &tester.results);
+    let report = run.report("test".to_owned(), (&[], &[]), Duration::ZERO)?;
+    let report = trials::report(report, results, &snapshot);
+    if results.failure.is_some() {
         print_output(&snapshot);
     }
-    let lines = trials::lines(tester).into_iter().skip(if is_live { printed } else { 0 });
-    let text = lines.chain(trials::last_lines(&report, tester)).map(|line| line + "\n").collect();
+    let lines = trials::lines(results).into_iter().skip(if is_live { printed } else { 0 });
+    let text = lines.chain(trials::last_lines(&report, results)).map(|line| line + "\n").collect();
     Ok((report, text))
 }
 
-fn send(run: &mut ScriptRun<'_, LiveTarget<'_>>, step: &StepAction) -> anyhow::Result<()> {
-    let (number, what, at_seconds) = (run.steps.len() + 1, step.to_string(), run.seconds());
-    run.steps.push(StepReport { number, what, at_seconds, failed: None });
-    run.player.commands_sent += 1;
-    run.player.target.send(to_command(step))
-}
-
-fn print(spinner: &ProgressBar, lines: &[String], is_live: bool) {
-    for line in lines {
-        spinner.suspend(|| if is_live { outln!("{line}") } else { errln!("{line}") });
-    }
-}
-
 impl Test {
-    fn tester(&self) -> anyhow::Result<Tester> {
-        let is_wanted = |trial: &Trial| {
-            let is_default = self.listen.is_none() || *trial != Trial::Payloads;
-            let is_possible = self.listen.is_none() || !trial.needs_program();
-            is_possible
-                && !self.skip.contains(trial)
-                && if self.only.is_empty() { is_default } else { self.only.contains(trial) }
+    fn plan(&self) -> anyhow::Result<Plan> {
+        let is_chosen = |trial: &Trial| match trial {
+            _ if self.skip.contains(trial) => false,
+            _ if !self.only.is_empty() => self.only.contains(trial),
+            Trial::Payloads => self.listen.is_none(),
+            Trial::Restore => self.send.is_some(),
+            _ => true,
         };
-        let trials: Vec<_> = Trial::ALL.into_iter().filter(is_wanted).collect();
-        if trials.is_empty() {
-            bail!(
-                "no trial is left; a device cannot be started or stopped, so it has no `late-broker`, `kill` and `stop`"
-            );
-        }
         let who = if self.listen.is_some() {
             Who::Outside(None)
         } else {
             Who::Program(NodeName::new(PROGRAM))
         };
-        Ok(Tester::new(Subject { board: HostName::new(BOARD), who }, trials, self.restart))
+        let plan = Plan::new(
+            Subject { board: HostName::new(BOARD), who },
+            Trial::ALL.into_iter().filter(is_chosen),
+        );
+        if plan.trials.is_empty() {
+            bail!(
+                "no trial is left; a device cannot be started or stopped, so it has no `late-broker`, `restore`, `kill` and `stop`"
+            );
+        }
+        Ok(Plan {
+            is_thorough: self.only.is_empty() && self.skip.is_empty(),
+            is_supervised: self.restart,
+            patience: Duration::from_secs(self.patience.unwrap_or(0)),
+            command: self.send.clone(),
+            language: Language::of(&self.command),
+            ..plan
+        })
     }
 
     /// Where the broker listens. For some programs, `localhost` is `::1`.

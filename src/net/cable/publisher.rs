@@ -1,0 +1,41 @@
+//! Publishes messages through a cable, on a connection of their own.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::listener::CableConnector;
+use crate::mqtt::packet::{Connect, Notice, ProtocolLevel, Publish};
+use crate::mqtt::{Message, Packet, PacketId};
+use crate::net::transport::pipe::Pipe;
+use crate::net::transport::query::{self, QueryClient};
+use crate::net::transport::stream::Stream;
+
+const CONNECT_TIME: Duration = Duration::from_secs(10);
+
+impl CableConnector {
+    /// Returns when the broker has accepted the client. The messages, which must have QoS 1, follow soon.
+    ///
+    /// # Errors
+    /// If the broker does not accept it.
+    pub(crate) async fn publish(&self, client_id: &str, messages: Vec<Message>) -> io::Result<()> {
+        let (near, far) = Pipe::pair();
+        let connection = self.new_connection(None).ok_or(io::ErrorKind::ConnectionRefused)?;
+        tokio::spawn(connection.run(Stream::Pipe(far)));
+        let connect = Connect { level: ProtocolLevel::V5, ..query::connect(client_id) };
+        let mut client = QueryClient::new(Stream::Pipe(near), connect).await?;
+        timeout(CONNECT_TIME, client.next()).await??;
+        tokio::spawn(async move {
+            for message in messages {
+                let publish = Publish::of(&message, Some(PacketId::MIN));
+                client
+                    .send(&Packet::Publish(Publish { properties: message.properties, ..publish }))
+                    .await?;
+                client.next().await?;
+            }
+            client.send(&Packet::Disconnect(Notice::default())).await
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! The fix for each problem: in terms of MQTT, and then for the usual library of the program's language.
+
+use super::Plan;
+use super::problem::Problem;
+use crate::verdict::Cause;
+use crate::world::conduct::Attempts;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Language {
+    Python,
+    JavaScript,
+}
+
+impl Language {
+    /// What the interpreter or the script of a command shows.
+    pub(crate) fn of(command: &[String]) -> Option<Self> {
+        command.iter().take(3).find_map(|word| {
+            let file = word.rsplit(['/', '\\']).next()?.to_ascii_lowercase();
+            let name = file
+                .trim_end_matches(".exe")
+                .trim_end_matches(|own: char| own.is_ascii_digit() || own == '.');
+            match name.rsplit('.').next()? {
+                "python" | "py" | "uv" | "poetry" => Some(Self::Python),
+                "node" | "npm" | "npx" | "js" | "mjs" | "cjs" | "ts" => Some(Self::JavaScript),
+                _ => None,
+            }
+        })
+    }
+}
+
+pub(super) fn fix(problem: &Problem, plan: &Plan) -> Option<String> {
+    let library = plan.language.and_then(|language| in_library(problem, language));
+    let option = match problem {
+        _ if plan.is_in_lab => "",
+        Problem::Ended(_) | Problem::EndedWithoutBroker(_) => {
+            "; if a supervisor starts it again, test it with `--restart`"
+        }
+        _ if problem.is_lateness() => "; if it is only slow, test it with `--patience SECONDS`",
+        _ => "",
+    };
+    let library = library.map(|words| format!(" ({words})")).unwrap_or_default();
+    Some(format!("{}{library}{option}", in_mqtt(problem)?))
+}
+
+fn in_mqtt(problem: &Problem) -> Option<&'static str> {
+    use Problem as P;
+    Some(match problem {
+        P::Ended(_) => "catch the error, and connect again in a loop",
+        P::EndedWithoutBroker(_) | P::NoFirstConnection(_) => {
+            "repeat the first connection until it succeeds"
+        }
+        P::FalseSuccess => "end with another exit status than 0 if the message was not sent",
+        P::NotBack(_) | P::FewerConnections { .. } => {
+            "after each lost connection, connect again until that succeeds"
+        }
+        P::GaveUp(_) => "try again after the CONNACK \"server unavailable\"",
+        P::NoPause { .. } => Attempts::FIX,
+        P::MoreConnections { .. } | P::KeepsReconnecting(_) => {
+            "reconnect in one place only: the library may already do it for the old client"
+        }
+        P::NotSubscribed(_) => "subscribe after each connection",
+        P::StoppedPublishing(_) => {
+            "let the loop that publishes go on after an error, and with the new connection"
+        }
+        P::MoreMessages(_) | P::Growing(..) | P::MoreAnswers { .. } => {
+            "start timers and add handlers once, and not after each connection"
+        }
+        P::Changed(_) => "use the same code for the first connection and for later ones",
+        P::DroppedReadings { .. } => {
+            "if each reading counts, keep it while there is no connection, and publish it with QoS 1"
+        }
+        P::CleanSession => Cause::CleanSession.fix()?,
+        P::Qos0Subscription => Cause::Qos0Subscription.fix()?,
+        P::NotRepublished(_) => "publish the retained state after each connection",
+        P::NoKeepAlive => "set a keep-alive, such as 60 s",
+        P::NotNoticed { .. } => {
+            "send PINGREQ within the keep-alive, and connect again if no answer comes"
+        }
+        P::NoAnswer(_) => "let the message handler receive and answer on the new connection",
+        P::StateOverwritten { .. } => {
+            "at the start, subscribe to that topic, and wait for the retained state before you publish"
+        }
+        P::StillOffline { .. } => Cause::StaleWill.fix()?,
+        P::StillOnline { is_will_retained: false, .. } => "set the retain flag of the will",
+        P::StillOnline { .. } => {
+            "publish the payload of the will before DISCONNECT, with the retain flag"
+        }
+        P::NoWill { .. } => "give CONNECT a retained will such as `offline` on that topic",
+        P::NotStopped(_) => "end within ten seconds after SIGTERM",
+        P::BadPayload(..) if !problem.is_failure() => {
+            "raise the library's limit on packets, or set `max_packet_size` in the broker"
+        }
+        P::BadPayload(..) | P::LostConnection | P::Unacknowledged(_) | P::LoopEnded => {
+            "check each payload before you use it, and catch errors in the message callback"
+        }
+        P::Undecided(_) => return None,
+    })
+}
+
+fn in_library(problem: &Problem, language: Language) -> Option<&'static str> {
+    use Language::{JavaScript, Python};
+    use Problem as P;
+    Some(match (problem, language) {
+        (P::EndedWithoutBroker(_) | P::NoFirstConnection(_), Python) => {
+            "paho: call `connect` in a loop that catches `OSError` and sleeps"
+        }
+        (P::Ended(_) | P::EndedWithoutBroker(_), JavaScript) => {
+            "MQTT.js: listen for `error` without ending, and keep `reconnectPeriod` above 0"
+        }
+        (P::NotBack(_), Python) => {
+            "paho: `loop_start` and `loop_forever` do that, but `loop` does not"
+        }
+        (P::NotBack(_), JavaScript) => {
+            "MQTT.js: keep `reconnectPeriod` above 0, and do not call `end`"
+        }
+        (P::GaveUp(_), JavaScript) => "MQTT.js: `reconnectOnConnackError: true`",
+        (P::NotSubscribed(_), Python) => "paho: in `on_connect`",
+        (P::NoWill { .. }, Python) => "paho: `will_set` with `retain=True`, before `connect`",
+        _ => return None,
+    })
+}

@@ -1,0 +1,324 @@
+//! What the trace shows of the client that is tested. It judges nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::Subject;
+use super::series::{Series, differing_ids};
+use crate::broker::inventory::PayloadDigest;
+use crate::broker::{self, StateChange};
+use crate::cable::Direction;
+use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Will};
+use crate::mqtt::{ClientId, Filter, Packet, PacketId, QoS, Topic};
+use crate::system::Action;
+use crate::trace::fact::Fact;
+use crate::trace::{Entry, Event, PacketEvent};
+use crate::world::conduct::OtherProtocol;
+
+/// So many topics are followed, and those of its wills.
+pub(super) const MAX_TOPICS: usize = 5_000;
+
+pub(super) type Subscriptions = BTreeMap<Filter, QoS>;
+
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    /// Its open connections, by their numbers.
+    links: BTreeMap<u64, Link>,
+    /// When each connection began that the broker has accepted, and the CONNECT of the last one.
+    accepted: Vec<Duration>,
+    pub last_connect: Option<Connect>,
+    /// The subscriptions of its persistent sessions, while it is away.
+    pub sessions: BTreeMap<ClientId, Subscriptions>,
+    /// The number of filters in all its SUBSCRIBE packets, and when the last new one came.
+    pub subscribes: u32,
+    pub last_new_filter: Duration,
+    /// The filters that it has given up by itself.
+    pub unsubscribed: BTreeSet<Filter>,
+    /// A series keeps its index.
+    pub series: Vec<Series>,
+    indexes: BTreeMap<Topic, usize>,
+    /// The last message of this process with each packet id, to recognize a retransmission.
+    sent: BTreeMap<PacketId, (Topic, PayloadDigest)>,
+    /// What the broker retains on its topics and those of its wills.
+    pub retained: BTreeMap<Topic, Bytes>,
+    /// The payloads that the broker retains when it reports the next message or will on a topic.
+    offered: BTreeMap<Topic, Bytes>,
+    wills: BTreeMap<Topic, Bytes>,
+    pub received: usize,
+    /// Its attempts to connect during failures.
+    pub attempts: u64,
+    pub refusals: u64,
+    pub processes: Vec<Process>,
+    /// How often its program has ended by itself.
+    pub exits: usize,
+    /// The time of the last failure or start, after which a random id may be another one.
+    last_break: Duration,
+    pub other_protocol: Option<OtherProtocol>,
+    /// Whether it has used a connection that is older than the first entry.
+    pub has_unknown_link: bool,
+    /// How often entries were missing.
+    pub gaps: usize,
+    last_entry: Option<u64>,
+}
+
+#[derive(Debug)]
+pub(super) struct Link {
+    pub connect: Connect,
+    pub began: Duration,
+    is_accepted: bool,
+    pub subscriptions: Subscriptions,
+    pub unacknowledged: BTreeSet<PacketId>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Process {
+    pub started: Duration,
+    pub ended: Option<Duration>,
+    /// Whether it has reported success, if it has ended by itself and no step has ended it since.
+    pub is_success: Option<bool>,
+}
+
+impl Log {
+    pub(super) fn record(&mut self, subject: &Subject, entry: &Entry) {
+        let is_next =
+            self.last_entry.replace(entry.number).is_none_or(|last| last + 1 == entry.number);
+        self.gaps += usize::from(!is_next || matches!(entry.event, Event::Missed { .. }));
+        if entry.event.is_command() {
+            self.last_break = entry.at;
+        }
+        match &entry.event {
+            Event::Packet(event)
+                if event.outcome.arrived()
+                    && event.connection.target.as_board() == Some(&subject.board) =>
+            {
+                self.record_packet(subject, entry.at, event);
+            }
+            Event::ConnectionEnded { connection, .. } => self.end_link(connection.number),
+            Event::Broker {
+                board,
+                event: broker::Event::Published { packet, topic, retain: true, .. },
+            } if *board == subject.board => {
+                match if packet.is_some() { &self.offered } else { &self.wills }.get(topic) {
+                    Some(payload) if !payload.is_empty() => {
+                        self.retained.insert(topic.clone(), payload.clone())
+                    }
+                    _ => self.retained.remove(topic),
+                };
+            }
+            Event::Node { node, action: Action::Kill | Action::Stop | Action::Restart }
+                if subject.program() == Some(node) =>
+            {
+                self.end_process(entry.at, None);
+            }
+            event => {
+                if let Some(fact) = event.fact() {
+                    self.record_fact(subject, entry.at, fact);
+                }
+            }
+        }
+    }
+
+    fn record_fact(&mut self, subject: &Subject, at: Duration, fact: Fact) {
+        match fact {
+            Fact::Attempts { cable, attempts } if cable == subject.cable() => {
+                self.attempts = attempts.count;
+            }
+            Fact::ProgramStarted { program } if subject.program() == Some(&program) => {
+                self.processes.push(Process { started: at, ended: None, is_success: None });
+                self.sent.clear();
+                self.last_break = at;
+            }
+            Fact::ProgramEnded { program, is_success } if subject.program() == Some(&program) => {
+                self.exits += 1;
+                self.end_process(at, Some(is_success));
+            }
+            Fact::Broker { board, change: StateChange::Restored(state) }
+                if board == subject.board && state.retained.is_complete() =>
+            {
+                let kept: BTreeSet<_> = state.retained.items.iter().map(|own| &own.topic).collect();
+                self.retained.retain(|topic, _| kept.contains(topic));
+                self.sessions.retain(|id, _| {
+                    !state.sessions.is_complete()
+                        || state.sessions.items.iter().any(|own| own.client == *id)
+                });
+            }
+            _ => {}
+        }
+    }
+
+    fn record_packet(&mut self, subject: &Subject, at: Duration, event: &PacketEvent) {
+        let (number, is_sent) = (event.connection.number, event.direction == Direction::Out);
+        match event.packet() {
+            Some(packet) if self.links.contains_key(&number) => self.follow_link(at, event, packet),
+            _ if !subject.has(&event.connection) => {}
+            Some(Packet::Connect(connect)) => {
+                let link = Link {
+                    connect: Connect::clone(connect),
+                    began: at,
+                    is_accepted: false,
+                    subscriptions: Subscriptions::new(),
+                    unacknowledged: BTreeSet::new(),
+                };
+                self.links.insert(number, link);
+            }
+            Some(_) => self.has_unknown_link |= self.accepted.is_empty(),
+            None => self.other_protocol = self.other_protocol.or(OtherProtocol::of(&event.bytes)),
+        }
+        // Another client may publish on its topics, too.
+        if let Some((publish, topic)) = event.publish().zip(event.topic())
+            && is_sent
+            && publish.retain
+            && (self.indexes.contains_key(topic) || self.wills.contains_key(topic))
+        {
+            self.offered.insert(topic.clone(), Bytes::copy_from_slice(&publish.payload));
+        }
+    }
+
+    fn follow_link(&mut self, at: Duration, event: &PacketEvent, packet: &Packet) {
+        let (number, is_sent) = (event.connection.number, event.direction == Direction::Out);
+        let Some(link) = self.links.get_mut(&number) else { return };
+        match packet {
+            Packet::ConnAck(answer) if answer.reason.is_error() => self.refusals += 1,
+            Packet::ConnAck(answer) => self.accept(number, answer.session_present),
+            Packet::Subscribe(request) => {
+                for (filter, options) in &request.filters {
+                    self.subscribes = self.subscribes.saturating_add(1);
+                    self.unsubscribed.remove(filter);
+                    if link.subscriptions.insert(filter.clone(), options.qos).is_none() {
+                        self.last_new_filter = at;
+                    }
+                }
+            }
+            Packet::Unsubscribe(request) => {
+                link.subscriptions.retain(|own, _| !request.filters.contains(own));
+                self.unsubscribed.extend(request.filters.iter().cloned());
+            }
+            Packet::Publish(publish) if is_sent => {
+                self.add_message(at, event.topic().unwrap_or(&publish.topic), publish);
+            }
+            Packet::Publish(publish) => {
+                self.received += 1;
+                link.unacknowledged.extend(publish.packet_id);
+            }
+            Packet::PubAck(ack) | Packet::PubRec(ack) if is_sent => {
+                link.unacknowledged.remove(&ack.id);
+            }
+            Packet::Disconnect(_) => self.end_link(number),
+            _ => {}
+        }
+    }
+
+    fn accept(&mut self, number: u64, session_present: bool) {
+        let Some(mut link) = self.links.remove(&number) else { return };
+        let Connect { client_id, level, clean_start, will, .. } = &link.connect;
+        let same = self
+            .links
+            .iter()
+            .find(|(_, old)| old.is_accepted && old.connect.client_id == *client_id);
+        if let Some((&old, _)) = same.filter(|_| !client_id.as_str().is_empty()) {
+            self.end_link(old);
+        }
+        // MQTT 3.1 has no session present flag.
+        let is_resumed = session_present || *level == ProtocolLevel::V31 && !clean_start;
+        link.subscriptions
+            .extend(self.sessions.remove(client_id).filter(|_| is_resumed).unwrap_or_default());
+        self.wills.extend(
+            will.iter().map(|own| (own.message.topic.clone(), own.message.payload.clone())),
+        );
+        self.accepted.insert(self.accepted.partition_point(|at| *at <= link.began), link.began);
+        self.last_connect = Some(link.connect.clone());
+        self.links.insert(number, Link { is_accepted: true, ..link });
+    }
+
+    fn end_link(&mut self, number: u64) {
+        let kept = self
+            .links
+            .remove(&number)
+            .filter(|link| link.is_accepted && link.connect.keeps_session());
+        self.sessions.extend(kept.map(|link| (link.connect.client_id, link.subscriptions)));
+    }
+
+    fn end_process(&mut self, at: Duration, is_success: Option<bool>) {
+        if let Some(process) = self.processes.last_mut() {
+            (process.ended, process.is_success) = (process.ended.or(Some(at)), is_success);
+        }
+    }
+
+    fn add_message(&mut self, at: Duration, topic: &Topic, publish: &Publish) {
+        let message = (topic.clone(), PayloadDigest::of(&publish.payload));
+        let earlier = publish.packet_id.and_then(|id| self.sent.insert(id, message.clone()));
+        if publish.dup && earlier == Some(message) {
+            return;
+        }
+        if let Some(index) = self.indexes.get(topic).copied().or_else(|| self.add_topic(topic)) {
+            self.series[index].add(at);
+            self.series[index].is_retained = publish.retain && !publish.payload.is_empty();
+        }
+    }
+
+    /// A new topic continues a series from before the last failure, if the two differ only in random ids.
+    fn add_topic(&mut self, topic: &Topic) -> Option<usize> {
+        let old = self.series.iter().enumerate().filter(|(_, own)| own.last() <= self.last_break);
+        let alike = old.filter_map(|(index, own)| {
+            Some((differing_ids(own.topic.as_str(), topic.as_str())?, index))
+        });
+        let index = alike.min().map_or(self.series.len(), |(_, index)| index);
+        match self.series.get_mut(index) {
+            Some(series) => {
+                self.indexes.remove(&std::mem::replace(&mut series.topic, topic.clone()));
+            }
+            None if index < MAX_TOPICS => self.series.push(Series::new(topic.clone())),
+            None => return None,
+        }
+        self.indexes.insert(topic.clone(), index);
+        Some(index)
+    }
+
+    /// Its accepted connections, oldest first.
+    pub(super) fn links(&self) -> impl Iterator<Item = &Link> {
+        self.links.values().filter(|link| link.is_accepted)
+    }
+
+    /// How many of them it has had since this time or longer.
+    pub(super) fn links_from(&self, time: Duration) -> usize {
+        self.links().filter(|link| link.began <= time).count()
+    }
+
+    pub(super) fn is_connected(&self) -> bool {
+        self.links().next().is_some()
+    }
+
+    /// When it has connected, from this time on.
+    pub(super) fn connections_since(&self, time: Duration) -> &[Duration] {
+        &self.accepted[self.accepted.partition_point(|at| *at < time)..]
+    }
+
+    pub(super) fn subscriptions(&self) -> Subscriptions {
+        self.links().flat_map(|link| link.subscriptions.clone()).collect()
+    }
+
+    pub(super) fn wills(&self) -> impl Iterator<Item = &Will> {
+        self.links().filter_map(|link| link.connect.will.as_ref())
+    }
+
+    pub(super) fn runs(&self) -> bool {
+        self.processes.last().is_some_and(|process| process.ended.is_none())
+    }
+
+    /// Whether its last process has reported success, if that has ended by itself.
+    pub(super) fn exit(&self) -> Option<bool> {
+        self.processes.last()?.is_success
+    }
+
+    /// Whether one of its processes still published on a series this long after its first connection.
+    pub(super) fn has_published_at_age(&self, series: usize, age: Duration) -> bool {
+        self.processes.iter().any(|process| {
+            self.connections_since(process.started).first().is_some_and(|first| {
+                self.series[series].messages(*first + age..process.ended.unwrap_or(Duration::MAX))
+                    > 0
+            })
+        })
+    }
+}

@@ -1,0 +1,110 @@
+//! How the player takes a step and waits for an event, and how long it waits at most.
+
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use super::{Player, Update};
+use crate::run::trials::Step;
+use crate::run::trials::problem::Problem;
+
+/// The time for what a client does once a minute.
+pub(super) const GOOD_MINUTE: Duration = Duration::from_secs(65);
+/// The time for what a client does at once, also on a busy machine.
+pub(super) const SLACK: Duration = Duration::from_secs(14);
+/// The same for what it has already failed to do.
+pub(super) const SHORT_SLACK: Duration = Duration::from_secs(4);
+/// A trial that needs a longer wait is played only with more patience.
+pub(super) const MAX_WAIT: Duration = Duration::from_secs(375);
+/// A supervisor starts a program again after this time.
+const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// A longer time between two looks is a stall of the machine, and does not count against the client.
+const MAX_TICK: Duration = Duration::from_secs(1);
+
+impl Player {
+    pub(super) async fn look(&mut self) {
+        let look = poll_fn(|_| self.looks.try_recv().map_or(Poll::Pending, Poll::Ready)).await;
+        for entry in &look.entries {
+            self.log.record(&self.plan.subject, entry);
+        }
+        (self.now, self.program) = (look.now.max(self.now), look.program);
+    }
+
+    /// Returns when the world has carried out the step.
+    pub(super) async fn send(&mut self, step: Step) {
+        if step == Step::StartProgram {
+            self.greetings.clear();
+        }
+        self.report(Update::Step(step));
+        self.look().await;
+    }
+
+    /// Returns whether the goal was reached in time. Its words follow "waiting until".
+    pub(super) async fn wait(
+        &mut self,
+        goal: &'static str,
+        mut limit: Duration,
+        mut is_reached: impl FnMut(&Self) -> bool,
+    ) -> bool {
+        self.report(Update::Wait(goal, self.now + limit));
+        while !is_reached(self) {
+            if limit.is_zero() {
+                return false;
+            }
+            let before = self.now;
+            let exit = self.log.exit().and(self.log.processes.last()).and_then(|own| own.ended);
+            if self.plan.is_supervised && exit.is_some_and(|at| self.now >= at + RESTART_DELAY) {
+                self.send(Step::StartProgram).await;
+            } else {
+                self.look().await;
+            }
+            limit = limit.saturating_sub(self.now.saturating_sub(before).min(MAX_TICK));
+        }
+        true
+    }
+
+    /// The same, but the end of the program ends the wait.
+    pub(super) async fn until(
+        &mut self,
+        goal: &'static str,
+        limit: Duration,
+        mut is_reached: impl FnMut(&Self) -> bool,
+    ) -> bool {
+        self.wait(goal, limit, |own| own.has_ended() || is_reached(own)).await && is_reached(self)
+    }
+
+    pub(super) async fn pause(&mut self, goal: &'static str, time: Duration) {
+        self.until(goal, time, |_| false).await;
+    }
+
+    /// Whether its program does not run, and no supervisor will start it.
+    pub(super) fn has_ended(&self) -> bool {
+        self.is_program()
+            && !self.log.runs()
+            && !(self.plan.is_supervised && self.log.exit().is_some())
+    }
+
+    /// How long it may take for an attempt to connect.
+    pub(super) fn time_to_connect(&self) -> Duration {
+        let has_given_up =
+            self.problems.iter().any(|own| matches!(own.1, Problem::NoFirstConnection(_)));
+        // Without a network loop, it learns of the end of its connection only with a ping or a message.
+        let ping = (self.profile.keep_alive() + SHORT_SLACK).min(MAX_WAIT);
+        let message = 2 * self.profile.periods().min().unwrap_or_default() + SHORT_SLACK;
+        let usual = if has_given_up { 2 * SLACK } else { GOOD_MINUTE.max(ping) };
+        usual.max(message).max(self.plan.patience + SHORT_SLACK) + self.back_off()
+    }
+
+    /// The same where its pauses so far may be trusted.
+    pub(super) fn usual_time_to_connect(&self) -> Duration {
+        match self.longest_pause {
+            Some(_) => SLACK.max(self.plan.patience) + self.back_off(),
+            None => self.time_to_connect(),
+        }
+    }
+
+    /// Some libraries go on doubling their pause from one outage to the next.
+    fn back_off(&self) -> Duration {
+        4 * self.longest_pause.unwrap_or_default() + 2 * self.profile.start_time
+    }
+}

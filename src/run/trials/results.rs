@@ -1,0 +1,146 @@
+//! The results of a test, and the one ruling that all its reports show.
+
+use std::fmt;
+
+use super::Trial;
+use crate::text::{counted, joined};
+
+/// From the best to the worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Grade {
+    /// The trial does not apply to this client.
+    Skipped,
+    Ok,
+    /// It may be a choice of the client's author.
+    Warning,
+    Undecided,
+    Failed,
+}
+
+impl fmt::Display for Grade {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Skipped => "skip",
+            Self::Ok => "ok",
+            Self::Warning => "warn",
+            Self::Undecided => "?",
+            Self::Failed => "FAIL",
+        })
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Outcome {
+    pub trial: Trial,
+    pub grade: Grade,
+    /// What was observed, in a few words.
+    pub text: String,
+    /// An error that the program has printed during a trial that it has failed.
+    pub error: Option<String>,
+    /// The fixes that no earlier outcome has.
+    pub fixes: Vec<String>,
+}
+
+impl Outcome {
+    pub(super) fn new(trial: Trial, grade: Grade, text: &str) -> Self {
+        Self { trial, grade, text: text.to_owned(), error: None, fixes: Vec::new() }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Results {
+    /// What the client does, in sentences.
+    pub introduction: Vec<String>,
+    pub outcomes: Vec<Outcome>,
+    /// What the test says nothing about.
+    pub(super) unchecked: Vec<String>,
+    /// Why the client could not be tested.
+    pub failure: Option<String>,
+    /// Why the test could not go on, although the client is not at fault.
+    pub error: Option<String>,
+    pub(super) has_gaps: bool,
+    pub(super) is_done: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TestRuling {
+    Passed,
+    Failed,
+    /// No trial was decided.
+    NotDecided,
+    /// Packets are missing in the trace.
+    Incomplete,
+    Interrupted,
+    Error,
+}
+
+impl TestRuling {
+    pub(crate) fn words(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Failed => "failed",
+            Self::NotDecided => "not decided",
+            Self::Incomplete => "incomplete",
+            Self::Interrupted => "interrupted",
+            Self::Error => "error",
+        }
+    }
+}
+
+impl Results {
+    fn count(&self, grade: Grade) -> usize {
+        self.outcomes.iter().filter(|outcome| outcome.grade == grade).count()
+    }
+
+    pub(crate) fn ruling(&self) -> TestRuling {
+        if self.error.is_some() {
+            TestRuling::Error
+        } else if !self.is_done {
+            TestRuling::Interrupted
+        } else if self.failure.is_some() || self.count(Grade::Failed) > 0 {
+            TestRuling::Failed
+        } else if self.has_gaps {
+            TestRuling::Incomplete
+        } else if self.count(Grade::Ok) + self.count(Grade::Warning) == 0 {
+            TestRuling::NotDecided
+        } else {
+            TestRuling::Passed
+        }
+    }
+
+    /// "FAILED: 3 of 8 trials, 1 warning". It counts the trials that have failed, or else those that have passed.
+    pub(crate) fn summary(&self) -> String {
+        let [skipped, ok, warnings, failed] =
+            [Grade::Skipped, Grade::Ok, Grade::Warning, Grade::Failed]
+                .map(|grade| self.count(grade));
+        let ruling = match self.ruling() {
+            TestRuling::Error => {
+                return format!("ERROR: {}", self.error.as_deref().unwrap_or_default());
+            }
+            TestRuling::Interrupted => {
+                let decided = counted(ok + warnings + failed, "trial");
+                return format!("INTERRUPTED: the test was interrupted after {decided}");
+            }
+            _ if self.outcomes.is_empty() => return "FAILED: no trial could be played".to_owned(),
+            ruling => ruling.words().to_uppercase(),
+        };
+        let undecided = self.outcomes.iter().filter(|own| own.grade == Grade::Undecided);
+        let undecided = joined(undecided.map(|own| own.trial.name()), "and");
+        let played = counted(self.outcomes.len() - skipped, "trial");
+        let parts = [
+            Some(format!(
+                "{ruling}: {} of {played}",
+                if failed > 0 { failed } else { ok + warnings }
+            )),
+            (warnings > 0).then(|| counted(warnings, "warning")),
+            (skipped > 0).then(|| format!("{skipped} skipped")),
+            (!undecided.is_empty()).then(|| format!("not decided: {undecided}")),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    }
+
+    /// A sentence about what the test says nothing about.
+    pub(crate) fn not_checked(&self) -> Option<String> {
+        (!self.unchecked.is_empty()).then(|| format!("Not checked: {}.", self.unchecked.join("; ")))
+    }
+}

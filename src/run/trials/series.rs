@@ -1,0 +1,142 @@
+//! When a client has published on a topic, and whether it does so regularly.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::mqtt::Topic;
+
+/// Messages within this time are one beat.
+const BEAT: Duration = Duration::from_millis(200);
+/// What a client publishes within this time after it has connected may be a backlog, or come from its connect callback.
+pub(super) const GREETING: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone)]
+pub(super) struct Series {
+    /// The newest one, if it has a random id.
+    pub topic: Topic,
+    beats: Vec<Beat>,
+    /// Whether the last message is to be retained.
+    pub is_retained: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Beat {
+    pub at: Duration,
+    messages: u32,
+}
+
+impl Series {
+    pub(super) fn new(topic: Topic) -> Self {
+        Self { topic, beats: Vec::new(), is_retained: false }
+    }
+
+    pub(super) fn add(&mut self, at: Duration) {
+        match self.beats.last_mut() {
+            Some(beat) if at < beat.at + BEAT => beat.messages += 1,
+            _ => self.beats.push(Beat { at, messages: 1 }),
+        }
+    }
+
+    pub(super) fn last(&self) -> Duration {
+        self.beats.last().map_or(Duration::ZERO, |beat| beat.at)
+    }
+
+    pub(super) fn beats(&self, time: Range<Duration>) -> &[Beat] {
+        let later = &self.beats[self.beats.partition_point(|beat| beat.at < time.start)..];
+        &later[..later.partition_point(|beat| beat.at < time.end)]
+    }
+
+    pub(super) fn messages(&self, time: Range<Duration>) -> u32 {
+        self.beats(time).iter().map(|beat| beat.messages).sum()
+    }
+
+    /// Whether it has had several messages that neither a connection nor the test has caused.
+    pub(super) fn is_spontaneous(&self, calm: &[Range<Duration>]) -> bool {
+        calm.iter().any(|time| self.beats(time.start + GREETING..time.end).len() > 1)
+    }
+}
+
+/// How a client publishes on a topic again and again.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Rhythm {
+    /// The median and the longest time between two beats.
+    pub period: Duration,
+    pub longest: Duration,
+    /// The longest time from a connection to the first beat.
+    lead: Duration,
+    /// Messages per second, if they come so evenly that they can be counted.
+    pub rate: Option<f64>,
+}
+
+impl Rhythm {
+    /// What the `calm` times show, in which nothing has failed. None if the messages are irregular, or have ended by
+    /// themselves.
+    pub(super) fn of(series: &Series, calm: &[Range<Duration>]) -> Option<Self> {
+        /// So many gaps show a rhythm even if they are uneven.
+        const MANY: usize = 10;
+        /// A busy machine may delay a beat by so much.
+        const DELAY: Duration = Duration::from_secs(3);
+
+        let (mut gaps, mut lead, mut tail) = (Vec::new(), Duration::ZERO, Duration::ZERO);
+        for time in calm {
+            let beats = series.beats(time.clone());
+            let Some((first, last)) = beats.first().zip(beats.last()) else { continue };
+            lead = lead.max(first.at.saturating_sub(time.start));
+            tail = tail.max(time.end.saturating_sub(last.at));
+            let is_greeting = beats.len() > 3 && first.at < time.start + GREETING;
+            let pairs = beats.windows(2).skip(is_greeting.into());
+            gaps.extend(
+                pairs.map(|pair| (pair[1].at.saturating_sub(pair[0].at), pair[1].messages)),
+            );
+        }
+        // Many programs sleep for one period before their first message.
+        if let [(_, messages)] = gaps[..] {
+            gaps.push((lead, messages));
+        }
+        gaps.sort_unstable();
+        let (period, longest) = (gaps.get(gaps.len() / 2)?.0, gaps.last()?.0);
+        // A few gaps are easily alike by chance.
+        let tolerance = BEAT + period / if gaps.len() < 4 { 20 } else { 7 };
+        let even: Vec<_> =
+            gaps.iter().filter(|(gap, _)| gap.abs_diff(period) <= tolerance).collect();
+        let is_even = 5 * even.len() >= 4 * gaps.len();
+        let time: Duration = even.iter().map(|(gap, _)| *gap).sum();
+        let messages: f64 = even.iter().map(|(_, messages)| f64::from(*messages)).sum();
+        let is_regular = (is_even || gaps.len() >= MANY) && longest <= 3 * period + DELAY;
+        let rhythm =
+            Self { period, longest, lead, rate: is_even.then(|| messages / time.as_secs_f64()) };
+        (is_regular && rhythm.allows(tail)).then_some(rhythm)
+    }
+
+    /// Whether a time without a message is no sign of an end.
+    pub(super) fn allows(self, silence: Duration) -> bool {
+        silence <= self.longest * 3 / 2 + GREETING
+    }
+
+    /// A message is overdue this long after a connection.
+    pub(super) fn due(self) -> Duration {
+        self.lead.max(self.longest) + self.longest * if self.rate.is_some() { 1 } else { 3 }
+    }
+
+    /// The whole periods in which its rate is measured: at least a second.
+    pub(super) fn window(self) -> Duration {
+        self.period.mul_f64(self.period.as_secs_f64().recip().ceil())
+    }
+}
+
+/// In how many levels two topics or filters differ, if all of those look like random ids.
+pub(super) fn differing_ids(one: &str, other: &str) -> Option<usize> {
+    /// A shorter level without a digit is a word.
+    const MIN_LETTERS: usize = 6;
+    let has_digit = |level: &str| level.contains(|letter: char| letter.is_ascii_digit());
+    let are_ids = |(one, other): (&str, &str)| {
+        if one.len() == other.len() {
+            one.len() >= MIN_LETTERS || has_digit(one) || has_digit(other)
+        } else {
+            has_digit(one) && has_digit(other)
+        }
+    };
+    let pairs = || one.split('/').zip(other.split('/')).filter(|(one, other)| one != other);
+    (pairs().all(are_ids) && one.split('/').count() == other.split('/').count())
+        .then(|| pairs().count())
+}

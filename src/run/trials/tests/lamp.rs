@@ -1,0 +1,337 @@
+//! A model of a user's program: a lamp with a sensor. It has the timings of a real library, and at most one habit.
+
+use std::time::Duration;
+
+use super::network::Network;
+use crate::mqtt::packet::{Connect, Notice, ProtocolLevel, Publish, Subscribe};
+use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Topic};
+
+/// All times are in seconds.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Library {
+    pub name: &'static str,
+    pub keep_alive: u16,
+    /// When it gives up a silent link.
+    pub notices: u64,
+    /// Its first pause between two attempts is doubled up to the second one.
+    pub pauses: (u64, u64),
+}
+
+const fn library(name: &'static str, keep_alive: u16, notices: u64, pauses: (u64, u64)) -> Library {
+    Library { name, keep_alive, notices, pauses }
+}
+
+/// Their defaults. Where the program must reconnect by itself, it pauses for five seconds.
+pub(super) const LIBRARIES: [Library; 15] = [
+    library("paho Python", 60, 120, (1, 120)),
+    library("aiomqtt", 60, 120, (5, 5)),
+    library("paho C", 60, 150, (1, 60)),
+    library("paho Java", 60, 121, (1, 128)),
+    library("paho Go", 30, 40, (1, 600)),
+    library("MQTT.js", 60, 90, (1, 1)),
+    library("rumqttc", 60, 120, (5, 5)),
+    library("HiveMQ", 60, 120, (1, 120)),
+    library("MQTTnet", 15, 23, (5, 5)),
+    library("esp-mqtt", 120, 120, (10, 10)),
+    library("PubSubClient", 15, 30, (5, 5)),
+    library("ESPHome", 15, 15, (5, 5)),
+    library("Tasmota", 30, 60, (10, 120)),
+    library("umqtt.simple", 0, u64::MAX, (5, 5)),
+    library("umqtt.robust", 0, u64::MAX, (2, 2)),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Habit {
+    Correct,
+    RandomTopics,
+    StartUpTopic,
+    IrregularTopic,
+    ManyTopics,
+    TwoConnections,
+    NeedsBroker,
+    Crashes,
+    NeverReconnects,
+    SecondConnectionDies,
+    NoPause,
+    GivesUpIfRefused,
+    NeverNotices,
+    SubscribesOnce,
+    CleanSession,
+    OnlineOnce,
+    StateOnce,
+    StopsPublishing,
+    DropsReadings,
+    AddsTimers,
+    AddsHandlers,
+    AddsSubscriptions,
+    ChangesTopic,
+    AnswersOnOldConnection,
+    ForgetsState,
+    NeedsUtf8,
+    NeedsObject,
+    DiesOfRequest,
+    SmallBuffer,
+    HandlerDies,
+    NoWill,
+    WillNotRetained,
+    LeavesSilently,
+    IgnoresSigterm,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Model {
+    pub library: Library,
+    pub period: Duration,
+    pub habit: Habit,
+}
+
+/// The error of its methods is a crash.
+pub(super) struct Lamp {
+    model: Model,
+    name: String,
+    started: Duration,
+    link: Option<u64>,
+    connections: usize,
+    next_attempt: Duration,
+    pause: u64,
+    last_heard: Duration,
+    next_ping: Duration,
+    next_reading: Duration,
+    unsent: usize,
+    pub is_on: bool,
+    is_deaf: bool,
+}
+
+impl Lamp {
+    /// `was_on` is the state of the process before.
+    pub(super) fn start(model: Model, now: Duration, was_on: bool) -> Self {
+        let id = if model.habit == Habit::RandomTopics {
+            format!("-{}", now.as_millis())
+        } else {
+            String::new()
+        };
+        Self {
+            model,
+            name: format!("lamp{id}"),
+            started: now,
+            link: None,
+            connections: 0,
+            next_attempt: now,
+            pause: model.library.pauses.0,
+            last_heard: now,
+            next_ping: now,
+            next_reading: now + model.period,
+            unsent: 0,
+            is_on: was_on && model.habit != Habit::ForgetsState,
+            is_deaf: false,
+        }
+    }
+
+    fn has(&self, habit: Habit) -> bool {
+        self.model.habit == habit
+    }
+
+    /// Whether a habit shows, which it does after the first connection.
+    fn shows(&self, habit: Habit) -> bool {
+        self.has(habit) && self.connections > 1
+    }
+
+    pub(super) fn run(&mut self, network: &mut Network) -> Result<(), ()> {
+        let now = network.now;
+        match self.link {
+            None if now >= self.next_attempt => self.connect(network)?,
+            None => {}
+            Some(link) if network.is_silent() => {
+                let silence = now.saturating_sub(self.last_heard).as_secs();
+                if silence >= self.model.library.notices && !self.has(Habit::NeverNotices) {
+                    network.close(link);
+                    self.lose_link(now)?;
+                }
+            }
+            Some(link) => match network.receive(link) {
+                Some(packets) => self.serve(network, packets)?,
+                None => self.lose_link(now)?,
+            },
+        }
+        self.measure(network);
+        Ok(())
+    }
+
+    /// Returns whether it ends.
+    pub(super) fn stop(&self, network: &mut Network) -> bool {
+        if self.has(Habit::IgnoresSigterm) {
+            return false;
+        }
+        if !self.has(Habit::LeavesSilently) {
+            self.publish(network, "status", "offline", true);
+        }
+        self.send(network, Packet::Disconnect(Notice::default()));
+        true
+    }
+
+    fn lose_link(&mut self, now: Duration) -> Result<(), ()> {
+        self.link = None;
+        self.wait(now, self.has(Habit::NeverReconnects));
+        if self.has(Habit::Crashes) { Err(()) } else { Ok(()) }
+    }
+
+    fn wait(&mut self, now: Duration, for_ever: bool) {
+        self.next_attempt =
+            if for_ever { Duration::MAX } else { now + Duration::from_secs(self.pause) };
+        self.pause = self.model.library.pauses.1.min(2 * self.pause);
+    }
+
+    fn connect(&mut self, network: &mut Network) -> Result<(), ()> {
+        let is_clean = self.has(Habit::CleanSession);
+        let will = self.message("status", "offline", !self.has(Habit::WillNotRetained));
+        let connect = Connect {
+            client_id: ClientId::new(&self.name),
+            keep_alive_s: self.model.library.keep_alive,
+            clean_start: is_clean,
+            will: (!self.has(Habit::NoWill)).then(|| will.into()),
+            properties: Properties::of(&[Property::SessionExpiryInterval(if is_clean {
+                0
+            } else {
+                86_400
+            })]),
+            ..Connect::unknown(ProtocolLevel::V5)
+        };
+        let more = if self.has(Habit::NoPause) { 500 } else { 0 };
+        match (0..more).fold(network.dial(connect.clone()), |last, _| {
+            last.or_else(|_| network.dial(connect.clone()))
+        }) {
+            Ok(link) => self.greet(network, link),
+            Err(_) if self.has(Habit::NeedsBroker) && self.connections == 0 => return Err(()),
+            Err(is_refused) => {
+                self.wait(network.now, is_refused && self.has(Habit::GivesUpIfRefused));
+            }
+        }
+        Ok(())
+    }
+
+    fn greet(&mut self, network: &mut Network, link: u64) {
+        (self.link, self.connections) = (Some(link), self.connections + 1);
+        if self.has(Habit::TwoConnections)
+            || self.has(Habit::SecondConnectionDies) && self.connections == 1
+        {
+            network
+                .dial(Connect {
+                    client_id: ClientId::new("second"),
+                    ..Connect::unknown(ProtocolLevel::V5)
+                })
+                .expect("the broker is there");
+        }
+        let filter = Filter::parse("lamp/set").expect("a filter");
+        for _ in 0..self.times(Habit::AddsSubscriptions, Habit::SubscribesOnce) {
+            self.send(
+                network,
+                Packet::Subscribe(Subscribe::new(
+                    PacketId::MIN,
+                    vec![(filter.clone(), QoS::AtLeastOnce.into())],
+                )),
+            );
+        }
+        for index in (0..120).filter(|_| self.has(Habit::ManyTopics)) {
+            self.publish(network, &format!("{index}/config"), "{}", true);
+        }
+        if !self.shows(Habit::OnlineOnce) {
+            self.publish(network, "status", "online", true);
+        }
+        if !self.shows(Habit::StateOnce) {
+            self.publish_state(network);
+        }
+    }
+
+    /// How often it does what one habit does for each connection so far, and another one only for the first.
+    fn times(&self, adds: Habit, stops: Habit) -> usize {
+        if self.has(adds) { self.connections } else { (!self.shows(stops)).into() }
+    }
+
+    fn serve(&mut self, network: &mut Network, packets: Vec<Packet>) -> Result<(), ()> {
+        let Library { name, keep_alive, pauses, .. } = self.model.library;
+        self.last_heard = network.now;
+        // paho Go goes on doubling its pause after a short connection.
+        if name != "paho Go" || network.now > self.next_attempt + Duration::from_mins(1) {
+            self.pause = pauses.0;
+        }
+        if keep_alive > 0 && network.now >= self.next_ping {
+            self.next_ping = network.now + Duration::from_secs(keep_alive.into());
+            self.send(network, Packet::PingReq);
+        }
+        for packet in packets {
+            if let Packet::Publish(publish) = packet {
+                self.handle(network, &publish)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn handle(&mut self, network: &mut Network, publish: &Publish) -> Result<(), ()> {
+        let payload = &publish.payload[..];
+        match self.model.habit {
+            Habit::NeedsUtf8 if str::from_utf8(payload).is_err() => return Err(()),
+            Habit::NeedsObject if payload.starts_with(b"[") => return Err(()),
+            Habit::DiesOfRequest if publish.properties != Properties::default() => return Err(()),
+            Habit::SmallBuffer if payload.len() > 10_240 => return Err(()),
+            Habit::HandlerDies => self.is_deaf |= payload == b"null",
+            _ => {}
+        }
+        self.send(network, Packet::PubAck(publish.packet_id.expect("QoS 1").into()));
+        if payload == b"ON" && !self.is_deaf {
+            self.is_on = true;
+            (0..self.times(Habit::AddsHandlers, Habit::AnswersOnOldConnection))
+                .for_each(|_| self.publish_state(network));
+        }
+        Ok(())
+    }
+
+    fn measure(&mut self, network: &mut Network) {
+        if network.now >= self.next_reading {
+            self.next_reading += self.model.period;
+            self.unsent += 1;
+        }
+        if self.link.is_some() && !network.is_silent() || self.has(Habit::DropsReadings) {
+            let topic = if self.shows(Habit::ChangesTopic) { "None" } else { "temperature" };
+            for _ in 0..std::mem::take(&mut self.unsent)
+                * self.times(Habit::AddsTimers, Habit::StopsPublishing)
+            {
+                self.publish(network, topic, "21", false);
+            }
+        }
+        let age = network.now.saturating_sub(self.started);
+        let is_due = match self.model.habit {
+            Habit::StartUpTopic => age.as_secs() < 9,
+            Habit::IrregularTopic => [2, 3, 11, 30, 32, 58, 140].contains(&age.as_secs()),
+            _ => false,
+        };
+        if is_due && age.subsec_millis() < 250 {
+            self.publish(network, "event", "1", false);
+        }
+    }
+
+    fn publish_state(&self, network: &mut Network) {
+        self.publish(network, "state", if self.is_on { "ON" } else { "OFF" }, true);
+    }
+
+    fn message(&self, level: &str, payload: &'static str, retain: bool) -> Message {
+        Message::new(
+            Topic::parse(&format!("{}/{level}", self.name)).expect("a topic"),
+            payload,
+            QoS::AtMostOnce,
+            retain,
+        )
+    }
+
+    fn publish(&self, network: &mut Network, level: &str, payload: &'static str, retain: bool) {
+        self.send(
+            network,
+            Packet::Publish(Publish::of(&self.message(level, payload, retain), None)),
+        );
+    }
+
+    fn send(&self, network: &mut Network, packet: Packet) {
+        if let Some(link) = self.link {
+            network.send(link, packet);
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! Plays whole tests with model clients, in simulated time.
+
+mod lamp;
+mod network;
+
+use std::time::Duration;
+
+use self::lamp::{Habit, LIBRARIES, Lamp, Library, Model};
+use self::network::Network;
+use super::player::Look;
+use super::results::TestRuling;
+use super::{Grade, Language, Next, Plan, Results, Step, Subject, Tester, Trial, Who};
+use crate::mqtt::{Message, QoS, Topic};
+use crate::system::{Action, HostName, NodeName};
+use crate::trace::Event;
+use crate::trace::fact::Fact;
+
+const TICK: Duration = Duration::from_millis(250);
+const PERIODS: [Duration; 4] = [
+    Duration::from_millis(500),
+    Duration::from_secs(3),
+    Duration::from_secs(20),
+    Duration::from_mins(1),
+];
+
+fn plan() -> Plan {
+    let subject =
+        Subject { board: HostName::new("broker"), who: Who::Program(NodeName::new("lamp")) };
+    let command =
+        Message::new(Topic::parse("lamp/set").expect("a topic"), "ON", QoS::AtLeastOnce, false);
+    Plan {
+        is_thorough: true,
+        sees_closed_ports: true,
+        command: Some(command),
+        ..Plan::new(subject, Trial::ALL)
+    }
+}
+
+fn only(trial: Trial) -> Plan {
+    Plan { is_thorough: false, trials: vec![trial], ..plan() }
+}
+
+fn paho(habit: Habit) -> Model {
+    Model { library: LIBRARIES[0], period: PERIODS[1], habit }
+}
+
+/// Also returns how long the test has taken.
+fn play(plan: Plan, model: Model) -> (Results, Duration) {
+    let program = plan.subject.program().expect("a program").clone();
+    let (mut network, mut tester) = (Network::new(plan.subject.clone()), Tester::new(plan));
+    let (mut process, mut was_on) = (None::<Lamp>, false);
+    loop {
+        was_on = process.as_ref().map_or(was_on, |lamp| lamp.is_on);
+        let look =
+            Look { entries: std::mem::take(&mut network.entries), now: network.now, program: None };
+        let ended = |action| Event::Node { node: program.clone(), action };
+        let end = match tester.advance(look) {
+            Next::Done => return (tester.results, network.now),
+            Next::Send(Step::StartProgram) => {
+                process = Some(Lamp::start(model, network.now, was_on));
+                network.record(Fact::ProgramStarted { program: program.clone() });
+                None
+            }
+            Next::Send(Step::KillProgram) => Some(ended(Action::Kill)),
+            Next::Send(Step::AskToStop) => {
+                process.as_ref().filter(|lamp| lamp.stop(&mut network)).map(|_| ended(Action::Stop))
+            }
+            Next::Send(step) => {
+                network.carry_out(step);
+                None
+            }
+            Next::Wait => {
+                network.pass(TICK / 2);
+                let crash = process.as_mut().and_then(|lamp| lamp.run(&mut network).err());
+                network.pass(TICK / 2);
+                crash.map(|()| {
+                    Fact::ProgramEnded { program: program.clone(), is_success: false }.into()
+                })
+            }
+        };
+        if let Some(event) = end {
+            process = None;
+            network.record(event);
+            network.reset();
+        }
+    }
+}
+
+/// Each period with another library. A full run has each period with three.
+fn models(habit: Habit) -> impl Iterator<Item = Model> {
+    let libraries =
+        LIBRARIES.into_iter().filter(|own| own.keep_alive > 0).cycle().skip(habit as usize);
+    let count = PERIODS.len() * if crate::sample::is_full() { 3 } else { 1 };
+    libraries.zip(PERIODS.into_iter().cycle()).take(count).map(move |(library, period)| Model {
+        library,
+        period,
+        habit,
+    })
+}
+
+/// The first trial that is not `ok`, as "warn reset: …".
+fn first_finding(results: &Results) -> String {
+    assert_eq!(results.failure, None);
+    let found = results
+        .outcomes
+        .iter()
+        .find(|own| own.grade != Grade::Ok && !(cfg!(windows) && own.trial == Trial::Stop));
+    found.map(|own| format!("{} {}: {}", own.grade, own.trial.name(), own.text)).unwrap_or_default()
+}
+
+fn assert_findings(cases: &[(Habit, &str, &str)]) {
+    let mut wrong = Vec::new();
+    for &(habit, start, words) in cases {
+        for model in models(habit) {
+            let results = play(plan(), model).0;
+            let (found, has_failed) =
+                (first_finding(&results), results.ruling() == TestRuling::Failed);
+            if found.split(':').next() != Some(start)
+                || !found.contains(words)
+                || has_failed != start.starts_with("FAIL")
+            {
+                wrong.push(format!(
+                    "{habit:?}, {}, {:?}: {found}; {}",
+                    model.library.name,
+                    model.period,
+                    results.summary()
+                ));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_correct_program_passes_with_each_library_and_period() {
+    for (library, period) in
+        LIBRARIES.into_iter().flat_map(|own| PERIODS.map(|period| (own, period)))
+    {
+        let results = play(plan(), Model { library, period, habit: Habit::Correct }).0;
+        let expected = if library.keep_alive == 0 {
+            "warn silence: with a keep-alive of 0, it cannot notice that"
+        } else {
+            ""
+        };
+        assert_eq!(
+            (&*first_finding(&results), results.ruling()),
+            (expected, TestRuling::Passed),
+            "{} {period:?}",
+            library.name
+        );
+    }
+}
+
+#[test]
+fn harmless_habits_are_no_difference() {
+    let habits = [
+        Habit::StartUpTopic,
+        Habit::IrregularTopic,
+        Habit::ManyTopics,
+        Habit::TwoConnections,
+        Habit::RandomTopics,
+    ];
+    assert_findings(&habits.map(|habit| (habit, "", "")));
+    for habit in habits {
+        assert_eq!(
+            first_finding(&play(Plan { command: None, ..only(Trial::Reset) }, paho(habit)).0),
+            "",
+            "{habit:?}"
+        );
+    }
+}
+
+#[test]
+fn mistakes_in_connecting_are_found() {
+    assert_findings(&[
+        (Habit::NeedsBroker, "warn late-broker", "it ended"),
+        (Habit::Crashes, "FAIL reset", "it ended"),
+        (Habit::NeverReconnects, "FAIL reset", "did not connect"),
+        (Habit::SecondConnectionDies, "FAIL reset", "1 of its 2 connections"),
+        (Habit::NoPause, "FAIL reset", "tried to connect"),
+        (Habit::GivesUpIfRefused, "warn refusal", "did not connect"),
+    ]);
+    let silence = |period| {
+        first_finding(&play(only(Trial::Silence), Model { period, ..paho(Habit::NeverNotices) }).0)
+    };
+    assert!(
+        silence(Duration::from_hours(1)).starts_with("FAIL")
+            && silence(PERIODS[0]).starts_with("warn")
+    );
+}
+
+#[test]
+fn what_does_not_come_back_fails_and_other_differences_are_warnings() {
+    assert_findings(&[
+        (Habit::SubscribesOnce, "FAIL empty-disk", "subscribe to lamp/set"),
+        (Habit::OnlineOnce, "FAIL reset", "says `offline`"),
+        (Habit::StopsPublishing, "FAIL reset", "no longer publishes on lamp/temperature"),
+        (Habit::CleanSession, "warn reset", "clean session"),
+        (Habit::StateOnce, "warn empty-disk", "lamp/state was not published"),
+        (Habit::DropsReadings, "warn reset", "never arrived"),
+        (Habit::AddsTimers, "warn reset", "more often"),
+        (Habit::AddsSubscriptions, "warn restart", "more subscriptions"),
+        (Habit::ChangesTopic, "warn reset", "lamp/None in place of lamp/temperature"),
+    ]);
+}
+
+#[test]
+fn the_command_shows_whether_it_still_works() {
+    assert_findings(&[
+        (Habit::AnswersOnOldConnection, "FAIL reset", "no longer answers"),
+        (Habit::AddsHandlers, "warn reset", "with 2 messages"),
+        (Habit::ForgetsState, "warn restore", "overwrote `ON`"),
+    ]);
+    let mut plan = only(Trial::Reset);
+    plan.command.iter_mut().for_each(|own| own.payload = "unknown".into());
+    let results = play(plan, paho(Habit::Correct)).0;
+    assert!(
+        results.introduction[1].contains("has no answer")
+            && results.not_checked().is_some_and(|own| own.contains("acts on"))
+    );
+}
+
+#[test]
+fn the_harmful_payload_is_named() {
+    assert_findings(&[
+        (Habit::NeedsUtf8, "FAIL payloads", "not UTF-8"),
+        (Habit::NeedsObject, "FAIL payloads", "`[1]`"),
+        (Habit::DiesOfRequest, "FAIL payloads", "response topic"),
+        (Habit::HandlerDies, "FAIL payloads", "`null`"),
+        (Habit::SmallBuffer, "warn payloads", "large"),
+    ]);
+}
+
+#[test]
+#[cfg_attr(windows, ignore = "Windows has no trial `stop`")]
+fn a_false_status_and_a_slow_stop_are_found() {
+    assert_findings(&[
+        (Habit::NoWill, "warn kill", "no will"),
+        (Habit::WillNotRetained, "FAIL kill", "not retained"),
+        (Habit::LeavesSilently, "FAIL stop", "after DISCONNECT"),
+        (Habit::IgnoresSigterm, "warn stop", "killed 10 s after"),
+    ]);
+}
+
+#[test]
+fn a_supervisor_makes_up_for_a_program_that_ends() {
+    for habit in [Habit::NeedsBroker, Habit::Crashes] {
+        assert_eq!(
+            play(Plan { is_supervised: true, ..plan() }, paho(habit)).0.ruling(),
+            TestRuling::Passed
+        );
+    }
+}
+
+#[test]
+fn patience_serves_slow_programs_and_a_failure_for_being_late_names_it() {
+    let patient = |plan| Plan { patience: Duration::from_mins(5), ..plan };
+    let slow =
+        Model { library: Library { pauses: (120, 120), ..LIBRARIES[0] }, ..paho(Habit::Correct) };
+    assert!(play(only(Trial::Reset), slow).0.outcomes[0].fixes[0].contains("--patience"));
+    assert_eq!(first_finding(&play(patient(plan()), slow).0), "");
+    let rare = |habit| {
+        play(patient(plan()), Model { period: Duration::from_mins(5), ..paho(habit) }).0.ruling()
+    };
+    assert_eq!(
+        [Habit::Correct, Habit::StopsPublishing].map(rare),
+        [TestRuling::Passed, TestRuling::Failed]
+    );
+}
+
+#[test]
+fn a_usual_test_needs_five_simulated_minutes_and_a_hopeless_one_three() {
+    let times = [Habit::Correct, Habit::NeverReconnects]
+        .map(|habit| play(Plan { command: None, ..plan() }, paho(habit)).1.as_secs());
+    assert!(times[0] <= 300 && times[1] <= 180, "{times:?}");
+}
+
+#[test]
+fn what_was_not_decided_does_not_pass() {
+    let model =
+        Model { library: Library { keep_alive: 3_600, ..LIBRARIES[0] }, ..paho(Habit::Correct) };
+    assert_eq!(play(only(Trial::Silence), model).0.ruling(), TestRuling::NotDecided);
+    let some = play(Plan { trials: vec![Trial::Reset, Trial::Silence], ..plan() }, model).0;
+    assert_eq!(some.summary(), "PASSED: 1 of 2 trials, not decided: silence");
+}
+
+#[test]
+fn a_fix_names_a_library_only_for_its_language() {
+    let names_paho = |program: &str| {
+        let plan =
+            Plan { language: Language::of(&[program.to_owned()]), ..only(Trial::LateBroker) };
+        play(plan, paho(Habit::NeedsBroker)).0.outcomes[0].fixes[0].contains("paho")
+    };
+    assert_eq!(
+        ["venv/bin/python3.12", "./lamp.py", "node", "./lamp"].map(names_paho),
+        [true, true, false, false]
+    );
+}

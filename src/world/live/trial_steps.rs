@@ -1,0 +1,74 @@
+//! Carries out the steps that only the trials of `twinboard test` have.
+
+use tokio::sync::watch;
+
+use super::World;
+use super::broker::BrokerNode;
+use super::command::CommandNode;
+use super::host::Node;
+use crate::cable::CableCommand;
+use crate::engine::RunningBroker;
+use crate::mqtt::Message;
+use crate::net::{CableConnector, ClosedPorts, SharedCable, Target};
+use crate::system::NodeName;
+use crate::trace::Event;
+use crate::world::request::TrialRequest;
+
+impl World {
+    pub(super) async fn carry_out_trial_step(
+        &mut self,
+        request: TrialRequest,
+    ) -> Result<(), String> {
+        match request {
+            TrialRequest::AskToStop(program) => self.command_named(&program)?.ask_to_stop(),
+            TrialRequest::WatchClosedPorts { broker, program } => {
+                let own = &self.command_named(&program)?.cable;
+                let (address, cable) = (own.addresses().next(), own.named.cable.clone());
+                let broker = self.broker_named(&broker)?;
+                let addresses = broker.ports.addresses().iter().copied().chain(address);
+                broker.closed_ports =
+                    Some(ClosedPorts::watch(addresses, cable).map_err(|error| error.to_string())?);
+            }
+            TrialRequest::Refuse(cable) => {
+                self.cable(&cable).ok_or(format!("there is no cable {cable}"))?.cable.refuse();
+                self.record_now(Event::Cable { cable, command: CableCommand::Reset });
+            }
+            TrialRequest::Publish { broker, messages } => self.publish(&broker, messages).await?,
+        }
+        Ok(())
+    }
+
+    /// The messages are in the trace, but they pass no fault and need no password.
+    async fn publish(&mut self, broker: &NodeName, messages: Vec<Message>) -> Result<(), String> {
+        let observers = self.observers.clone();
+        let broker = self.broker_named(broker)?;
+        let address = broker
+            .running
+            .as_ref()
+            .and_then(RunningBroker::address)
+            .ok_or("the broker does not run")?;
+        let connector = CableConnector {
+            cable: SharedCable::default(),
+            target: watch::channel(Target::Addr(address)).1,
+            observer: observers.observer(&broker.front.named.cable_ends),
+        };
+        connector
+            .publish(TrialRequest::PUBLISHER, messages)
+            .await
+            .map_err(|error| error.to_string())
+    }
+
+    fn command_named(&mut self, name: &NodeName) -> Result<&mut CommandNode, String> {
+        match self.node_mut(self.system.node_index(name)?) {
+            Node::Command(command) => Ok(command),
+            _ => Err(format!("{name} is not one of your programs")),
+        }
+    }
+
+    fn broker_named(&mut self, name: &NodeName) -> Result<&mut BrokerNode, String> {
+        match self.node_mut(self.system.node_index(name)?) {
+            Node::Broker(broker) => Ok(broker),
+            _ => Err(format!("{name} is not a broker")),
+        }
+    }
+}
