@@ -155,9 +155,34 @@ fn without_middle(text: &str, most: usize) -> String {
     shortened(text, most - end - 1).chars().chain(text.chars().skip(length - end)).collect()
 }
 
+/// The lines of a text within a width. What stands in backticks is not broken, so that it can be copied.
+#[cfg(feature = "live")]
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
+    let (mut lines, mut is_quoted) = (Vec::<String>::new(), false);
+    let words = text.split_inclusive(|letter| {
+        is_quoted ^= letter == '`';
+        letter == ' ' && !is_quoted
+    });
+    for word in words {
+        match lines.last_mut().filter(|line| line.width() + word.trim_end().width() <= width) {
+            Some(line) => *line += word,
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines.iter().map(|line| line.trim().to_owned()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn wrapping_keeps_a_quoted_line_whole() {
+        assert_eq!(
+            wrapped("add `topic a out 1` to the 工場 file", 11),
+            ["add", "`topic a out 1`", "to the 工場", "file"]
+        );
+    }
 
     #[test]
     fn controls_are_written_out_and_other_characters_stay() {

@@ -72,9 +72,12 @@ pub(crate) fn system(
 pub(crate) fn introduce(folder: &Folder, system: &system::System) {
     if let Some(project) = &folder.project {
         let real = lint::System::of_project(project);
-        let losses = report::losses::text(&Losses::of(&real), None);
+        let losses = Losses::of(&real);
+        let table =
+            report::losses::text(&losses, &losses.faults().collect::<Vec<_>>(), |_| Vec::new());
+        let losses = table + &report::losses::trade_offs(&losses);
         output::err_lines(format_args!("{}\n{losses}", system.description));
-        for line in lint::limits(&real) {
+        for line in lint::limits(&real).lines() {
             errln!("{line}");
         }
     }

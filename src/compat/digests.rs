@@ -3,9 +3,10 @@
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// what the script says, or in listeners for clients from outside.
-pub(crate) const EQUIVALENT: [(&str, &str); 9] = [
-    ("ae58118f", "c203b44c"),
-    ("dfc690c9", "c203b44c"),
+pub(crate) const EQUIVALENT: [(&str, &str); 10] = [
+    ("ae58118f", "a6cc1ae8"),
+    ("dfc690c9", "a6cc1ae8"),
+    ("c203b44c", "a6cc1ae8"),
     ("7770ab1d", "6ca64b59"),
     ("0caa9799", "46b0f477"),
     ("adc1bc4e", "46b0f477"),

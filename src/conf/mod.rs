@@ -23,6 +23,8 @@ pub(crate) mod paths;
 pub(crate) mod reach;
 pub(crate) mod relay;
 pub mod remote;
+#[cfg(feature = "live")]
+mod restrictions;
 pub mod scenario;
 pub(crate) mod site;
 pub mod text_file;

@@ -7,7 +7,7 @@ use crate::broker::transport::{Authorities, Protocol};
 
 /// The titles of the columns of [`Reach::cells`].
 pub(crate) const COLUMNS: [&str; 6] =
-    ["port", "this machine", "other containers", "the network", "login", "decided by"];
+    ["port", "localhost", "containers", "network", "login", "decided by"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts about one port")]
@@ -143,7 +143,10 @@ impl Reach {
             Protocol::WebSockets => " WebSocket",
             Protocol::Http => " HTTP",
         };
-        let moved = self.published.as_ref().filter(|ports| ports.text != format!("{port}:{port}"));
+        let moved = self
+            .published
+            .as_ref()
+            .filter(|ports| !ports.text.is_empty() && ports.text != format!("{port}:{port}"));
         let moved = moved.map(|ports| format!(" ({})", ports.text)).unwrap_or_default();
         let port =
             format!("{port}{protocol}{}{moved}", if transport.tls.is_some() { " TLS" } else { "" });

@@ -72,6 +72,8 @@ impl Site {
             let is_elsewhere =
                 line.is_some_and(|line| line.words().any(|path| self.is_elsewhere(path)));
             is_elsewhere.then(|| "the broker's machine has the file".to_owned())
+        } else if is_missing && self.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
+            Some("`docker run` mounts the file".to_owned())
         } else if is_old
             && !is_missing
             && mistake.stops_mosquitto()
@@ -240,6 +242,8 @@ pub(crate) struct Container {
     pub aliases: BTreeMap<String, String>,
     /// Whether a script or a build may put more files into it.
     pub is_custom: bool,
+    /// Whether no compose file says how it is started.
+    pub has_only_dockerfile: bool,
     pub unfollowed: Vec<Unfollowed>,
 }
 
@@ -274,7 +278,7 @@ pub(crate) struct Published {
     pub outside: Option<u16>,
     /// Whether only programs of that machine can connect.
     pub is_local: bool,
-    /// As it is written, with the names of variables.
+    /// As it is written, with the names of variables; empty if it is only assumed.
     pub text: String,
     pub place: (String, usize),
 }

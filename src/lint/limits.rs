@@ -27,16 +27,22 @@ impl Facts {
         }
     }
 
+    /// A fact that holds for exactly the subjects in `all` stands without them, together with the others of that kind.
+    fn clauses(self, all: &[String]) -> Vec<String> {
+        let (common, others): (Vec<_>, Vec<_>) =
+            self.0.into_iter().partition(|(_, subjects)| subjects == all);
+        let common =
+            common.into_iter().map(|(fact, _)| fact).reduce(|one, other| format!("{one}; {other}"));
+        let others = others
+            .into_iter()
+            .map(|(fact, subjects)| format!("{}: {fact}", listed(subjects, MAX_NAMES)));
+        common.into_iter().chain(others).collect()
+    }
+
     fn add_gaps(&mut self, gaps: Vec<Gap>) {
         for Gap { subject, fact } in gaps {
             self.add(subject, fact);
         }
-    }
-
-    fn lines(self, title: &str) -> impl Iterator<Item = String> {
-        self.0.into_iter().map(move |(fact, subjects)| {
-            format!("{title}: {}: {fact}.", listed(subjects, MAX_NAMES))
-        })
     }
 }
 
@@ -53,8 +59,20 @@ impl Gap {
     }
 }
 
-/// The lines that begin with `Assumed`, then those with `Not checked`.
-pub(crate) fn limits(system: &System) -> Vec<String> {
+/// Each is a sentence without its full stop.
+pub(crate) struct Limits {
+    pub assumed: Vec<String>,
+    pub not_checked: Vec<String>,
+}
+
+impl Limits {
+    pub(crate) fn lines(self) -> impl Iterator<Item = String> {
+        let assumed = self.assumed.into_iter().map(|own| format!("Assumed: {own}."));
+        assumed.chain(self.not_checked.into_iter().map(|own| format!("Not checked: {own}.")))
+    }
+}
+
+pub(crate) fn limits(system: &System) -> Limits {
     let (mut assumed, mut unfollowed) = (Facts::default(), Facts::default());
     for node in &system.nodes {
         assume_broker(node, &mut assumed);
@@ -73,7 +91,8 @@ pub(crate) fn limits(system: &System) -> Vec<String> {
         assume_remote(&link, &mut assumed);
         unfollowed.add_gaps(gaps_of_bridge(&link));
     }
-    assumed.lines("Assumed").chain(unfollowed.lines("Not checked")).collect()
+    let all: Vec<_> = system.nodes.iter().map(|node| format!("broker `{}`", node.name)).collect();
+    Limits { assumed: assumed.clauses(&all), not_checked: unfollowed.clauses(&all) }
 }
 
 fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
@@ -93,18 +112,18 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
         }
         Some((Some(Image::V2_1), image)) => add(&format!("the image `{image}` has mosquitto 2.1")),
         Some((None, _)) | None => {
-            add("the version is mosquitto 2.1, because no file names another one");
+            add("the version is mosquitto 2.1");
         }
+    }
+    if site.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
+        add("`docker run` publishes its ports, and mounts a volume for its data");
     }
     if site.source == Source::Package {
         add("its main config file is that of Debian's package");
     } else if conf.settings.persistence
         && !matches!(site.location, Location::Named | Location::NotFound)
     {
-        add(
-            "the working folder is writable: the data goes there, because there is no `persistence_location`; under \
-             systemd or Docker, it usually is not",
-        );
+        add("the working folder is writable (systemd and Docker need a `persistence_location`)");
     }
     if site.container.is_none() && matches!(site.store_rival, Some(StoreRival::SharedWith(_))) {
         add(
@@ -116,9 +135,7 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
         .iter()
         .any(|option| conf.lines.options.contains_key(option));
     if has_files {
-        add(
-            "its system user may read the files that it needs; their owners and permissions are not checked",
-        );
+        add("the file permissions are right");
     }
 }
 
@@ -141,8 +158,7 @@ fn assume_remote(link: &Link<'_>, assumed: &mut Facts) {
                 session.unwrap_or_default()
             )
         }
-        None => "this broker is not in the files; it has default settings, and accepts the bridge"
-            .to_owned(),
+        None => "this broker has default settings, and accepts the bridge".to_owned(),
     };
     assumed.add(format!("`{address}`"), fact);
 }

@@ -17,6 +17,7 @@ pub(crate) mod fixtures;
 mod limits;
 pub(crate) mod losses;
 mod missing_rule;
+mod rights;
 mod routes;
 mod scenario;
 pub mod system;
@@ -27,12 +28,16 @@ mod trial;
 pub use crate::finding::{Finding, Severity};
 pub use checks::CHECKS;
 pub(crate) use checks::lines_text;
-pub(crate) use fix::{Advised, Edit, Fix};
+pub(crate) use fix::{Advised, Edit, Fix, Proof};
 pub use routes::{Arrival, Route, routes, routes_of};
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
-pub(crate) use {checks::Harm, fix::safety, limits::limits};
+pub(crate) use {
+    checks::Harm,
+    fix::safety,
+    limits::{Limits, limits},
+};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -115,6 +120,14 @@ pub(crate) fn check_with_fixes(system: &System) -> Vec<(Finding, Option<Fix>)> {
         (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
     });
     fix::verify::try_all(system, &walks, found)
+}
+
+/// The errors and warnings that are no losses, counted by their ids.
+#[cfg(feature = "live")]
+pub(crate) fn count_mistakes(system: &System) -> BTreeMap<&'static str, usize> {
+    let mut found = find_all(system, &Arc::new(Walks::of(system, None)));
+    found.retain(|(finding, _)| finding.severity > Severity::Note && !finding.is_loss());
+    fix::verify::counts(&found)
 }
 
 /// The findings about single lines and about who can connect. They need no trial.

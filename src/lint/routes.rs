@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::missing_rule::{self, Missing};
+use super::rights;
 use super::scenario::system;
 use super::system::{Link, Node, System};
 use super::trial::{Hop, Walk, Walker};
@@ -14,7 +15,7 @@ use crate::broker::differences::Difference;
 use crate::broker::is_reserved_topic;
 use crate::broker::settings::StartType;
 use crate::folder::PartialScenario;
-use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic};
+use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 /// Mosquitto does not unsubscribe from the topics of a rule that was removed.
 const OLD_SUBSCRIPTION: &str = ". If you have removed a rule that matched, the remote broker still has its \
@@ -129,6 +130,7 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
         let mut route = route(system, walker, &walk);
         let remarks = publishers(node, topic).into_iter().chain(size_limits(node));
         route.ends.extend(remarks.map(|why| End::new(route.broker.clone(), "", why)));
+        route.ends.extend(receivers(system, walker, &walk));
         route
     });
     let mut routes: Vec<_> = routes.collect();
@@ -140,7 +142,9 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
             walker.remotes[link.number] == site && link.rules_for(Direction::In).next().is_some()
         };
         if !walk.hops.is_empty() || stays && walker.links.iter().any(brings) {
-            routes.push(route(system, walker, &walk));
+            let mut route = route(system, walker, &walk);
+            route.ends.extend(receivers(system, walker, &walk));
+            routes.push(route);
         }
     }
     let mut ends: Vec<_> = routes
@@ -172,41 +176,33 @@ fn size_limits(node: &Node) -> impl Iterator<Item = String> {
 }
 
 /// Who may publish on a topic, if not everybody.
-fn publishers(node: &Node, topic: &Topic) -> Option<String> {
+fn publishers(node: &Node, topic: &Topic) -> Vec<String> {
     if is_reserved_topic(topic) {
-        return Some(
+        vec![
             "only the broker itself publishes below `$SYS`, whatever an acl_file allows".to_owned(),
-        );
-    }
-    if topic.as_str().starts_with("$share/") {
-        return Some(
+        ]
+    } else if topic.as_str().starts_with("$share/") {
+        vec![
             "`$share/GROUP/` belongs only in a subscription; publish on the topic that follows it"
                 .to_owned(),
-        );
-    }
-    let acl = node
-        .conf
-        .settings
-        .access
-        .at(node.conf.listeners.first().map(|listener| listener.port))
-        .acl
-        .as_ref()?;
-    // A pattern may ask for a level as the name.
-    let may =
-        |user| topic.levels().any(|id| acl.allows(Action::Write, topic, &ClientId::new(id), user));
-    let users: BTreeSet<_> = acl
-        .users
-        .keys()
-        .map(String::as_str)
-        .chain(topic.levels())
-        .filter(|user| may(Some(*user)))
-        .collect();
-    let who = if users.is_empty() {
-        "nobody".to_owned()
+        ]
     } else {
-        format!("only {}", Vec::from_iter(users).join(", "))
-    };
-    (!may(None)).then(|| format!("the acl_file lets {who} publish it"))
+        rights::limits(&node.conf, Action::Write, topic)
+    }
+}
+
+/// Who may receive the message at each broker that it reaches, if not everybody.
+fn receivers(system: &System, walker: &Walker<'_>, walk: &Walk) -> Vec<End> {
+    let copies: BTreeSet<_> =
+        walk.arrivals().map(|hop| (hop.to, &hop.topic)).chain([(walk.site, &walk.topic)]).collect();
+    let ends = copies.into_iter().filter(|(site, _)| *site < system.nodes.len()).flat_map(
+        |(site, topic)| {
+            rights::limits(&system.nodes[site].conf, Action::Read, topic)
+                .into_iter()
+                .map(move |why| End::new(walker.names[site].clone(), "", why))
+        },
+    );
+    ends.collect()
 }
 
 fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {

@@ -99,7 +99,7 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "default-qos",
             "topic t out",
             String::new(),
-            "write `topic t out 1` in line 7 (verified by simulation)",
+            "write `topic t out 1` in line 7 (verified by simulation); then a burst can fill the queue",
         ),
         (
             "echo",
@@ -117,7 +117,7 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "shadowed",
             "topic # out 0\ntopic t out 1",
             String::new(),
-            "write `topic # out 1` in line 7, and remove line 8 (verified by simulation)",
+            "write `topic # out 1` in line 7, and remove line 8 (verified by simulation); then a burst can fill the queue",
         ),
         (
             "overlap",
@@ -137,13 +137,6 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "topic home/# out 1 home/ far/",
             String::new(),
             "write `topic # out 1 home/ far/` in line 7 (verified by simulation)",
-        ),
-        (
-            "memory-only",
-            "topic t in 1",
-            String::new(),
-            "add `autosave_on_changes true` and `autosave_interval 1` to b.conf (verified by simulation); then \
-             mosquitto rewrites its whole database file after each change",
         ),
     ] {
         let mut files = two(rules, &of_b);

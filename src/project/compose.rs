@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use super::startup::{IMAGE_ENTRYPOINT, Startup, words};
+use super::dockerfile;
+use super::startup::{IMAGE_ENTRYPOINT, Startup};
 use super::tree::Tree;
 use super::variables::Variables;
 use super::yaml::{self, Node};
@@ -75,20 +76,25 @@ pub(super) fn read(
             (container.has_host_network, container.is_in_the_network) =
                 (other.has_host_network, other.is_in_the_network);
         }
-        if let Some(effect) = startup(container).effect {
-            if container.command_place.0.is_empty() {
-                container.command_place = container.place.clone();
-            }
-            container.is_custom = true;
-            let what = format!("the container runs commands that may {}", may(effect));
-            container.unfollowed.push(Unfollowed {
-                place: container.command_place.clone(),
-                what,
-                effect: Some(effect),
-            });
-        }
+        note_commands(container);
     }
     services.into_values().collect()
+}
+
+/// Notes that its command may change its files.
+pub(super) fn note_commands(container: &mut Container) {
+    if let Some(effect) = startup(container).effect {
+        if container.command_place.0.is_empty() {
+            container.command_place = container.place.clone();
+        }
+        container.is_custom = true;
+        let what = format!("the container runs commands that may {}", may(effect));
+        container.unfollowed.push(Unfollowed {
+            place: container.command_place.clone(),
+            what,
+            effect: Some(effect),
+        });
+    }
 }
 
 /// 0 for the file that `docker compose up` reads, 1 for its override, and 2 for all others.
@@ -107,7 +113,7 @@ pub(super) fn startup(container: &Container) -> Startup {
     )
 }
 
-fn may(effect: Effect) -> &'static str {
+pub(super) fn may(effect: Effect) -> &'static str {
     match effect {
         Effect::AddsFiles => "add files",
         Effect::ChangesConfig => "change the config",
@@ -408,40 +414,7 @@ impl<'a> File<'a> {
                 effect: Some(Effect::ChangesConfig),
             });
         };
-        for (number, line) in instructions(&text) {
-            let place = (self.tree.shown(&path), number);
-            let words: Vec<_> = words(&line)
-                .filter(|word| !word.starts_with("--") || *word == "--config-file")
-                .collect();
-            match words[..] {
-                ["FROM", name, ..] => {
-                    (container.image, container.image_name) = (image(name), name.to_owned());
-                }
-                ["WORKDIR", folder] => container.working_dir.push(folder),
-                ["RUN", ..] => {
-                    if let Some(effect) = Startup::of(&line.replacen("RUN", "", 1), false).effect {
-                        let what = format!("the build runs commands that may {}", may(effect));
-                        container.unfollowed.push(Unfollowed { place, what, effect: Some(effect) });
-                    }
-                }
-                [key @ ("CMD" | "ENTRYPOINT"), ..] => {
-                    set_command(container, key == "ENTRYPOINT", line.replacen(key, "", 1), place);
-                }
-                ["COPY" | "ADD", ref sources @ .., target] => {
-                    for source in sources.iter().map(|source| clean(&context.join(source))) {
-                        let is_into = (target.ends_with('/') || target.ends_with("/config"))
-                            && self.tree.text(&source).is_ok();
-                        let target = Path::new("/").join(target).join(if is_into {
-                            name(&source)
-                        } else {
-                            ""
-                        });
-                        container.mounts.insert(clean(&target), Mount::Path(source));
-                    }
-                }
-                _ => {}
-            }
-        }
+        dockerfile::follow(self.tree, (&path, &text), &context, container);
     }
 
     /// Reads `[[ADDRESS:]OUTSIDE:]INSIDE[/tcp]`, or the long form.
@@ -510,23 +483,8 @@ impl<'a> File<'a> {
     }
 }
 
-/// The instructions of a Dockerfile with the numbers of their first lines. A backslash continues a line.
-fn instructions(text: &str) -> Vec<(usize, String)> {
-    let (mut all, mut goes_on) = (Vec::<(usize, String)>::new(), false);
-    let lines = text.lines().map(str::trim).zip(1..);
-    for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
-        let words = line.trim_end_matches('\\');
-        match all.last_mut().filter(|_| goes_on) {
-            Some((_, begun)) => *begun += &format!(" {words}"),
-            None => all.push((number, words.to_owned())),
-        }
-        goes_on = words != line;
-    }
-    all
-}
-
 /// A new entrypoint removes the command of the image.
-fn set_command(
+pub(super) fn set_command(
     container: &mut Container,
     is_entrypoint: bool,
     text: String,
@@ -544,7 +502,7 @@ fn set_command(
     }
 }
 
-fn image(reference: &str) -> Option<Image> {
+pub(super) fn image(reference: &str) -> Option<Image> {
     let last = reference.split('@').next()?.rsplit('/').next()?;
     let (name, tag) = last.split_once(':').unwrap_or((last, ""));
     name.ends_with("mosquitto").then_some(match tag.as_bytes() {

@@ -3,13 +3,14 @@
 //!
 //! ```text
 //! tree --> search --+-- candidates                 which files are those of brokers
-//!                   +-- compose, yaml, variables   which container runs which of them
+//!                   +-- compose, dockerfile        which container runs which of them
 //!                   +-- paths, store               where the files are that they name
 //!      --> variants --> hosts --> Project          one file for each broker; where bridges lead
 //! ```
 
 mod candidates;
 pub(crate) mod compose;
+mod dockerfile;
 mod hosts;
 pub(crate) mod names;
 mod paths;
@@ -258,6 +259,11 @@ impl Project {
 
     /// What was found, guessed and left out, in sentences.
     pub(crate) fn summary(&self) -> Vec<String> {
+        self.found().into_iter().chain(self.remarks()).collect()
+    }
+
+    /// The sentence that lists the brokers.
+    pub(crate) fn found(&self) -> Option<String> {
         let brokers = self.brokers.iter().map(|broker| {
             let how = match broker.source {
                 Source::Image => ", with the config file of its image",
@@ -268,13 +274,14 @@ impl Project {
             };
             format!("{} ({}{how})", broker.name, broker.relative())
         });
-        let lists =
-            [("Found", listed(brokers)), ("Left out", listed(self.left_out.iter().cloned()))];
-        let mut lines: Vec<_> = lists
-            .iter()
-            .filter(|(_, list)| !list.is_empty())
-            .map(|(what, list)| format!("{what}: {list}."))
-            .collect();
+        (!self.brokers.is_empty()).then(|| format!("Found: {}.", listed(brokers)))
+    }
+
+    /// The sentences on what was guessed and left out.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let left_out = listed(self.left_out.iter().cloned());
+        let mut lines =
+            Vec::from_iter((!left_out.is_empty()).then(|| format!("Left out: {left_out}.")));
         for files in &self.variants {
             lines.push(format!(
                 "{} is used instead of {}: choose with `--variant {}`.",
@@ -349,6 +356,7 @@ fn give_names(brokers: &mut [Found], several_trees: bool) {
             .paths
             .container
             .as_ref()
+            .filter(|container| !container.has_only_dockerfile)
             .map(|container| container.service.clone())
             .filter(|service| services[service] == 1);
         let is_elsewhere = !broker.path.starts_with(&broker.paths.tree.root);
@@ -504,7 +512,9 @@ impl Found {
     /// Whether both run in containers of one compose project. They would dial each other by name.
     fn is_beside(&self, other: &Self) -> bool {
         let folder = |found: &Self| {
-            Some(parent(found.paths.container.as_ref()?.place.0.as_ref()).to_owned())
+            let container =
+                found.paths.container.as_ref().filter(|own| !own.has_only_dockerfile)?;
+            Some(parent(container.place.0.as_ref()).to_owned())
         };
         folder(self).is_some() && folder(self) == folder(other)
     }

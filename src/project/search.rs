@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::candidates;
 use super::compose::CONF;
+use super::dockerfile;
 use super::paths::Paths;
 use super::startup::Stop;
 use super::tree::{LeftOut, Objection, Tree};
@@ -48,7 +49,11 @@ impl<'a> Search<'a> {
         let mut files = match only {
             Some(file) => vec![file.to_owned()],
             None => tree.walk(
-                |file| candidates::may_be_conf(file) || compose::is_compose(file),
+                |file| {
+                    candidates::may_be_conf(file)
+                        || compose::is_compose(file)
+                        || dockerfile::is_dockerfile(file)
+                },
                 &mut search.left_out,
             )?,
         };
@@ -59,9 +64,13 @@ impl<'a> Search<'a> {
             .collect();
         files.retain(|file| !file.ancestors().any(|folder| scenarios.contains(folder)));
         search.left_out.extend(scenarios.into_iter().map(|folder| (folder, Objection::Scenario)));
+        let is_dockerfile =
+            |file: &mut PathBuf| only.is_none() && dockerfile::is_dockerfile(name(file));
+        let dockerfiles = files.extract_if(.., is_dockerfile).collect();
         let (compose, files): (Vec<_>, Vec<_>) =
             files.into_iter().partition(|file| compose::is_compose(name(file)));
         search.add_containers(compose, &files);
+        search.add_images(dockerfiles, &files);
         let used = search.used();
         let (parts, mains): (Vec<_>, Vec<_>) = files
             .iter()
@@ -171,6 +180,26 @@ impl<'a> Search<'a> {
                 }
             }
             self.mistakes.extend(mistakes.into_iter().filter(|_| is_own));
+        }
+    }
+
+    /// Adds the brokers of Dockerfiles, for those of `confs` that no compose file runs.
+    fn add_images(&mut self, own: Vec<PathBuf>, confs: &[PathBuf]) {
+        let above =
+            self.tree.root.ancestors().take(LEVELS_UP + 1).map(|folder| folder.join("Dockerfile"));
+        for path in own.into_iter().chain(above) {
+            let found = dockerfile::container(self.tree, &path)
+                .and_then(|own| self.of_container(&own, parent(&path), confs, &mut Vec::new()));
+            let Some(mut found) =
+                found.filter(|own| confs.contains(&own.path) && !self.used().contains(&own.path))
+            else {
+                continue;
+            };
+            let name = candidates::broker_name(found.relative().as_ref(), true);
+            if let Some(container) = &mut found.paths.container {
+                container.service = name;
+            }
+            self.found.push(found);
         }
     }
 

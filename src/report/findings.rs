@@ -12,7 +12,7 @@ const MAX_PLACES: usize = 4;
 
 /// Findings for a terminal. `files` is how many files were checked.
 pub fn text(findings: &[Finding], files: usize) -> String {
-    list(findings) + &summary(findings, files, "")
+    list(entries(findings, |_| None)) + &summary(findings, files, "")
 }
 
 /// A finding as it is shown, for itself and for the equal ones in other places.
@@ -23,9 +23,17 @@ pub(crate) struct Entry<'a> {
     pub fix: String,
 }
 
+/// Findings that are shown as one, although their words differ.
+#[derive(Clone, Copy)]
+pub(crate) struct Family {
+    /// What they are counted as: "listeners".
+    pub noun: &'static str,
+    /// For the case that their fixes differ.
+    pub fix: &'static str,
+}
+
 /// Two lines for each finding.
-pub(crate) fn list(findings: &[Finding]) -> String {
-    let (entries, rest) = entries(findings);
+pub(crate) fn list((entries, rest): (Vec<Entry<'_>>, String)) -> String {
     let lines = entries
         .iter()
         .map(|Entry { finding, also, fix }| format!("{finding}{also}\n    fix: {fix}\n"));
@@ -33,13 +41,16 @@ pub(crate) fn list(findings: &[Finding]) -> String {
 }
 
 /// The findings that are shown, and the lines that count the others.
-pub(crate) fn entries(findings: &[Finding]) -> (Vec<Entry<'_>>, String) {
+pub(crate) fn entries(
+    findings: &[Finding],
+    family: impl Fn(&Finding) -> Option<Family>,
+) -> (Vec<Entry<'_>>, String) {
     let (mut entries, mut text) = (Vec::new(), String::new());
     let mut seen = BTreeMap::<_, usize>::new();
     let (mut groups, mut places) = (Vec::<Vec<&Finding>>::new(), BTreeMap::new());
     for own in findings {
-        let at =
-            *places.entry((own.id, own.severity, &own.message, &own.fix)).or_insert(groups.len());
+        let words = family(own).map_or((&*own.message, &*own.fix), |family| (family.noun, ""));
+        let at = *places.entry((own.id, own.severity, words)).or_insert(groups.len());
         groups.resize_with(groups.len().max(at + 1), Vec::new);
         groups[at].push(own);
     }
@@ -50,10 +61,11 @@ pub(crate) fn entries(findings: &[Finding]) -> (Vec<Entry<'_>>, String) {
         if *count > MAX_OF_A_KIND {
             continue;
         }
-        let also = also(&equal);
+        let also = also(&equal, family(finding).map_or("times", |family| family.noun));
+        let differ = equal.iter().any(|own| own.fix != finding.fix);
+        let fix = family(finding).filter(|_| differ).map_or(&*finding.fix, |family| family.fix);
         // Other fixes have lines to copy, which must be whole.
-        let fix =
-            if finding.is_about_a_line() { brief(&finding.fix) } else { visible(&finding.fix) };
+        let fix = if finding.is_about_a_line() { brief(fix) } else { visible(fix) };
         entries.push(Entry { finding, also, fix });
     }
     for (id, count) in seen.into_iter().filter(|(_, count)| *count > MAX_OF_A_KIND) {
@@ -64,20 +76,20 @@ pub(crate) fn entries(findings: &[Finding]) -> (Vec<Entry<'_>>, String) {
 }
 
 /// Counts equal findings, and names the places of all but the first.
-fn also(equal: &[&Finding]) -> String {
+fn also(equal: &[&Finding], noun: &str) -> String {
     let (first, count) = (equal[0], equal.len());
     let mut seen = BTreeSet::from([(&first.file, first.line)]);
     let others: Vec<_> = equal.iter().filter(|own| seen.insert((&own.file, own.line))).collect();
     let lines = others.iter().map(|own| own.line.filter(|_| own.file == first.file));
     match lines.collect::<Option<Vec<_>>>() {
         _ if count == 1 => String::new(),
-        Some(lines) if lines.is_empty() => format!(" ({count} times)"),
-        Some(lines) => format!(" ({count} times: also in {})", lines_text(&lines)),
+        Some(lines) if lines.is_empty() => format!(" ({count} {noun})"),
+        Some(lines) => format!(" ({count} {noun}: also in {})", lines_text(&lines)),
         None => {
             let places = others.iter().map(|own| {
                 visible(own.line.map_or(own.file.clone(), |line| format!("{}:{line}", own.file)))
             });
-            format!(" ({count} times: also in {})", listed(places, MAX_PLACES))
+            format!(" ({count} {noun}: also in {})", listed(places, MAX_PLACES))
         }
     }
 }
@@ -91,11 +103,12 @@ pub(crate) fn summary(findings: &[Finding], files: usize, more: &str) -> String 
     match findings.first() {
         None if more.is_empty() => format!("nothing found in {files}\n"),
         None => format!("no mistake found in {files}{more}\n"),
-        Some(first) => format!(
-            "{} in {files}{more}; `twinboard check --explain {}` explains that finding\n",
-            counts(findings),
-            first.id
+        // The other findings say all that a reader needs.
+        Some(Finding { id, severity: Severity::Error, .. }) => format!(
+            "{} in {files}{more}; `twinboard check --explain {id}` explains that finding\n",
+            counts(findings)
         ),
+        Some(_) => format!("{} in {files}{more}\n", counts(findings)),
     }
 }
 
@@ -148,7 +161,7 @@ mod tests {
         };
         let other = Finding { message: "another".to_owned(), ..at("a.conf", 2) };
         let also = |found: &[Finding]| {
-            entries(found).0.into_iter().map(|own| own.also).collect::<Vec<_>>()
+            entries(found, |_| None).0.into_iter().map(|own| own.also).collect::<Vec<_>>()
         };
         assert_eq!(
             also(&[at("a.conf", 1), other, at("a.conf", 3)]),

@@ -4,19 +4,36 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::MosquittoVersion;
 use crate::experiment::{Outcome, QUEUED};
-use crate::lint::losses::{Losses, Row};
-use crate::lint::{Advised, System};
-use crate::text::{joined, table, visible};
+use crate::lint::System;
+use crate::lint::losses::{Advice, Losses, Row};
+use crate::text::{joined, listed, table, visible};
 
 /// In a longer table, rows with the same failure and outcome become one.
 const MAX_ROWS: usize = 16;
 /// Such a row names so many brokers or bridges, and counts all.
 const MAX_NAMES: usize = 2;
 
-/// The table; empty if no broker can be simulated. With the lines that are `advised` elsewhere in the answer, each loss has
-/// its cause and its fix below it.
-pub(crate) fn text(losses: &Losses<'_>, advised: Option<&Advised>) -> String {
-    let groups = groups(&losses.rows);
+/// A sentence for each amount that a crash can lose.
+pub(crate) fn trade_offs(losses: &Losses<'_>) -> String {
+    let mut brokers: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for row in &losses.rows {
+        if let Some(loss) = losses.crash_loss(row) {
+            brokers.entry(loss).or_default().push(format!("`{}`", row.broker));
+        }
+    }
+    let lines = brokers
+        .into_iter()
+        .map(|(loss, names)| format!("A crash of {} loses {loss}.", listed(names, MAX_NAMES + 1)));
+    lines.map(|line| visible(line) + "\n").collect()
+}
+
+/// The table of these rows, each with its advice below it; empty if there are none.
+pub(crate) fn text(
+    losses: &Losses<'_>,
+    shown: &[&Row],
+    advice: impl Fn(&Row) -> Vec<Advice>,
+) -> String {
+    let groups = groups(shown);
     if groups.is_empty() {
         return String::new();
     }
@@ -51,22 +68,21 @@ pub(crate) fn text(losses: &Losses<'_>, advised: Option<&Advised>) -> String {
     let mut before = Vec::new();
     for (line, group) in lines.zip(&groups) {
         text += &format!("  {line}\n");
-        if let Some(advised) = advised {
-            let advice: Vec<_> =
-                losses.advice(group[0], advised).into_iter().map(|own| own.words).collect();
-            let each =
-                if group.len() > 1 { format!("at {}, ", name(&group[0])) } else { String::new() };
-            for words in advice.iter().filter(|words| !before.contains(*words)) {
-                text += &format!("      {}\n", visible(format_args!("{each}{words}")));
-            }
-            before = advice;
+        let each = if group.len() > 1 { format!(" at {}", name(&group[0])) } else { String::new() };
+        let advice = advice(group[0]).into_iter().flat_map(|Advice { cause, remedy, .. }| {
+            [cause].into_iter().chain(remedy.map(|remedy| format!("fix{each}: {remedy}")))
+        });
+        let advice: Vec<_> = advice.collect();
+        for words in advice.iter().filter(|words| !before.contains(*words)) {
+            text += &format!("      {}\n", visible(words));
         }
+        before = advice;
     }
     text
 }
 
 /// The rows that are shown as one.
-fn groups(rows: &[Row]) -> Vec<Vec<&Row>> {
+fn groups<'a>(rows: &[&'a Row]) -> Vec<Vec<&'a Row>> {
     let mut groups: Vec<Vec<&Row>> = Vec::new();
     for row in rows {
         let kind = |row: &Row| (row.failure.predicate(), row.outcome, row.rules.clone());

@@ -1,6 +1,7 @@
 //! The shape of the answers of `check`, `sim` and `run`: the worst first, the table of losses, what was assumed, and a
 //! last line that is true by itself.
 
+use crate::advice::USER;
 use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder};
 
 const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
@@ -26,9 +27,10 @@ fn harm_comes_first_and_open_ports_last() {
     let order = [
         "error[mistake]",
         "warning[refused]",
+        "refuses retained wills",
+        "decided by",
         "What a failure loses",
         "warning[open-listener]",
-        "decided by",
         "Assumed",
     ];
     let places = order.map(|part| said.find(part).unwrap_or_else(|| panic!("{part}\n{said}")));
@@ -53,19 +55,21 @@ fn check_and_sim_have_the_same_table_and_it_does_not_change_the_exit_status() {
         "bridge `up` is cut (rules: in 0) kept 50 of 50 lost lost",
         "bridge `up` is cut (rules: out 2) kept 2 of 50 lost delivered",
     ];
-    assert_eq!((rows(&said), status), (expected.map(str::to_owned).into(), Some(0)), "{said}");
+    let faults = [expected[2], expected[4], expected[5]];
+    assert_eq!((rows(&said), status), (faults.map(str::to_owned).into(), Some(0)), "{said}");
     assert_says(
         &said,
         &[
             "`persistence true` and `persistence_file hub.db` to ./hub.conf",
             "`topic a out 1` in ./edge.conf:6",
-            "lost in 5 simulated",
+            "A crash of `edge` loses up to its last 30 minutes",
+            "lost in 3 simulated",
         ],
         &[],
     );
-    assert_eq!(rows(&answer_in(folder.path(), &["sim"]).0), expected);
+    assert_eq!(rows(&answer_in(folder.path(), &["sim"]).0), faults);
     let (said, status) = answer_in(folder.path(), &["check", "--losses"]);
-    assert_eq!((rows(&said).len(), status), (expected.len(), Some(1)));
+    assert_eq!((rows(&said), status), (expected.map(str::to_owned).into(), Some(1)));
 }
 
 #[test]
@@ -139,7 +143,7 @@ fn a_store_that_the_container_cannot_keep_is_lost() {
         let said =
             answer(&[("compose.yml", &compose), ("config/mosquitto.conf", &conf)], &["check"]);
         let warning = said.lines().find(|line| line.contains("nothing survives a restart"));
-        let is_lost = rows(&said)[0].contains("50 of 50 lost");
+        let is_lost = rows(&said).iter().any(|row| row.contains("restarts lost 50 of 50"));
         assert_eq!(
             (warning.is_some(), is_lost),
             (fault.is_some(), fault.is_some()),
@@ -177,7 +181,7 @@ fn equal_rows_of_a_large_system_are_counted() {
     let files: Vec<_> = files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
     let rows = rows(&answer(&files, &["check"]));
     assert!(
-        rows.len() == 2 && rows.iter().all(|row| row.contains("one of 30 brokers")),
+        rows.len() == 1 && rows.iter().all(|row| row.contains("one of 30 brokers")),
         "{rows:?}"
     );
 }
@@ -189,7 +193,7 @@ fn answers_name_what_they_assume_and_do_not_follow() {
     );
     for command in ["check", "sim"] {
         let expected = [
-            "Assumed: broker `a`: the version is mosquitto 2.1",
+            "Assumed: the version is mosquitto 2.1",
             "Assumed: `far:1883`",
             "Not checked: ./a.conf:3: with `persistent_client_expiration`",
             "Not checked: ./a.conf:6: with `start_type lazy`",
@@ -389,4 +393,115 @@ fn a_file_with_only_comments_is_no_further_broker() {
         &[],
     );
     assert_says(&answer(&[comments], &["check"]), &["Found: bridge"], &[]);
+}
+
+#[test]
+fn a_healthy_broker_gets_five_lines_and_its_save_interval_is_no_fault() {
+    for (lines, loss) in [
+        ("", "30 minutes"),
+        ("autosave_interval 90\nlistener 1884 ::1", "90 seconds"),
+        ("autosave_interval 0", "since its start"),
+        ("autosave_on_changes true\nautosave_interval 99", "99 changes"),
+        ("connection up\naddress far:1883\nstart_type lazy\ntopic t out 1", "30 minutes"),
+    ] {
+        let said = answer(
+            &[("a.conf", &format!("{LOCAL}persistence true\n{lines}\n")), ("b.conf", "#")],
+            &["check"],
+        );
+        assert_says(
+            &said,
+            &[loss, "Who can connect: this machine on port 1883", "Assumed", "Left out"],
+            &["autosave_on_changes"],
+        );
+        assert!(
+            said.lines().count() <= 5 && said.ends_with("\nnothing found in 1 file\n"),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn missing_certificates_are_one_finding_and_so_are_open_listeners() {
+    let conf = format!("{OPEN}listener 8883\ncafile a\ncertfile b\nkeyfile c\nlistener 9001\n");
+    let said = answer(&[("a.conf", &conf)], &["check"]);
+    assert_eq!(
+        ["[mistake]", "[open-listener]"].map(|id| said.matches(id).count()),
+        [1, 1],
+        "{said}"
+    );
+    assert_says(&said, &["3 TLS files", "3 listeners"], &[]);
+}
+
+#[test]
+fn what_shuts_out_an_ordinary_client_is_in_the_first_lines() {
+    let users = format!("{USER}{}", USER.replacen('u', "viewer", 1));
+    for (lines, words) in [
+        ("clientid_prefixes my-", "begin with `my-`"),
+        ("allow_zero_length_clientid false", "without an id"),
+        ("accept_protocol_versions 5", "MQTT 3.1 and 3.1.1"),
+        ("max_keepalive 30", "over 30 s"),
+        ("use_username_as_clientid true", "needs a user name"),
+        ("max_connections 2", "at most 2"),
+        ("global_max_connections 3", "at most 3"),
+        ("retain_available false", "retained wills"),
+        ("enable_proxy_protocol 2", "through a proxy"),
+        ("acl_file acl", "lets `viewer` connect, but neither"),
+    ] {
+        let conf = format!("listener 1883\npassword_file users\n{lines}\n");
+        let said = answer(
+            &[("a.conf", &conf), ("users", &users), ("acl", "user u\ntopic #\n")],
+            &["check"],
+        );
+        assert!(said.lines().take(5).any(|line| line.contains(words)), "{said}");
+    }
+}
+
+#[test]
+fn a_topic_names_who_may_receive_it() {
+    let (conf, users) = (
+        format!("{LOCAL}password_file users\nacl_file acl\n"),
+        format!("{USER}{}", USER.replacen('u', "v", 1)),
+    );
+    for (acl, who) in [
+        ("user u\ntopic write #", "nobody"),
+        ("user u\ntopic #", "only u"),
+        ("topic #", "only clients without a user name"),
+        ("pattern read home/%u", "only v"),
+        ("pattern read %c/#", "only the client id home"),
+    ] {
+        let said = answer(
+            &[("a.conf", &conf), ("users", &users), ("acl", acl)],
+            &["check", "--topic", "home/v"],
+        );
+        assert_says(&said, &[&format!("lets {who} receive it")], &[]);
+    }
+}
+
+#[test]
+fn a_dockerfile_names_the_version_without_a_compose_file() {
+    for (name, from, is_refused) in [
+        ("Dockerfile", "FROM eclipse-mosquitto:2.0.21", true),
+        ("Dockerfile", "FROM eclipse-mosquitto:2.1", false),
+        ("Containerfile", "from docker.io/eclipse-mosquitto:2.0 as base\r", true),
+        ("mqtt.Dockerfile", "ARG V=2.0.18\nFROM eclipse-mosquitto:${V}", true),
+    ] {
+        let dockerfile = format!("{from}\nCOPY hub.conf /mosquitto/config/mosquitto.conf\n");
+        let said = answer(
+            &[(name, &dockerfile), ("hub.conf", &format!("{OPEN}user a\nuser a\n"))],
+            &["check"],
+        );
+        assert_eq!(said.contains("`user` is given twice"), is_refused, "{said}");
+        assert_says(
+            &said,
+            &["Found: hub (hub.conf, in a container)", "[open-listener]", "/mosquitto/data/"],
+            &[],
+        );
+    }
+}
+
+#[test]
+fn a_fix_that_brings_another_finding_is_not_called_verified() {
+    let said =
+        answer(&[("a.conf", &format!("{LOCAL}persistence_location missing/\n"))], &["check"]);
+    assert_says(&said, &["add `persistence true`", "also reports `misleading`"], &["verified"]);
 }

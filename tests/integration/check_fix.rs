@@ -34,11 +34,20 @@ fn fix_changes_only_the_lines_that_must_change_and_diff_writes_nothing() {
     let (said, _) = answer_in(folder.path(), &["check", "--diff", "--allow", "memory-only"]);
     assert_says(&said, &["+topic a out 1"], &["+persistence"]);
     let (said, status) = answer_in(folder.path(), &["check", "--fix"]);
-    assert_says(&said, &["Changed 1 file", "nothing found in 1 file\n"], &[]);
+    assert_says(
+        &said,
+        &[
+            "Price: with QoS 1, a burst",
+            "Price: with persistence",
+            "Changed 1 file",
+            "nothing found in 1 file\n",
+        ],
+        &[],
+    );
     let new = old.replace("a out", "a out 1");
     let now = text(folder.path(), "edge.conf");
     assert!(
-        now.ends_with(&new) && now.lines().count() == new.lines().count() + 3 && status == Some(0),
+        now.ends_with(&new) && now.lines().count() == new.lines().count() + 1 && status == Some(0),
         "{now}"
     );
     assert_eq!(now.matches('\n').count(), now.matches("\r\n").count());
@@ -90,7 +99,13 @@ fn a_kind_of_fix_that_can_do_harm_is_only_advice() {
         ("topic home/# out 1 home/ far/", "", "under which topics"),
         ("topic a/+ out 1\ntopic +/b out 1", "", "under which topics"),
         ("topic t both 1\ntry_private false", "", "asks of its remote broker"),
-        ("topic t out 0\ncleansession true", "", "asks of its remote broker"),
+        ("topic t out 0", "", "a value that you have written"),
+        (
+            "topic t out 1\nbridge_outgoing_retain true",
+            "retain_available false",
+            "a value that you have written",
+        ),
+        ("topic t out\ncleansession true", "", "asks of its remote broker"),
         ("topic t in 1\nbridge_protocol_version mqttv50", "", "asks of its remote broker"),
         ("topic t out 1", "max_queued_messages 5", "raises a limit"),
     ] {
@@ -103,27 +118,27 @@ fn qos_1_is_only_advice_where_it_can_make_something_worse() {
     let further = "connection on\naddress localhost:1885\nnotifications false\ntopic t out 1";
     for (of_bridge, of_hub, reason) in [
         ("topic # out site/ site/", "", "has the finding `misleading`"),
-        ("topic t out 0\ncleansesion true", "", "edge.conf:10 has a mistake"),
-        ("topic t out 0", "plugin /usr/lib/limit.so", "did not follow ./hub.conf:7"),
-        ("topic t out 0\ninclude_dir /no/such/folder", "", "did not follow ./edge.conf:10"),
-        ("topic t out 0\nstart_type lazy", "", "did not follow ./edge.conf:10"),
-        ("topic t out 0\nmax_queued_messages 100", "", "limits of broker `edge`"),
-        ("topic t out 0", "max_queued_bytes 100000", "limits of broker `hub`"),
+        ("topic t out\ncleansesion true", "", "edge.conf:10 has a mistake"),
+        ("topic t out", "plugin /usr/lib/limit.so", "did not follow ./hub.conf:7"),
+        ("topic t out\ninclude_dir /no/such/folder", "", "did not follow ./edge.conf:10"),
+        ("topic t out\nstart_type lazy", "", "did not follow ./edge.conf:10"),
+        ("topic t out\nmax_queued_messages 100", "", "limits of broker `edge`"),
+        ("topic t out", "max_queued_bytes 100000", "limits of broker `hub`"),
         ("topic t out\nqueue_qos0_messages true", "", "limits of broker `edge`"),
-        ("topic t out 0", "max_packet_size 200", "broker `hub` limits the size"),
-        ("topic t in 0\nmax_packet_size 200", "", "broker `edge` limits the size"),
+        ("topic t out", "max_packet_size 200", "broker `hub` limits the size"),
+        ("topic t in\nmax_packet_size 200", "", "broker `edge` limits the size"),
         (
-            "topic t out 0\nbridge_protocol_version mqttv50",
+            "topic t out\nbridge_protocol_version mqttv50",
             "message_size_limit 200",
             "broker `hub` limits the size",
         ),
         (
-            "topic u out 0\ntopic t both 1",
+            "topic u out\ntopic t both 1",
             "connection back\naddress localhost:1883\ntopic t out 1",
             "in a loop",
         ),
         // A third broker gets the messages only as long as they have QoS 0.
-        ("topic t out 0", further, "a message on `t` would no longer arrive"),
+        ("topic t out", further, "a message on `t` would no longer arrive"),
     ] {
         let mut files = edge_and_hub(of_bridge, of_hub).to_vec();
         let third = format!("listener 1885 127.0.0.1\nallow_anonymous true\nmax_qos 0\n{SAVES}");
@@ -135,8 +150,11 @@ fn qos_1_is_only_advice_where_it_can_make_something_worse() {
 #[test]
 fn one_rule_that_cannot_be_raised_does_not_stop_the_others() {
     let (texts, said) =
-        fixed(&edge_and_hub("topic a out site/ site/\n  topic b  out 0 \"\" \"\"", ""), &[]);
-    assert!(texts[0].ends_with("topic a out site/ site/\n  topic b  out 1 \"\" \"\"\n"), "{said}");
+        fixed(&edge_and_hub("topic a out site/ site/\n  topic b  out\ntopic c out 0", ""), &[]);
+    assert!(
+        texts[0].ends_with("topic a out site/ site/\n  topic b  out 1\ntopic c out 0\n"),
+        "{said}"
+    );
     // The line has the advice of its finding, and no other.
     assert_says(&said, &["first correct the finding `misleading`"], &["topic a out 1 site/ \"\""]);
 }
@@ -162,7 +180,7 @@ fn the_retain_flag_is_cleared_only_for_a_broker_that_is_certain_to_refuse_it() {
 #[test]
 fn persistence_comes_with_the_folder_and_the_file_that_it_needs() {
     let service = "pid_file /run/mosquitto/mosquitto.pid\n";
-    let (on, autosave) = ("persistence true\n", "autosave_on_changes true\nautosave_interval 1\n");
+
     let other =
         ("b.conf", "listener 1884 127.0.0.1\nallow_anonymous true\npersistence true\n".to_owned());
     for (name, lines, more, added) in [
@@ -179,7 +197,7 @@ fn persistence_comes_with_the_folder_and_the_file_that_it_needs() {
     ] {
         let files: Vec<_> = [(name, format!("{LOCAL}{lines}"))].into_iter().chain(more).collect();
         let (texts, said) = fixed(&files, &[]);
-        assert_eq!(texts[0], format!("{on}{added}{autosave}{LOCAL}{lines}"), "{said}");
+        assert_eq!(texts[0], format!("persistence true\n{added}{LOCAL}{lines}"), "{said}");
         assert_eq!(said.contains("the working folder"), !added.contains("location"), "{said}");
     }
 }
@@ -206,15 +224,13 @@ fn persistence_is_only_advice_where_it_can_make_something_worse() {
         (format!("persistent_client_expiration 1d\n{bridge}topic t out 1"), "did not follow"),
         // It may be a file for `conf.d`, whose main file has a location.
         ("log_dest file /var/log/m.log".to_owned(), "needs a `persistence_location`"),
-        ("pid_file /run/m.pid\npersistence true".to_owned(), "needs a `persistence_location`"),
+        ("persistence false".to_owned(), "a value that you have written"),
         ("persistence_location data/".to_owned(), "is not there"),
         ("persistence true\npersistence false".to_owned(), "has the finding `misleading`"),
     ] {
         assert_only_advice(&[("a.conf", format!("{LOCAL}{lines}\n"))], reason);
     }
-    let saves =
-        |port| format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n");
-    assert_only_advice(&[("a.conf", saves(1883)), ("b.conf", saves(1884))], "in the same file");
+
     let sender = format!("{LOCAL}connection up\naddress localhost:1884\ntopic t out 1\n");
     let receiver = format!("{}{SAVES}max_packet_size 200\n", LOCAL.replace("1883", "1884"));
     assert_only_advice(&[("a.conf", sender), ("b.conf", receiver)], "limits the size");
@@ -230,7 +246,7 @@ fn persistence_is_only_advice_where_it_can_make_something_worse() {
 #[ignore = "needs patch and git"]
 fn the_diff_is_a_patch_that_makes_the_same_files_as_fix() {
     let conf =
-        format!("{LOCAL}connection up\naddress far:1883\ntopic a out 0 # K\u{fc}che\ntopic b in");
+        format!("{LOCAL}connection up\naddress far:1883\ntopic a out # K\u{fc}che\ntopic b in");
     let latin_1: Vec<_> =
         conf.chars().map(|letter| u8::try_from(letter).expect("Latin-1")).collect();
     let texts = [conf.clone().into_bytes(), conf.replace('\n', "\r\n").into_bytes(), latin_1];
@@ -267,7 +283,7 @@ fn the_diff_is_a_patch_that_makes_the_same_files_as_fix() {
 
 #[test]
 fn fix_changes_included_files_and_scenarios_but_no_compose_file() {
-    let bridge = "connection up\naddress far:1883\ntopic a out 0\n";
+    let bridge = "connection up\naddress far:1883\ntopic a out\n";
     let main = format!("{LOCAL}{SAVES}include_dir conf.d\n");
     let scenario = "title = 'T'\n[[board]]\nname = 'a'\nconf = 'a.conf'\n";
     for (files, changed) in [
@@ -294,7 +310,7 @@ fn fix_changes_included_files_and_scenarios_but_no_compose_file() {
 fn fix_keeps_comments_and_respects_them() {
     let bridge = format!("{LOCAL}{SAVES}connection up\naddress far:1883\n");
     for (old, new) in [
-        ("topic # out 0 # all\n", "topic # out 1 # all\n"),
+        ("topic # out # all\n", "topic # out 1 # all\n"),
         ("topic a in # why\n", "topic a in 1 # why\n"),
         (
             "# twinboard: allow default-qos\ntopic a out\n",
@@ -311,25 +327,25 @@ fn fix_keeps_comments_and_respects_them() {
 fn fix_applies_the_safe_part_of_a_fix_with_two_causes() {
     let old = format!("{LOCAL}max_queued_messages 5\n");
     let (texts, said) = fixed(&[("a.conf", old.clone())], &[]);
-    assert_eq!(texts, [format!("{SAVES}{old}")]);
-    assert_says(&said, &["Not applied: write `max_queued_messages 1000` in ./a.conf:6\n"], &[]);
+    assert_eq!(texts, [format!("persistence true\n{old}")]);
+    assert_says(&said, &["Not applied: write `max_queued_messages 1000` in ./a.conf:4\n"], &[]);
 }
 
 #[test]
 fn fix_changes_all_bridges_of_a_large_file() {
     let bridges = |qos: &str| {
         let each = (0..60)
-            .map(|n| format!("connection b{n}\naddress far{n}:1883\ntopic t/{n} out {qos}\n"));
+            .map(|n| format!("connection b{n}\naddress far{n}:1883\ntopic t/{n} out{qos}\n"));
         format!("{LOCAL}{SAVES}{}", each.collect::<Vec<_>>().concat())
     };
-    let folder = folder(&[("a.conf", &bridges("0"))]);
+    let folder = folder(&[("a.conf", &bridges(""))]);
     assert_says(&answer_in(folder.path(), &["check", "--fix"]).0, &["Changed 1 file"], &["again"]);
-    assert_eq!(text(folder.path(), "a.conf"), bridges("1"));
+    assert_eq!(text(folder.path(), "a.conf"), bridges(" 1"));
 }
 
 #[test]
 fn fix_changes_no_file_outside_the_folder() {
-    let bridge = "connection up\naddress far:1883\ntopic a out 0\n";
+    let bridge = "connection up\naddress far:1883\ntopic a out\n";
     let outside = folder(&[("up.conf", bridge)]);
     let main = format!("{LOCAL}{SAVES}include_dir {}\n", outside.path().display());
     let (said, _) = answer_in(folder(&[("a.conf", &main)]).path(), &["check", "--fix"]);

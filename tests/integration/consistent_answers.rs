@@ -76,7 +76,11 @@ fn the_table_and_the_advice_obey_the_limits_of_a_service() {
         ("address rabbitmq\ntopic a/# in 2".to_owned(), "- kept duplicated"),
         ("address rabbitmq\ntopic a in 2".to_owned(), "kept kept duplicated"),
     ] {
-        assert_eq!(row(&of(&lines, &["check"]), "bridge `up` is cut"), cells, "{lines}");
+        assert_eq!(
+            row(&of(&lines, &["check", "--losses"]), "bridge `up` is cut"),
+            cells,
+            "{lines}"
+        );
     }
     for (address, rule, better) in [
         (azure, "topic s/# out 2", "topic s/# out 1 \"\" devices/d/messages/events/"),
@@ -107,7 +111,7 @@ fn a_container_gets_the_answer_of_its_version() {
     for (tag, conf, said, not_said) in [
         ("1.6", no_slash, "`/mosquitto/datamosquitto.db`", "nothing found"),
         ("1.6", no_slash, "gets a new container", "mosquitto 2.1"),
-        ("2.0", no_slash, "simulated as mosquitto 2.0", "datamosquitto"),
+        ("2.0", no_slash, "has mosquitto 2.0", "datamosquitto"),
         ("2.0.11", &mounted, "do not remove the `mount_point`", "mosquitto 2.1:"),
         ("2.0.12", &mounted, "the simulation is that of 2.0.21", "`mount_point`"),
         ("2.0.11", &early(1884), "opens another listener for it", "does not start"),
@@ -144,9 +148,9 @@ fn the_table_agrees_with_the_findings_about_a_store() {
         format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n{more}")
     };
     let said = answer(&[("a.conf", &saves(1883, "persistence_location data/\n"))], &["check"]);
-    assert_says(&said, &["so mosquitto saves nothing", "The table assumes"], &[]);
+    assert_says(&said, &["so mosquitto saves nothing", "loses everything while"], &[]);
     let said = answer(&[("a.conf", &saves(1883, "")), ("b.conf", &saves(1884, ""))], &["check"]);
-    assert_says(&said, &["broker `a`, broker `b`: each has a folder or a machine of its own"], &[]);
+    assert_says(&said, &["Assumed: each has a folder or a machine of its own"], &[]);
 
     let conf = format!("{OPEN}persistence true\npersistence_location /mosquitto/data\n");
     let volumes = ["./a.conf:/mosquitto/config/mosquitto.conf", "./data:/mosquitto/data"];
@@ -163,7 +167,7 @@ fn a_persistence_plugin_counts_as_persistence() {
     {
         for command in ["check", "sim"] {
             let said = in_container("2.1", &format!("{conf}{place}\n"), &[command]);
-            assert_eq!(row(&said, "broker `hub` restarts"), "kept kept -");
+            assert_says(&said, &["loses what the plugin"], &["broker `hub` restarts"]);
             assert_says(
                 &said,
                 &[],
@@ -269,7 +273,7 @@ fn the_last_line_of_a_run_does_not_hide_the_table_of_losses() {
     };
     assert_says(
         &last(LOCAL),
-        &["PASSED", "has no failure, and messages are lost in 2 simulated failures"],
+        &["PASSED", "has no failure, and messages are lost in 1 simulated failure"],
         &[],
     );
     assert_says(&last(&format!("{LOCAL}{SAVES}")), &["PASSED"], &["lost"]);

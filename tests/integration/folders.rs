@@ -39,7 +39,7 @@ fn one_broker_gets_clients_and_keeps_its_state_under_a_new_name() {
     let expected = [
         "would not start",
         "with the rights of pump",
-        "restarts   kept      kept",
+        "A crash of `mosquitto` loses",
         "5 published, 0 bridged, 5 delivered",
         "FAILED",
     ];

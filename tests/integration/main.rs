@@ -4,6 +4,7 @@ mod common;
 #[path = "../../src/sample.rs"]
 mod sample;
 
+mod advice;
 mod answer_shape;
 mod answers;
 mod balancer;

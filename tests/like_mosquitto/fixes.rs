@@ -239,18 +239,16 @@ fn differs_by_run(line: &str) -> bool {
         .any(|option| line.starts_with(option))
 }
 
-/// A rule with QoS 1 in place of QoS 0.
+/// A rule that had no QoS, with QoS 1.
 fn with_qos_1(line: &str) -> String {
     match line.split(' ').collect::<Vec<_>>()[..] {
         ["topic", pattern, direction] => format!("topic {pattern} {direction} 1"),
-        ["topic", pattern, direction, "0", ref rest @ ..] => {
-            [&["topic", pattern, direction, "1"], rest].concat().join(" ")
-        }
+
         _ => line.to_owned(),
     }
 }
 
-fn fix(folder: &Path) {
+pub fn fix(folder: &Path) {
     let output = Command::new(crate::twinboard())
         .args(["check", "--fix"])
         .arg(folder)

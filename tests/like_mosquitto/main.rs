@@ -11,6 +11,8 @@ mod play;
 #[path = "../integration/common/process.rs"]
 mod process;
 mod routes;
+#[cfg(target_os = "linux")]
+mod saves;
 mod system;
 
 use std::sync::Mutex;

@@ -2,78 +2,158 @@
 //!
 //! ```text
 //! what does not start, never connects, or loops; other warnings
+//! the table of ports, if a setting shuts out ordinary clients
 //! the table of what each failure loses
-//! notes; open ports; the table of ports
+//! notes; open ports; otherwise, the table of ports
 //! what was found, assumed and not checked; the summary
 //! ```
 
-use std::fmt::Write;
+use std::collections::BTreeSet;
 
 use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
 
 use super::read::Checked;
+use super::review::Review;
 use crate::cli::process::{output, terminal};
+use crate::compat::markers::is_about_unreadable;
+use crate::conf::mosquitto::Document;
 use crate::conf::site::Location;
 use crate::lint::losses::Losses;
-use crate::lint::{self, Advised, Finding, Harm, Severity};
-use crate::report::findings::{self, Entry};
+use crate::lint::{self, Advised, Finding, Harm, Limits, Node, Severity};
+use crate::report::findings::{self, Entry, Family};
 use crate::report::{losses, ports};
-use crate::text::{SCREEN_LINE, brief, counted, shortened, visible};
+use crate::text::{SCREEN_LINE, brief, counted, shortened, visible, wrapped};
+
+const OPEN_LISTENERS: Family = Family {
+    noun: "listeners",
+    fix: "give each `allow_anonymous false` and a `password_file`; then each client and bridge needs a login",
+};
+const TLS_FILES: Family =
+    Family { noun: "TLS files", fix: "correct the paths, or put the files there" };
 
 /// `allowed` is the number of findings that are silenced.
-pub(super) fn print(mut found: Vec<Finding>, advised: &Advised, allowed: usize, checked: &Checked) {
+pub(super) fn print(
+    mut found: Vec<Finding>,
+    advised: &Advised,
+    allowed: usize,
+    review: &Review<'_>,
+) {
+    let checked = review.checked;
     found.sort_by_key(Finding::harm);
     let (first, later) =
         found.split_at(found.partition_point(|finding| finding.harm() < Harm::Hint));
-    print_findings(first, checked);
-    let (mut lossy, mut has_table) = (0, false);
-    for system in &checked.systems {
-        let losses = Losses::of(system);
-        lossy += losses.count();
-        output::out_lines(losses::text(&losses, Some(advised)));
-        has_table |= !losses.rows.is_empty();
+    let losses: Vec<_> = checked.systems.iter().map(Losses::of).collect();
+    let mut table: String = losses.iter().map(|own| table_of(own, advised, review)).collect();
+    let trade_offs: String =
+        losses.iter().filter(|_| !review.check.losses).map(losses::trade_offs).collect();
+    let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
+    match nodes[..] {
+        [only] if found.is_empty() && table.is_empty() => {
+            output::out_wrapped(&(trade_offs + &short_facts(only, checked)));
+        }
+        _ => {
+            let lacks_folder = nodes.iter().any(|Node { conf, .. }| {
+                conf.settings.persistence
+                    && conf.site().is_some_and(|site| site.location == Location::NotFound)
+            });
+            let is_broken =
+                first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops);
+            if !table.is_empty() && (is_broken || lacks_folder) {
+                table += "  The table assumes that the problems above are solved.\n";
+            }
+            // A scenario on the loopback needs no table of ports.
+            let nodes = nodes.into_iter().filter(|node| {
+                node.conf.site().is_some() || node.conf.reach().iter().any(|port| port.from_network)
+            });
+            let ports = ports::text(nodes.clone());
+            let is_urgent = nodes.into_iter().any(|node| !node.conf.restrictions().is_empty());
+            let (early, late) = if is_urgent { (&*ports, "") } else { ("", &*ports) };
+            print_findings(first, checked);
+            output::out_wrapped(&format!("{early}{table}{trade_offs}"));
+            print_findings(later, checked);
+            output::out_wrapped(&(late.to_owned() + &as_lines(checked.facts())));
+        }
     }
-    let mut confs = checked.systems.iter().flat_map(|system| &system.nodes).map(|node| &node.conf);
-    let lacks_folder = confs.any(|conf| {
-        conf.settings.persistence
-            && conf.site().is_some_and(|site| site.location == Location::NotFound)
+
+    let lossy: usize = losses.iter().map(Losses::count).sum();
+    let more = [
+        (allowed > 0).then(|| format!(", apart from {}", counted(allowed, "allowed finding"))),
+        (lossy > 0 && found.is_empty())
+            .then(|| format!(", but messages are lost in {}", counted(lossy, "simulated failure"))),
+    ];
+    output::out_wrapped(&findings::summary(
+        &found,
+        checked.files,
+        &more.into_iter().flatten().collect::<String>(),
+    ));
+}
+
+fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> String {
+    let rows: Vec<_> =
+        if review.check.losses { losses.rows.iter().collect() } else { losses.faults().collect() };
+    losses::text(losses, &rows, |row| losses.advice(row, advised, |fix| review.prove(fix)))
+}
+
+/// At most three lines: who can connect, what was assumed, and what was left out.
+fn short_facts(broker: &Node, checked: &Checked) -> String {
+    let (assumed, not_checked): (Vec<_>, Vec<_>) = checked
+        .systems
+        .iter()
+        .map(lint::limits)
+        .map(|Limits { assumed, not_checked }| (assumed, not_checked))
+        .unzip();
+    let sentence = |title, parts: Vec<String>| {
+        (!parts.is_empty()).then(|| format!("{title}: {}.", parts.join("; ")))
+    };
+    let left_out = sentence("Not checked", not_checked.concat())
+        .into_iter()
+        .chain(checked.remarks.iter().cloned());
+    let lines = [
+        Some(ports::sentence(broker)),
+        sentence("Assumed", assumed.concat()),
+        left_out.reduce(|one, other| format!("{one} {other}")),
+    ];
+    as_lines(lines.into_iter().flatten())
+}
+
+fn as_lines(lines: impl Iterator<Item = String>) -> String {
+    lines.map(|line| visible(line) + "\n").collect()
+}
+
+/// The lines that name a certificate or a key that cannot be read.
+fn missing_tls_files(checked: &Checked) -> BTreeSet<(&String, Option<usize>)> {
+    let mistakes = checked.systems.iter().flat_map(|system| {
+        system.nodes.iter().flat_map(|node| &node.conf.notes).chain(&system.mistakes)
     });
-    let is_broken = first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops);
-    if has_table && (is_broken || lacks_folder) {
-        output::outln!("  The table assumes that the problems above are solved.");
-    }
-    print_findings(later, checked);
-    let nodes = checked.systems.iter().flat_map(|system| &system.nodes);
-    // A scenario on the loopback needs no table of ports.
-    let nodes = nodes.filter(|node| {
-        node.conf.site().is_some() || node.conf.reach().iter().any(|port| port.from_network)
-    });
-    let mut text = ports::text(nodes);
-    let limits: Vec<_> = checked.systems.iter().flat_map(lint::limits).collect();
-    text.extend(checked.summary.iter().chain(&limits).map(|line| visible(line) + "\n"));
-    let mut more = String::new();
-    if allowed > 0 {
-        write!(more, ", apart from {}", counted(allowed, "allowed finding")).expect("a string");
-    }
-    if lossy > 0 {
-        let but = if found.is_empty() { ", but" } else { ", and" };
-        write!(more, "{but} messages are lost in {}", counted(lossy, "simulated failure"))
-            .expect("a string");
-    }
-    output::out_lines(text + &findings::summary(&found, checked.files, &more));
+    let is_for_tls = |line| {
+        Document::new(line)
+            .entries()
+            .any(|entry| entry.option.is_some_and(|option| option.is_for_tls))
+    };
+    mistakes
+        .filter(|own| is_about_unreadable(&own.message) && is_for_tls(&own.text))
+        .map(|own| (&own.file, own.line))
+        .collect()
 }
 
 fn print_findings(found: &[Finding], checked: &Checked) {
+    let missing = missing_tls_files(checked);
+    let (entries, rest) = findings::entries(found, |finding| match finding.harm() {
+        Harm::OpenPort => Some(OPEN_LISTENERS),
+        _ => missing.contains(&(&finding.file, finding.line)).then_some(TLS_FILES),
+    });
     let Some(width) = terminal::width() else {
-        return output::out_lines(findings::list(found));
+        return output::out_lines(findings::list((entries, rest)));
     };
     let has_colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let renderer =
         if has_colours { Renderer::styled() } else { Renderer::plain() }.term_width(width);
-    let (entries, rest) = findings::entries(found);
+
     for entry in entries {
         // Each text in it is escaped, so the only control characters are those of the colours.
-        output::out_data(&(annotated(&entry, checked.quote(entry.finding), &renderer) + "\n\n"));
+        output::out_data(
+            &(annotated(&entry, checked.quote(entry.finding), (&renderer, width)) + "\n\n"),
+        );
     }
     output::out_lines(rest);
 }
@@ -82,7 +162,7 @@ fn print_findings(found: &[Finding], checked: &Checked) {
 fn annotated(
     Entry { finding, also, fix }: &Entry<'_>,
     line: Option<String>,
-    renderer: &Renderer,
+    (renderer, width): (&Renderer, usize),
 ) -> String {
     let level = match finding.severity {
         Severity::Error => Level::ERROR,
@@ -93,8 +173,12 @@ fn annotated(
     let quoted = line
         .as_ref()
         .and_then(|line| finding.message.strip_suffix(&format!(": `{}`", line.trim_matches(' '))));
-    let title =
-        level.primary_title(brief(quoted.unwrap_or(&finding.message)) + also).id(finding.id);
+    let beside =
+        |label: &str, text: &str| wrapped(text, width.saturating_sub(label.len())).join("\n");
+    let label = format!("{}[{}]: ", finding.severity, finding.id);
+    let title = level
+        .primary_title(beside(&label, &(brief(quoted.unwrap_or(&finding.message)) + also)))
+        .id(finding.id);
     let (file, line) =
         (visible(&finding.file), line.map(|line| shortened(&visible(line), SCREEN_LINE)));
     let group = match (line, finding.line) {
@@ -110,7 +194,8 @@ fn annotated(
         (None, Some(number)) => title.element(Origin::path(file).line(number)),
         (_, None) => title.element(Origin::path(file)),
     };
-    renderer.render(&[group.element(Level::HELP.with_name("fix").message(fix.clone()))])
+    renderer
+        .render(&[group.element(Level::HELP.with_name("fix").message(beside("1234 = fix: ", fix)))])
 }
 
 #[cfg(test)]
@@ -132,9 +217,9 @@ mod tests {
             fix,
         }];
         let text = annotated(
-            &findings::entries(&found).0[0],
+            &findings::entries(&found, |_| None).0[0],
             Some("adress \u{1b}[2J".to_owned()),
-            &Renderer::plain(),
+            (&Renderer::plain(), 80),
         );
         let expected = "error[mistake]: no such option\n --> a.conf:3:1\n  |\n3 | adress \\u{1b}[2J\n  | ^^^^^^^^^^^^^^^^\n  |\n  \
                         = fix: did you mean `address`?";

@@ -13,7 +13,7 @@ use crate::conf::paths::parent;
 use crate::folder::transaction::{self, Contents, Protection, Transaction, real};
 use crate::lint::losses::Losses;
 use crate::lint::safety::{self, Decision, Risk};
-use crate::lint::{Advised, Edit, Fix, System};
+use crate::lint::{Advised, Edit, Fix, Proof, System};
 use crate::text::{brief, counted, listed, visible};
 
 /// The most checks of changed files.
@@ -28,6 +28,8 @@ struct Plan {
     new: Contents,
     /// The fixes that are not safe, with the lines of the new texts.
     left: Vec<(Fix, Risk)>,
+    /// What gets worse with the fixes that are applied.
+    prices: BTreeSet<&'static str>,
     is_complete: bool,
 }
 
@@ -47,7 +49,7 @@ pub(super) fn fix(check: &Check) -> Result<(), String> {
             );
         }
     }
-    let Plan { old, new, left, is_complete } = plan(check);
+    let Plan { old, new, left, prices, is_complete } = plan(check);
     let base = patch::base(&new, &folders);
     let patch = patch::of(&new, &base)?;
     let count = counted(new.len(), "file");
@@ -75,9 +77,10 @@ pub(super) fn fix(check: &Check) -> Result<(), String> {
     output::out_bytes(&patch);
     let more = (!is_complete)
         .then(|| "There may be more fixes: run `--fix` again after this one.".to_owned());
-    for line in not_applied(&left).into_iter().chain(more).chain([result]) {
+    let prices = prices.into_iter().map(|price| format!("Price: {price}."));
+    for line in prices.chain(not_applied(&left)).chain(more).chain([result]) {
         // With `--diff`, standard output is only the patch.
-        if check.diff { errln!("{line}") } else { outln!("{line}") }
+        if check.diff { errln!("{line}") } else { output::out_wrapped(&(visible(line) + "\n")) }
     }
     Ok(())
 }
@@ -97,15 +100,15 @@ fn plan(check: &Check) -> Plan {
         for (system, findings) in checked.systems.iter().zip(&findings) {
             let of_losses = of_losses(check, &checked, system);
             let fixes = findings.iter().filter_map(|(_, fix)| fix.as_ref()).chain(&of_losses);
-            for Decision { fix, risk } in
+            for Decision { fix, risk, price } in
                 safety::decide(system, fixes, |file| of_file(&checked, file))
             {
-                match risk {
-                    Some(risk) => plan.left.push((fix, risk)),
-                    None => {
-                        for edit in fix.edits.into_iter().filter(|edit| seen.insert(edit.clone())) {
-                            edits.entry(edit.file.clone()).or_default().push(edit);
-                        }
+                if let Some(risk) = risk {
+                    plan.left.push((fix, risk));
+                } else {
+                    plan.prices.extend(price);
+                    for edit in fix.edits.into_iter().filter(|edit| seen.insert(edit.clone())) {
+                        edits.entry(edit.file.clone()).or_default().push(edit);
                     }
                 }
             }
@@ -142,13 +145,15 @@ fn of_losses(check: &Check, checked: &Checked, system: &System) -> Vec<Fix> {
     let comments: BTreeSet<_> =
         checked.allowed().into_iter().map(|(file, _, id)| (file, id)).collect();
     let (losses, mut all) = (Losses::of(system), Vec::new());
-    for row in &losses.rows {
+    for row in losses.faults() {
         let Some(id) = row.check_id().filter(|id| check.allow.iter().all(|own| own.id != *id))
         else {
             continue;
         };
-        let fixes =
-            losses.advice(row, &Advised::default()).into_iter().filter_map(|advice| advice.fix);
+        let fixes = losses
+            .advice(row, &Advised::default(), |_| Proof::NotTried)
+            .into_iter()
+            .filter_map(|advice| advice.fix);
         all.extend(
             fixes.filter(|fix| fix.edits.iter().all(|edit| !comments.contains(&(&edit.file, id)))),
         );

@@ -4,12 +4,14 @@ mod answer;
 mod fix;
 mod patch;
 mod read;
+mod review;
 
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
 use self::read::Checked;
+use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
 use crate::folder::transaction::Contents;
@@ -40,7 +42,7 @@ pub(crate) struct Check {
     /// `# twinboard: allow ID` above it
     #[arg(long, value_name = "ID", value_parser = id, value_delimiter = ',')]
     allow: Vec<&'static lint::Check>,
-    /// Apply the fixes that cannot make a working system worse, and list the others with the reason
+    /// Add missing settings that prevent a loss, and print the price of each; no value that you have written is changed
     #[arg(long, conflicts_with_all = ["explain", "list", "topic", "format"])]
     fix: bool,
     /// Print what --fix would change, as a patch, and write nothing
@@ -80,7 +82,7 @@ pub(crate) fn check(check: &Check) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if let Some(check) = check.explain {
-        output::out_lines(format_args!("{}: {}\n\n{}\n", check.id, check.about, check.why));
+        output::out_wrapped(&format!("{}: {}\n\n{}\n", check.id, check.about, check.why));
         return ExitCode::SUCCESS;
     }
     if (check.fix || check.diff)
@@ -91,9 +93,7 @@ pub(crate) fn check(check: &Check) -> ExitCode {
     }
     let mut checked = check.read(&Contents::new());
     if let Some(topic) = &check.topic {
-        for line in
-            checked.summary.iter().cloned().chain(checked.systems.iter().flat_map(lint::limits))
-        {
+        for line in checked.facts() {
             errln!("{line}");
         }
         return routes(&checked.systems, topic, check.format);
@@ -102,11 +102,16 @@ pub(crate) fn check(check: &Check) -> ExitCode {
     let mut shown = shown.concat();
     shown.sort_by_key(|(finding, _)| std::cmp::Reverse(finding.severity));
     let advised = Advised::of(&shown);
-    let findings: Vec<_> = shown.into_iter().map(|(finding, _)| finding).collect();
+    let review = Review::new(check, &checked);
+    let findings = shown.into_iter().map(|(finding, fix)| match fix {
+        Some(fix) => Finding { fix: fix.words_with(&finding.file, &review.prove(&fix)), ..finding },
+        None => finding,
+    });
+    let findings: Vec<_> = findings.collect();
     let has_problems = findings.iter().any(|finding| finding.severity >= Severity::Warning);
     match check.format {
         Format::Text if check.diff => {}
-        Format::Text => answer::print(findings, &advised, allowed, &checked),
+        Format::Text => answer::print(findings, &advised, allowed, &review),
         Format::Json => output::out_data(&report::json(&findings)),
     }
     if has_problems { ExitCode::FAILURE } else { ExitCode::SUCCESS }
@@ -159,7 +164,7 @@ fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
                     "The mistakes above can stop the message. This path does not show the effect of all of them:"
                 );
             }
-            output::out_lines(report::routes::text(&routes));
+            output::out_wrapped(&report::routes::text(&routes));
         }
         Format::Json => output::out_data(&report::json(&routes)),
     }

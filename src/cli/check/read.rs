@@ -27,8 +27,9 @@ pub(super) struct Checked {
     /// Each scenario is one, and all other files together are one.
     pub systems: Vec<System>,
     pub files: usize,
-    /// What was found and left out.
-    pub summary: Vec<String>,
+    /// A sentence that lists the brokers, and those on what was guessed and left out.
+    found: Option<String>,
+    pub remarks: Vec<String>,
     /// By their names in findings.
     pub texts: BTreeMap<String, Text>,
     /// How often the brokers read each config file, by its path with all links followed.
@@ -87,7 +88,7 @@ impl Checked {
             Ok(project) => {
                 checked.files +=
                     project.brokers.len().max(paths.iter().filter(|path| !path.is_dir()).count());
-                checked.summary = project.summary();
+                (checked.found, checked.remarks) = (project.found(), project.remarks());
                 for broker in &project.brokers {
                     for (shown, path, text) in broker.conf_files() {
                         *checked.readers.entry(real(&path)).or_default() += 1;
@@ -100,12 +101,18 @@ impl Checked {
         };
         checked.systems.insert(0, system);
         checked
-            .summary
+            .remarks
             .extend(command::left_out(checked.systems.iter().flat_map(System::commands)));
         for node in checked.systems.iter_mut().flat_map(|system| &mut system.nodes) {
             check_certificates(&mut node.conf);
         }
         checked
+    }
+
+    /// What was found, assumed and not checked, in sentences.
+    pub(super) fn facts(&self) -> impl Iterator<Item = String> {
+        let limits = self.systems.iter().flat_map(|system| lint::limits(system).lines());
+        self.found.iter().chain(&self.remarks).cloned().chain(limits)
     }
 
     fn add_folder(&mut self, mut folder: Folder, changed: &Contents) -> Folder {

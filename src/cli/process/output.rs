@@ -144,6 +144,16 @@ pub(crate) fn log_fields() -> impl for<'a> FormatFields<'a> + Send + Sync + 'sta
     .delimited(" ")
 }
 
+/// As [`out_lines`], but a terminal gets long lines wrapped, with a hanging indent.
+pub(crate) fn out_wrapped(text: &str) {
+    let Some(width) = super::terminal::width() else { return out_lines(text) };
+    for line in text.lines() {
+        let (indent, words) = line.split_at(line.len() - line.trim_start().len());
+        let lines = crate::text::wrapped(words, width.saturating_sub(indent.len() + 2));
+        out_lines(format_args!("{indent}{}\n", lines.join(&format!("\n{indent}  "))));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;

@@ -181,8 +181,10 @@ fn give_to_default_listener<'a>(
     reader: &mut Reader<'a>,
     sections: &mut BTreeMap<usize, Section<'a>>,
 ) {
-    let (early, help) =
-        (sections.remove(&0).unwrap_or_default(), "move it below the `listener` line");
+    let (early, help) = (
+        sections.remove(&0).unwrap_or_default(),
+        "move it below each `listener` line; it then decides who may use that port",
+    );
     let Some(default) = reader.listeners.default else {
         let what = "with `per_listener_settings true`, this option has no effect above the first `listener`";
         for line in [early.anonymous.map(|(_, line)| line), early.acl_file].iter().flatten() {
@@ -280,7 +282,7 @@ impl Section<'_> {
         // A mistake in the password file has a message of its own.
         let is_explained = reader.mistakes.len() + reader.config.notes.len() > found;
         let acl = self.acl_file.and_then(|line| {
-            read_file(reader, &line, parse_acl, "create the file, or remove this line")
+            read_file(reader, &line, parse_acl, "correct the path, or create the file; without an ACL, each client may use all topics")
         });
         let has_other_users =
             reader.has_auth_option || reader.config.has_security_plugin() || !certified.is_empty();
@@ -319,7 +321,7 @@ impl Section<'_> {
                 let help = if users.is_some() {
                     "add a user to the password file: `mosquitto_passwd FILE USER`"
                 } else {
-                    "below this line, add `allow_anonymous true` or a `password_file`"
+                    "add a `password_file` below this line, or write `allow_anonymous true`, which lets everybody in"
                 };
                 Mistake::new(what).with_help(help).with_kind(MistakeKind::RefusesAll)
             };

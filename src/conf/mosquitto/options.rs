@@ -82,6 +82,25 @@ const INT: Kind = Number(MIN_INT, MAX_INT);
 const SHORT: Kind = Number(0, 65_535);
 const PSK: &[&str] = &["bridge_identity", "bridge_psk"];
 const X509: &[&str] = &["bridge_cafile", "bridge_capath", "bridge_certfile", "bridge_keyfile"];
+/// Mosquitto 2.0 does not start if a section has one of these options twice. Mosquitto 2.1 takes the last one.
+const ONCE_IN_2_0: &[&str] = &[
+    "acl_file",
+    "bridge_keyfile",
+    "cafile",
+    "capath",
+    "certfile",
+    "ciphers",
+    "ciphers_tls1.3",
+    "clientid_prefixes",
+    "crlfile",
+    "dhparamfile",
+    "keyfile",
+    "mount_point",
+    "password_file",
+    "psk_file",
+    "tls_engine_kpass_sha1",
+    "user",
+];
 const LOG_TYPES: &[&str] = &[
     "error",
     "warning",
@@ -353,6 +372,10 @@ impl ConfOption {
         self.in_2_0 == Some(ABOVE_LISTENER)
     }
 
+    pub(super) fn is_once_in_2_0(&self) -> bool {
+        ONCE_IN_2_0.contains(&self.name)
+    }
+
     /// Whether mosquitto loads a library for this line, and so executes its code. OpenSSL takes a path as the name of an engine.
     #[cfg(feature = "live")]
     pub(crate) fn loads_code(&self) -> bool {
@@ -436,15 +459,18 @@ mod tests {
     #[test]
     fn the_manual_lists_the_differences() {
         let ignored = list(|own| matches!(own.support, Support::NoEffect(_) | Support::Ignored));
+        let supported = list(|own| own.support == Support::Yes);
+        let once = list(ConfOption::is_once_in_2_0);
         let refused = list(|own| own.support == Support::No);
         let in_2_0: BTreeSet<_> = OPTIONS.iter().filter_map(|option| option.in_2_0).collect();
         let row = |what| format!("| {} | {what} |", list(|own| own.in_2_0 == Some(what)));
         let rows = in_2_0.into_iter().map(row).collect::<Vec<_>>().join("\n");
         let text = format!(
-            "\n## Options that Twinboard's broker lacks\n\nIt ignores these options: {ignored}.\n\n\
+            "\n## What Twinboard's broker supports\n\nIt supports these options of mosquitto: {supported}.\n\n\
+             It ignores these options: {ignored}.\n\n\
              It does not start with these options: {refused}.\n\n\
              ## Where mosquitto 2.0 differs from 2.1\n\n\
-             | options | mosquitto 2.0 |\n| --- | --- |\n{rows}\n"
+             | options | mosquitto 2.0 |\n| --- | --- |\n{rows}\n| {once} | does not start if it is given twice |\n"
         );
         crate::manual::assert_ends_with("options.md", &text);
     }

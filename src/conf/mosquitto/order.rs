@@ -8,6 +8,10 @@ use super::line::Line;
 use super::options::{ConfOption, Section, Twice};
 use super::value::{Kind, Remarks};
 use crate::conf::error::Mistake;
+use crate::conf::site::Image;
+
+const PER_LISTENER: &str = "for ports that differ, make `per_listener_settings true` the first line, and repeat \
+                            `allow_anonymous`, `password_file` and `acl_file` below each `listener`";
 
 /// The sections to which the next lines belong, each by the number of its first line.
 #[derive(Debug, Default)]
@@ -92,11 +96,11 @@ impl<'a> Order<'a> {
             self.security.filter(|_| self.sections.per_listener && !was_per_listener)
         {
             let what = format!("`{name}` comes after a security option, in {}", place(first));
-            remarks.push(Mistake::refused(what, "make it the first line"));
+            remarks.push(Mistake::refused(what, "make it the first line, and repeat `allow_anonymous`, `password_file` and `acl_file` below each `listener`"));
         } else if name == "per_listener_settings" && was_per_listener && !line.flag() {
             remarks.push(Mistake::misleading(
                 "an earlier line has set this option to true, and it cannot be switched off again",
-                "keep one of the two lines",
+                "remove this line",
             ));
         }
         let around = section.or(self.sections.open.listener);
@@ -126,17 +130,28 @@ impl<'a> Order<'a> {
         let is_for_all = option.section == Section::Security && section.is_none();
         // An included file may be there to change a value.
         let is_beside = config.at(old.number).0 == config.at(line.number).0;
+        // In mosquitto 2.0, each listener has its own `dhparamfile`.
+        let is_same_place = name != "dhparamfile" || self.sections.open.listener < Some(old.number);
+        let is_2_0 = config.is_before_2_1() && config.image() != Some(Image::V1);
         match option.twice {
+            _ if is_2_0 && option.is_once_in_2_0() && is_same_place => {
+                let help = if differs && is_for_all {
+                    format!("keep one of the two lines; {PER_LISTENER}")
+                } else {
+                    "keep one of the two lines".to_owned()
+                };
+                remarks.push(twice().with_help(help).only_in_mosquitto());
+            }
             Twice::Refused => return Err(twice()),
             Twice::RefusedByMosquitto => remarks.push(twice().only_in_mosquitto()),
             Twice::Replaces if differs && is_for_all => remarks.push(Mistake::misleading(
                 format!("this line replaces {}, for all listeners", place(old.number)),
-                "keep one of the two lines, or make `per_listener_settings true` the first line",
+                format!("remove {}, which has no effect; {PER_LISTENER}", place(old.number)),
             )),
             Twice::Replaces if differs && is_beside => {
                 remarks.push(Mistake::misleading(
                     format!("this line replaces {}", place(old.number)),
-                    "keep one of the two lines",
+                    format!("remove {}, which has no effect", place(old.number)),
                 ));
             }
             Twice::Replaces | Twice::Adds => {}
@@ -166,7 +181,9 @@ impl<'a> Order<'a> {
         Ok(match option.section {
             _ if config.is_before_2_1() && option.may_be_above_listener_in_2_0() => None,
             Section::Security if self.sections.per_listener => {
-                below("a listener because of `per_listener_settings`", "listener")
+                below("a listener because of `per_listener_settings`", "listener").map(|own| {
+                    own.with_help("move it below each `listener` line: it holds only for that port")
+                })
             }
             Section::Broker | Section::Security | Section::AnyListener => None,
             Section::Listener | Section::NamedListener => below("a listener", "listener"),

@@ -69,7 +69,9 @@ pub(crate) fn comment<'a>(line: &Line<'a>) -> &'a str {
 /// The value of a rule with another word in the place of its QoS; none if it has no such word.
 pub(crate) fn with_qos(value: &str, qos: QoS) -> Option<String> {
     let (_, rest) = pattern(value).ok()?;
-    let (_direction, from_qos) = rest.trim_start_matches(' ').split_once(' ')?;
+    let Some((_direction, from_qos)) = rest.trim_start_matches(' ').split_once(' ') else {
+        return (!rest.trim().is_empty()).then(|| format!("{value} {}", qos.level()));
+    };
     let from_qos = from_qos.trim_start_matches(' ');
     let after = from_qos.strip_prefix(['0', '1', '2'])?;
     Some(format!("{}{}{after}", &value[..value.len() - from_qos.len()], qos.level()))

@@ -187,7 +187,7 @@ impl TransportOptions {
                 place,
                 "no client could connect: the user name is to be taken from the client's certificate, but the \
                  listener does not ask for a certificate",
-                "set `require_certificate` to `true`, or remove this line",
+                "set `require_certificate` to `true`; without this line, clients need no certificate",
             )),
             _ if self.require_certificate && self.authorities == Authorities::default() => {
                 Some(fill(

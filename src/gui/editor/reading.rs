@@ -159,7 +159,11 @@ fn losses(system: &lint::System, folder: &Folder, advised: &lint::Advised) -> Ve
     let saved = saved.as_ref().map(|saved| Losses::of(saved).rows).unwrap_or_default();
     let losses = Losses::of(system);
     let rows = losses.rows.iter().cloned().map(|row| {
-        let advice = losses.advice(&row, advised).into_iter().map(|advice| advice.words).collect();
+        let advice = losses
+            .advice(&row, advised, |_| lint::Proof::Verified)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
         let worst = saved
             .iter()
             .filter(|own| own.failure == row.failure)

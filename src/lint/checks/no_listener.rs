@@ -16,7 +16,8 @@ pub(super) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links().filter(|link| link.remote_node.is_none()) {
+    for link in system.links().filter(|link| link.remote_node.is_none() && link.service().is_none())
+    {
         let address = link.settings.addresses.iter().find(|address| is_loopback(&address.host));
         let Some(address) = address else {
             similar_name(system, &link, found);

@@ -47,27 +47,28 @@ fn find(system: &System, found: &mut Findings) {
                 .map_or("every client on the network".to_owned(), |host| {
                     format!("every client that reaches {host}")
                 });
-            let fix = match reach.published {
-                _ if dialled.contains(&index) => format!(
-                    "{passwords}; add `remote_username` and `remote_password` to each bridge that connects there"
-                ),
-                Some(ports) => format!(
-                    "{passwords}; or, if only this machine needs it, put `127.0.0.1:` before the published port in {}:{}",
-                    ports.place.0, ports.place.1
-                ),
-                None if node
+            let has_acl = node.conf.settings.access.at(Some(port)).acl.is_some();
+            let rights = if has_acl { " and its `user` in the ACL" } else { "" };
+            let is_in_container = node.conf.container().is_some()
+                || node
                     .conf
                     .persistence_location
                     .as_ref()
-                    .is_some_and(|folder| folder.starts_with("/mosquitto")) =>
-                {
-                    passwords
+                    .is_some_and(|folder| folder.starts_with("/mosquitto"));
+            let more = match reach.published.filter(|ports| !ports.text.is_empty()) {
+                _ if dialled.contains(&index) => {
+                    ", and each bridge a `remote_username` and a `remote_password`".to_owned()
                 }
+                Some(ports) => format!(
+                    ". For this machine only, put `127.0.0.1:` before the port in {}:{}",
+                    ports.place.0, ports.place.1
+                ),
+                None if is_in_container => String::new(),
                 None => format!(
-                    "{passwords}; or, if only clients on the same machine need it and it does not run in a \
-                     container, write `listener {port} 127.0.0.1`"
+                    ". For this machine only, without a container, write `listener {port} 127.0.0.1`"
                 ),
             };
+            let fix = format!("{passwords}; then each client needs a login{rights}{more}");
             found.add(
                 Severity::Warning,
                 node.conf.at(reach.listener.line),

@@ -51,14 +51,19 @@ fn of_text_listeners(conf: &Config, found: &mut Findings) {
         }
         if port.login == Login::Impossible {
             let what = format!("port {number} refuses every client: text clients have no password");
-            found.add(Severity::Warning, at, what, "add `listener_allow_anonymous true` below it");
+            found.add(
+                Severity::Warning,
+                at,
+                what,
+                "add `listener_allow_anonymous true` below it, which lets everybody in",
+            );
         }
     }
 }
 
 fn of_broker(conf: &Config, found: &mut Findings) {
     let Some(site) = conf.site() else { return };
-    let open = "`listener 1883`, and a `password_file` or `allow_anonymous true`";
+    let open = "`listener 1883` and a `password_file`, so that each client needs a login; `allow_anonymous true` lets everybody in";
     let Some(container) = conf.container() else {
         if conf.listeners.is_empty() {
             let what =
@@ -87,7 +92,7 @@ fn of_broker(conf: &Config, found: &mut Findings) {
             _ if port.published.is_none() && conf.listeners.len() > 1 => continue,
             _ => (
                 "the listener's address is the container's own loopback address",
-                format!("write `listener {number}`"),
+                format!("write `listener {number}`, which opens the port to others"),
             ),
         };
         let what = format!(
@@ -122,7 +127,7 @@ fn of_broker(conf: &Config, found: &mut Findings) {
             severity,
             (&ports.place.0, ports.place.1),
             what,
-            "add a `listener` for it, or remove this port",
+            "remove this port, or open it with a `listener`",
         );
     }
 }
@@ -201,7 +206,7 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
         Some((
             format!("{name} accepts only clients on its own machine"),
             format!(
-                "in {}, write `listener {port}` without an address",
+                "in {}, write `listener {port}` without an address, which opens the port to others",
                 file_of(&remote.conf, reach.listener.line)
             ),
         ))
@@ -216,7 +221,8 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
         (has_tls && transport.tls.is_none() && !has_key).then(|| {
             (
                 format!("{name} has no TLS on port {port}"),
-                "give that listener a `certfile` and a `keyfile`".to_owned(),
+                "give that listener a `certfile` and a `keyfile`; then all its clients need TLS"
+                    .to_owned(),
             )
         })
     }

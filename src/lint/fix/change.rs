@@ -44,8 +44,7 @@ pub(in crate::lint) enum BrokerOption {
     Persistence,
     Location(&'static str),
     File(String),
-    SaveOnChanges,
-    SaveInterval,
+
     UsualQueue,
     OneCopy,
 }
@@ -62,18 +61,38 @@ pub(super) enum Safety {
 #[cfg(feature = "live")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SafeKind {
-    /// A rule gets QoS 1 in place of QoS 0.
+    /// A rule without a QoS gets QoS 1.
     RaisesQos { link: usize, rule: usize },
     /// A bridge no longer sends the retain flag that its remote broker refuses.
     ClearsRetain { link: usize },
-    /// A broker saves its state, or saves it sooner.
+    /// A broker saves its state.
     Saves { node: usize },
+}
+
+#[cfg(feature = "live")]
+impl SafeKind {
+    /// What gets worse with it.
+    pub(super) fn price(self) -> &'static str {
+        match self {
+            Self::RaisesQos { .. } => {
+                "with QoS 1, a burst can fill the queue (`max_queued_messages`), and a message can arrive twice"
+            }
+            Self::ClearsRetain { .. } => {
+                "with `bridge_outgoing_retain false`, the bridge's messages arrive without the retain flag"
+            }
+            Self::Saves { .. } => {
+                "with persistence, the broker writes to its disk, and a restart no longer clears old retained messages"
+            }
+        }
+    }
 }
 
 /// Why a kind of change is never safe.
 #[cfg(feature = "live")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Hazard {
+    #[error("it replaces a value that you have written")]
+    Overrides,
     #[error("it deletes a line")]
     DeletesLine,
     #[error("it lowers a QoS")]
@@ -132,8 +151,7 @@ impl BrokerOption {
             Self::Persistence => ("persistence", &true),
             Self::Location(folder) => ("persistence_location", folder),
             Self::File(file) => ("persistence_file", file),
-            Self::SaveOnChanges => ("autosave_on_changes", &true),
-            Self::SaveInterval => ("autosave_interval", &1),
+
             Self::UsualQueue => ("max_queued_messages", &USUAL_QUEUE),
             Self::OneCopy => ("allow_duplicate_messages", &false),
         };
@@ -146,8 +164,7 @@ impl BrokerOption {
             // A broker whose store has no place is simulated as one without persistence.
             Self::Persistence | Self::Location(_) => settings.persistence = true,
             Self::File(_) => {}
-            Self::SaveOnChanges => settings.autosave.on_changes = true,
-            Self::SaveInterval => settings.autosave.interval = 1,
+
             Self::UsualQueue => limits.for_each(|own| {
                 (own.max_queued_messages, own.max_queued_for_bridge) = (USUAL_QUEUE, USUAL_QUEUE);
             }),
@@ -190,6 +207,11 @@ impl Change {
                     _ if like(old, old.direction(), new.qos()).as_ref() != Some(new) => {
                         Unsafe(Hazard::ChangesRoutes)
                     }
+                    (QoS::AtMostOnce, QoS::AtLeastOnce)
+                        if links[link].lines.rules[rule].has_qos =>
+                    {
+                        Unsafe(Hazard::Overrides)
+                    }
                     (QoS::AtMostOnce, QoS::AtLeastOnce) => Safe(SafeKind::RaisesQos { link, rule }),
                     (_, QoS::ExactlyOnce) => Unsafe(Hazard::NeedsQos2),
                     _ => Unsafe(Hazard::LowersQos),
@@ -209,11 +231,9 @@ impl Change {
                 | BridgeOption::RoundRobin => Unsafe(Hazard::ChangesConnection),
             },
             Self::Broker(node, ref option) => match option {
-                BrokerOption::Persistence
-                | BrokerOption::Location(_)
-                | BrokerOption::File(_)
-                | BrokerOption::SaveOnChanges
-                | BrokerOption::SaveInterval => Safe(SafeKind::Saves { node }),
+                BrokerOption::Persistence | BrokerOption::Location(_) | BrokerOption::File(_) => {
+                    Safe(SafeKind::Saves { node })
+                }
                 BrokerOption::UsualQueue => Unsafe(Hazard::RaisesLimit),
                 BrokerOption::OneCopy => Unsafe(Hazard::ChangesRoutes),
             },
@@ -256,13 +276,19 @@ impl Change {
 
     pub(super) fn cost(&self, links: &[Link<'_>]) -> Option<Cost> {
         match self {
-            Self::Broker(_, BrokerOption::SaveOnChanges) => Some(Cost::FrequentSaves),
+            Self::Bridge(_, BridgeOption::OutgoingRetain(false)) => Some(Cost::NotRetained),
+            Self::Broker(_, BrokerOption::UsualQueue) => Some(Cost::Memory),
             Self::Bridge(_, BridgeOption::LocalState) => Some(Cost::NoBridgeState),
             Self::Bridge(link, BridgeOption::TryPrivate) => {
                 links[*link].remote_node.is_none().then_some(Cost::NeedsMosquitto)
             }
             Self::Rule(link, at, Some(new)) => {
-                (new.qos() < links[*link].settings.rules[*at].qos()).then_some(Cost::Duplicates)
+                match (links[*link].settings.rules[*at].qos(), new.qos()) {
+                    (old, new) if old == new => None,
+                    (QoS::AtMostOnce, _) => Some(Cost::Bursts),
+                    (_, QoS::AtMostOnce) => Some(Cost::NotQueued),
+                    (old, new) => (new < old).then_some(Cost::Duplicates),
+                }
             }
             _ => None,
         }

@@ -35,7 +35,7 @@ impl Edit {
     }
 
     /// Whether its file has the line as mosquitto reads it. A compose file, for example, has not.
-    pub(super) fn is_in_a_conf_file(&self) -> bool {
+    pub(crate) fn is_in_a_conf_file(&self) -> bool {
         matches!(self.source, Source::File | Source::Package)
     }
 
@@ -76,7 +76,11 @@ impl Edit {
             (&one.file, one.line) == (&other.file, other.line)
                 && (!one.rewrites() && !other.rewrites() || !one.is_in_a_conf_file())
         };
-        let words = edits.chunk_by(is_one).map(|edits| Self::words_for_one_place(edits, here));
+        // A file is named once.
+        let mut last = here;
+        let words = edits.chunk_by(is_one).map(|edits| {
+            Self::words_for_one_place(edits, std::mem::replace(&mut last, &edits[0].file))
+        });
         words.collect::<Vec<_>>().join(", and ")
     }
 

@@ -16,6 +16,7 @@ pub(crate) mod safety;
 pub(super) mod verify;
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 use self::edit::Action;
@@ -38,14 +39,39 @@ pub(crate) struct Fix {
     bad_location: Option<Location>,
 }
 
+/// What a second `check` says about the files with a fix.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `check` has the files"))]
+pub(crate) enum Proof {
+    Verified,
+    NotTried,
+    NewFinding(&'static str),
+    ChangesAccess,
+}
+
+impl fmt::Display for Proof {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Verified => f.write_str(" (verified by simulation)"),
+            Self::NotTried => Ok(()),
+            Self::NewFinding(id) => write!(f, "; then `check` also reports `{id}`"),
+            Self::ChangesAccess => f.write_str("; that changes who can connect"),
+        }
+    }
+}
+
 /// What gets worse with a fix, the mildest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Cost {
-    FrequentSaves,
+    Memory,
+    /// A rule no longer has QoS 0.
+    Bursts,
+    NotRetained,
     /// The remote broker is not in the files, and may refuse a bridge that says that it is one.
     NeedsMosquitto,
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
+    NotQueued,
     NoBridgeState,
     /// A message no longer reaches a broker under this topic.
     Renames {
@@ -100,24 +126,20 @@ impl Fix {
     }
 
     /// The edits whose changes are wanted.
+    #[cfg(feature = "live")]
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
         let (edits, changes) = all.filter(|(_, change)| is_wanted(change)).unzip();
         Self { edits, changes, cost: self.cost.clone(), bad_location: self.bad_location }
     }
 
-    /// What it changes in addition to another fix, if it includes that one and has more.
-    pub(super) fn without(&self, other: &Self) -> Option<Self> {
-        let more = self.part(|change| !other.changes.contains(change));
-        (!more.edits.is_empty() && more.edits.len() + other.edits.len() == self.edits.len())
-            .then_some(more)
-    }
-
     /// Of two fixes, the one with the lower rank is better.
     pub(super) fn rank(&self) -> u8 {
         match self.cost {
-            None | Some(Cost::FrequentSaves | Cost::NeedsMosquitto) => 0,
-            Some(Cost::Duplicates) => 1,
+            None | Some(Cost::Memory | Cost::Bursts | Cost::NotRetained | Cost::NeedsMosquitto) => {
+                0
+            }
+            Some(Cost::Duplicates | Cost::NotQueued) => 1,
             Some(Cost::NoBridgeState) => 2,
             Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
         }
@@ -135,11 +157,19 @@ impl Fix {
 
     /// The same with its drawback.
     pub(crate) fn words(&self, here: &str) -> String {
+        self.words_with(here, &Proof::Verified)
+    }
+
+    /// The same after a look at the changed files.
+    pub(crate) fn words_with(&self, here: &str, proof: &Proof) -> String {
         let cost = match &self.cost {
             None => String::new(),
-            Some(Cost::FrequentSaves) => {
-                "; then mosquitto rewrites its whole database file after each change".to_owned()
+            Some(Cost::Memory) => "; that needs more memory".to_owned(),
+            Some(Cost::Bursts) => "; then a burst can fill the queue".to_owned(),
+            Some(Cost::NotRetained) => {
+                "; then its messages arrive without the retain flag".to_owned()
             }
+            Some(Cost::NotQueued) => "; then its messages are not queued during a cut".to_owned(),
             Some(Cost::NeedsMosquitto) => {
                 "; a remote broker that is not mosquitto may then refuse the bridge".to_owned()
             }
@@ -169,7 +199,7 @@ impl Fix {
             Some(_) => "; a service or a container also needs a `persistence_location`",
             None => "",
         };
-        format!("{} (verified by simulation){cost}{version}{location}", self.steps(here))
+        format!("{}{proof}{cost}{version}{location}", self.steps(here))
     }
 }
 

@@ -4,7 +4,7 @@ use super::{BridgeOption, BrokerOption, Change};
 use crate::broker::event::DropReason;
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Location, StoreFault, StoreRival};
-use crate::experiment::{Cause, Ending, Way};
+use crate::experiment::{Cause, Way};
 use crate::lint::System;
 use crate::lint::system::Link;
 use crate::mqtt::packet::ProtocolLevel;
@@ -13,14 +13,9 @@ use crate::mqtt::{Direction, QoS};
 /// Sets of changes, the best one first.
 pub(in crate::lint) type Proposals = Vec<Vec<Change>>;
 
-pub(in crate::lint) fn for_broker(
-    system: &System,
-    node: usize,
-    ending: Ending,
-    cause: Cause,
-) -> Proposals {
+pub(in crate::lint) fn for_broker(system: &System, node: usize, cause: Cause) -> Proposals {
     let conf = &system.nodes[node].conf;
-    let Some(options) = for_store(conf, ending, cause) else { return Vec::new() };
+    let Some(options) = for_store(conf, cause) else { return Vec::new() };
     let changes: Vec<_> = options.into_iter().map(|option| Change::Broker(node, option)).collect();
     // A short queue may be the cause, or hide behind it.
     let with_longer_queue = [changes.clone(), vec![longer_queue(node)]].concat();
@@ -31,8 +26,8 @@ pub(in crate::lint) fn for_broker(
     }
 }
 
-/// The lines with which a broker's state survives this ending; none if no line of its config file helps.
-fn for_store(conf: &Config, ending: Ending, cause: Cause) -> Option<Vec<BrokerOption>> {
+/// The lines with which a broker's state survives a restart; none if no line of its config file helps.
+fn for_store(conf: &Config, cause: Cause) -> Option<Vec<BrokerOption>> {
     if conf.settings.limits.like_mosquitto && conf.persistence_plugin_line().is_some() {
         return (cause == Cause::Dropped(DropReason::QueueFull)).then(Vec::new);
     }
@@ -52,11 +47,7 @@ fn for_store(conf: &Config, ending: Ending, cause: Cause) -> Option<Vec<BrokerOp
             options.push(BrokerOption::File(file.clone()));
         }
     }
-    if ending == Ending::Kill && conf.settings.limits.like_mosquitto {
-        let autosave = conf.settings.autosave;
-        options.extend((!autosave.on_changes).then_some(BrokerOption::SaveOnChanges));
-        options.extend((autosave.interval != 1).then_some(BrokerOption::SaveInterval));
-    }
+
     Some(options)
 }
 

@@ -1,8 +1,9 @@
 //! Decides which fixes `check --fix` may apply. Nothing else decides that. After a safe fix:
 //!
 //! - the real broker starts, and nobody has gained access;
-//! - each message that arrived before still arrives under the same topic, and survives the failures that it survived;
-//! - no line is deleted, no QoS is lowered, and no line with another finding is rewritten;
+//! - each message that arrived before still arrives under the same topic, and survives the failures that it survived,
+//!   apart from the price of the fix;
+//! - no written value is replaced, and no line with another finding is changed;
 //! - a broker that is not in the files sees no difference, except QoS 1 in place of 0;
 //! - nothing that `check` did not follow has a bearing on the fix.
 //!
@@ -96,6 +97,8 @@ pub(crate) struct Decision {
     pub fix: Fix,
     /// None if it is safe.
     pub risk: Option<Risk>,
+    /// What gets worse with it, even if it is safe.
+    pub price: Option<&'static str>,
 }
 
 /// Decides on the fixes of a system. All that are safe can be applied together. `of_file` says what the disk has against
@@ -117,7 +120,11 @@ pub(crate) fn decide<'a>(
         let risk = judge
             .in_the_files(&fix)
             .or_else(|| fix.edits.iter().find_map(|edit| of_file(&edit.file)));
-        Decision { fix, risk }
+        let price = fix.changes.iter().find_map(|change| match change.safety(&judge.links) {
+            Safety::Safe(kind) => Some(kind.price()),
+            Safety::Unsafe(_) => None,
+        });
+        Decision { fix, risk, price }
     };
     let mut decisions: Vec<_> = parts.into_iter().map(decide).collect();
     let mut open: Vec<_> = decisions.iter_mut().filter(|own| own.risk.is_none()).collect();
@@ -128,8 +135,12 @@ pub(crate) fn decide<'a>(
 
 /// A higher QoS helps each rule by itself, and persistence helps without a longer queue. Other changes need each other.
 fn parts(fix: &Fix, links: &[Link<'_>]) -> Vec<Fix> {
-    let raises =
-        |own: &Change| matches!(own.safety(links), Safety::Safe(SafeKind::RaisesQos { .. }));
+    let raises = |own: &Change| {
+        matches!(
+            own.safety(links),
+            Safety::Safe(SafeKind::RaisesQos { .. }) | Safety::Unsafe(Hazard::Overrides)
+        )
+    };
     let saves = |own: &Change| matches!(own.safety(links), Safety::Safe(SafeKind::Saves { .. }));
     if fix.changes.iter().all(raises) {
         let all = fix.edits.iter().cloned().zip(fix.changes.iter().cloned());
@@ -178,8 +189,10 @@ impl<'a> Judge<'a> {
             Safety::Safe(kind) => Ok(kind),
             Safety::Unsafe(hazard) => Err(hazard),
         });
+        let of_edits = || fix.edits.iter().find_map(|edit| self.of_edit(edit));
         let mut kinds: Vec<_> = match kinds.collect() {
             Ok(kinds) => kinds,
+            Err(Hazard::Overrides) => return of_edits().or(Some(Risk::Kind(Hazard::Overrides))),
             Err(hazard) => return Some(Risk::Kind(hazard)),
         };
         kinds.dedup();
@@ -187,7 +200,10 @@ impl<'a> Judge<'a> {
         if self.has_loop {
             return Some(Risk::Loop);
         }
-        fix.edits.iter().find_map(|edit| self.of_edit(edit)).or_else(|| {
+        let mut changes = fix.changes.iter().zip(&fix.edits);
+        let overrides =
+            changes.any(|(change, edit)| edit.rewrites() && !matches!(change, Change::Rule(..)));
+        of_edits().or(overrides.then_some(Risk::Kind(Hazard::Overrides))).or_else(|| {
             kinds.into_iter().find_map(|kind| match kind {
                 SafeKind::RaisesQos { link, rule } => self.of_raising_qos(&self.links[link], rule),
                 SafeKind::ClearsRetain { link } => self.of_clearing_retain(&self.links[link]),

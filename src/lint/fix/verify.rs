@@ -112,7 +112,9 @@ impl Trial<'_> {
             |other: &Finding| !other.is_loss() || other.severity > Severity::Note && !hides_losses;
         let now = counts(&left);
         let is_new = |other: &Finding| matters(other) && now.get(other.id) > known.get(other.id);
-        let most = if is_loop { 0 } else { known[finding.id] - 1 };
+        // With persistence, the note on the save interval takes the place of that finding.
+        let most =
+            if is_loop { 0 } else { known[finding.id] - usize::from(finding.id != "memory-only") };
         if now.get(finding.id) > Some(&most)
             || left.iter().any(|(other, _)| other == finding || is_new(other))
         {
@@ -132,7 +134,9 @@ pub(super) fn with(system: &System, changed: Changed) -> System {
 }
 
 /// How many findings each check has.
-pub(super) fn counts(found: &[(Finding, Vec<Vec<Change>>)]) -> BTreeMap<&'static str, usize> {
+pub(in crate::lint) fn counts(
+    found: &[(Finding, Vec<Vec<Change>>)],
+) -> BTreeMap<&'static str, usize> {
     let mut counts = BTreeMap::new();
     for (finding, _) in found {
         *counts.entry(finding.id).or_default() += 1;

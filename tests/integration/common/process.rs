@@ -40,6 +40,10 @@ impl Process {
         (Ipv4Addr::LOCALHOST, self.port).into()
     }
 
+    pub fn id(&self) -> u32 {
+        self.child.as_ref().expect("it runs").id()
+    }
+
     /// What the broker has written to its log.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.log_path()).unwrap_or_default()
@@ -86,9 +90,12 @@ impl Process {
 
     /// Ends the broker: with SIGTERM on Unix if `gracefully`, otherwise with SIGKILL.
     pub fn end(&mut self, gracefully: bool) {
-        let Some(mut child) = self.child.take() else { return };
+        if self.child.is_none() {
+            return;
+        }
+        let (id, mut child) = (self.id(), self.child.take().expect("it runs"));
         if gracefully && cfg!(unix) {
-            let sent = Command::new("kill").arg(child.id().to_string()).status();
+            let sent = Command::new("kill").arg(id.to_string()).status();
             assert!(sent.expect("kill starts").success(), "{} has ended by itself", self.name);
             let ended = child.wait().expect("the broker ends");
             assert!(ended.success(), "{}: {ended}", self.name);

@@ -24,7 +24,9 @@ fn find(system: &System, found: &mut Findings) {
                 "this rule gives no QoS, so all messages are forwarded with QoS 0 (`{rule}`)"
             );
             let better = rule.to_string().replacen(" 0", " 1", 1);
-            let fix = format!("add a QoS: `{better}`, or 0 if messages may be lost");
+            let fix = format!(
+                "add a QoS: `{better}`, with which a burst can fill the queue, or 0 if messages may be lost"
+            );
             found.add(Severity::Warning, link.at(line.line), what, fix);
             // The second one is for a program that is known to publish with QoS 2.
             for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {

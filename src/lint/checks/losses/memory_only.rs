@@ -30,12 +30,7 @@ fn find(system: &System, found: &mut Findings) {
                 autosave.interval
             );
             let at = conf.at(options.get("autosave_on_changes").copied().unwrap_or(1));
-            found.add(
-                Severity::Note,
-                at,
-                what,
-                "if you meant seconds, remove this line; to save after each change, write `autosave_interval 1`",
-            );
+            found.add(Severity::Note, at, what, "if you meant seconds, remove this line");
         }
     }
     let mut seen = BTreeSet::new();
@@ -72,12 +67,16 @@ fn find(system: &System, found: &mut Findings) {
                 what,
                 if plugin.is_some() {
                     "see the options of the persistence plugin"
+                } else if cause == Cause::NoPersistence {
+                    "write `persistence true`"
                 } else {
-                    "write `persistence true`, `autosave_on_changes true` and `autosave_interval 1`"
+                    "a shorter `autosave_interval` loses less, and costs more writes"
                 },
             );
-            for changes in proposals::for_broker(system, node, Ending::Kill, cause) {
-                found.propose(changes);
+            if cause == Cause::NoPersistence {
+                for changes in proposals::for_broker(system, node, cause) {
+                    found.propose(changes);
+                }
             }
         }
     }

@@ -90,7 +90,7 @@ fn find_faults(system: &System, found: &mut Findings) {
                 line,
                 12..=22,
                 what.to_owned(),
-                "install mosquitto 2.1, or give all listeners the same logins and remove this line",
+                "install mosquitto 2.1, or give all listeners the same logins and ACL, and remove this line",
             );
         }
     }

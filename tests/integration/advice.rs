@@ -1,0 +1,284 @@
+//! Whoever follows a piece of advice of `check` gets no new error, lets nobody in, and locks nobody out, unless the
+//! advice says so. The advice is read from the answer, as a person would.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use twinboard::random::Random;
+
+use crate::common::answer::{answer_in, folder};
+
+/// The user `u` with the password `p`.
+pub const USER: &str = "u:$7$101$651vDr/beFTWbwZD$fcOiyt/v/VKTXnpcqEapFcNbpuib+DJOBeM+fo62UMKmymkdLtoNFJpQ93ui73rSpCQEjThsAViiOa2V0p/p8A==\n";
+const SECURITY: [&str; 3] = ["allow_anonymous", "password_file", "acl_file"];
+
+type Files = BTreeMap<String, Vec<String>>;
+
+#[derive(Debug, Deserialize)]
+struct Finding {
+    id: String,
+    severity: String,
+    file: String,
+    line: Option<usize>,
+    cure: String,
+}
+
+/// The first broker has a bridge to the second one.
+fn files(of_bridge: &str, second: &str, programs: [&str; 2]) -> Files {
+    let first = format!(
+        "listener 1883 127.0.0.1\nallow_anonymous true\nconnection up\naddress localhost:1884\n{of_bridge}"
+    );
+    let usual = if second.contains("listener 1884") {
+        ""
+    } else {
+        "listener 1884 127.0.0.1\nallow_anonymous true\n"
+    };
+    let board = |name, programs| {
+        format!("[[board]]\nname = '{name}'\nconf = '{name}.conf'\nprogram = [{programs}]\n")
+    };
+    let scenario = format!("title = 'T'\n{}{}", board("a", programs[0]), board("b", programs[1]));
+    let all = [
+        ("a.conf", &*first),
+        ("b.conf", &format!("{usual}{second}")),
+        ("users", USER),
+        ("acl", "topic #\nuser u\ntopic read #"),
+        ("readers", "topic read #\ntopic $SYS/#"),
+    ];
+    let all = all.into_iter().chain((programs != [""; 2]).then_some(("scenario.toml", &*scenario)));
+    all.map(|(name, text)| (format!("./{name}"), text.lines().map(str::to_owned).collect()))
+        .collect()
+}
+
+fn check(files: &Files) -> Vec<Finding> {
+    let texts: Vec<_> = files.values().map(|lines| lines.join("\n") + "\n").collect();
+    let files: Vec<_> = files.keys().zip(&texts).map(|(name, text)| (&**name, &**text)).collect();
+    serde_json::from_str(
+        &answer_in(folder(&files).path(), &["check", "--losses", "--format", "json"]).0,
+    )
+    .expect("JSON")
+}
+
+fn option(line: &str) -> &str {
+    line.split(' ').next().unwrap_or_default()
+}
+
+/// Follows the first thing that the advice says. None if that needs a person's judgement.
+fn follow(finding: &Finding, files: &Files) -> Option<Files> {
+    let (mut files, mut file) = (files.clone(), finding.file.clone());
+    let advice = finding.cure.split([';', '(']).next()?.split(", or ").next()?;
+    for step in advice.trim().split(", and ") {
+        let (mut at, mut has_line) = (finding.line.unwrap_or(1) - 1, false);
+        for word in step.split('`').step_by(2).flat_map(|prose| prose.split([' ', ',', ':'])) {
+            if files.contains_key(word) {
+                word.clone_into(&mut file);
+            } else if let Some(line) =
+                word.parse::<usize>().ok().and_then(|line| line.checked_sub(1))
+            {
+                (at, has_line) = (line, true);
+            }
+        }
+        let lines = files.get_mut(&file)?;
+        let quoted = step
+            .split('`')
+            .skip(1)
+            .step_by(2)
+            .map(|own| if own == "password_file" { "password_file users" } else { own });
+        match option(step) {
+            "remove" if step.contains("the bridge") => lines[at..].fill(String::new()),
+            "remove" if has_line || step.contains("this line") => lines[at].clear(),
+            "change" if step.ends_with("`false`") => lines[at] = lines[at].replace("true", "false"),
+            "write" | "add"
+                if quoted.clone().count() > 0 && quoted.clone().all(|own| own.contains(' ')) =>
+            {
+                for new in quoted {
+                    let below = (at..lines.len()).find(|at| option(&lines[*at]) == option(new));
+                    match below.filter(|_| new != "password_file users") {
+                        Some(old) => new.clone_into(&mut lines[old]),
+                        None => {
+                            let at = at.min(lines.len() - 1);
+                            lines[at] += &format!("\n{new}");
+                        }
+                    }
+                }
+            }
+            _ => return None,
+        }
+    }
+    Some(files)
+}
+
+/// For each `listener` line, the line of each [`SECURITY`] option that holds there. [mosquitto.conf(5)]
+fn access(files: &Files) -> BTreeMap<&str, [Option<&str>; 3]> {
+    let mut all = BTreeMap::new();
+    for lines in files.values() {
+        let lines: Vec<_> = lines.iter().flat_map(|line| line.lines()).collect();
+        for section in lines
+            .chunk_by(|_, next| option(next) != "listener")
+            .filter(|own| option(own[0]) == "listener")
+        {
+            let scope =
+                if lines.contains(&"per_listener_settings true") { section } else { &lines };
+            all.insert(
+                section[0],
+                SECURITY.map(|name| {
+                    scope
+                        .iter()
+                        .rfind(|line| option(line) == name)
+                        .copied()
+                        .filter(|line| !line.ends_with("false"))
+                }),
+            );
+        }
+    }
+    all
+}
+
+fn assert_nothing_is_worse(
+    finding: &Finding,
+    (old, found): (&Files, &[Finding]),
+    new: &Files,
+) -> Vec<Finding> {
+    let (left, context) = (check(new), format!("{finding:?}\n{old:?}\n{new:?}"));
+    let errors = |all: &[Finding]| all.iter().filter(|own| own.severity == "error").count();
+    let says = |words: &[&str]| words.iter().any(|own| finding.cure.contains(own));
+    assert!(
+        errors(&left) <= errors(found) || says(&["reveals another", "also reports"]),
+        "{context}\n{left:?}"
+    );
+    let before = access(old);
+    for (listener, [anonymous, users, acl]) in access(new) {
+        let [was_anonymous, old_users, old_acl] = before.get(listener).copied().unwrap_or_default();
+        assert!(
+            anonymous <= was_anonymous || says(&["lets everybody in", "opens the port"]),
+            "{context}"
+        );
+        assert!(anonymous >= was_anonymous || says(&["needs a login"]), "{context}");
+        assert!(users >= old_users && acl == old_acl, "{context}");
+    }
+    left
+}
+
+const BACK: &str = "connection back\naddress localhost:1883\ntopic t out 1";
+
+/// A check, the lines of the bridge, and those of the second broker.
+#[rustfmt::skip]
+const EXAMPLES: [(&str, &str, &str); 18] = [
+    ("misleading", "topic t out 1", "allow_anonymous false\npassword_file users"),
+    ("loop", "topic t out 1", BACK),
+    ("refused", "topic t out 1", "retain_available false"),
+    ("echo", "topic t both 1\ntry_private false", ""),
+    ("shadowed", "topic # out 0\ntopic t out 1", ""),
+    ("overlap", "topic a/+ out 1\ntopic +/b out 1", ""),
+    ("two-ways", "topic t in 1", BACK),
+    ("dead-rule", "topic t out 2", "max_qos 1"),
+    ("default-qos", "topic t out", ""),
+    ("no-session", "topic t out 1\ncleansession true", ""),
+    ("retained-deletes", "topic t out 0", ""),
+    ("retain-flag", "topic t in 1\ntry_private false", ""),
+    ("burst", "topic t out 2", ""),
+    ("odd-name", "topic home/# out 1 home/ far/", ""),
+    ("open-listener", "topic t out 1", "listener 1885"),
+    ("refuses-all", "topic t out 1", "listener 1884"),
+    ("memory-only", "topic t out 1", ""),
+    ("second-address", "topic t out 1", "connection c\naddress one:1 two:1\ntopic u out 1"),
+];
+
+/// The same for advice that leaves a choice, with the text that a person replaces, and its replacement.
+#[rustfmt::skip]
+const CHOICES: [(&str, &str, &str, &str, &str); 17] = [
+    ("mistake", "topic t out 1\ncleansesion false", "", "sesion", "session"),
+    ("empty-prefix", "topic \"\" out 1 here \"\"", "", "here \"\"", "here there"),
+    ("service", "topic t out 1", "connection c\naddress x.s1.eu.hivemq.cloud:8883\nbridge_tls_use_os_certs true\ntopic u out 1", "topic u", "try_private false\nnotifications false\nremote_username u\nremote_password p\ntopic u"),
+    ("unreachable", "topic t out 1", "connection c\naddress far:8883\ntopic u out 1", "topic u", "bridge_tls_use_os_certs true\ntopic u"),
+    ("one-way-peer", "peer true\ntopic # in 2", "#.", "#.", "connection back\naddress localhost:1883\npeer true\ntopic # in 2"),
+    ("same-client-id", "clientid x\ntopic t out 1\nconnection two\naddress localhost:1884\nremote_clientid x\ntopic u out 1", "", "remote_clientid x", "remote_clientid y"),
+    ("cluster", "topic t out 1\ncluster_node a\ncluster_secret one", "cluster_node b\ncluster_secret two", "secret two", "secret one"),
+    ("undone", "topic t in 1\ntopic t out 1", "", "topic t out 1", ""),
+    ("split-group", "topic count out 2", "", "{name = 'far', kind = 'tally', topic = '$share/g/count'}", ""),
+    ("idle-rule", "topic cuont out 2", "", "cuont", "count"),
+    ("qos-cap", "topic count out 1", "", "out 1", "out 2"),
+    ("never-queued", "topic t out 1", "", "topic t out 1", "topic t out 1\nqueue_qos0_messages true"),
+    ("glued-prefix", "topic t out 1 \"\" far", "", "far", "far/"),
+    ("no-publisher", "topic t in 1", "acl_file readers", "topic read #", "topic read #\ntopic write sensors/#"),
+    ("nobody-there", "topic t out 1", "connection c\naddress localhost:1999\ntopic u out 1", "1999", "1883"),
+    ("old-mosquitto", "topic t out 1", "global_max_clients 9", "global_max_clients 9", ""),
+    ("unsupported", "topic t out 1\nidle_timeout 9\nwait_for_subscribers true", "", "idle_timeout 9", ""),
+];
+
+#[test]
+fn the_advice_of_each_check_removes_its_finding_and_makes_nothing_worse() {
+    const PROGRAMS: [&str; 2] = [
+        "{name = 'n', kind = 'counter'}, {name = 'near', kind = 'tally', topic = '$share/g/count'}",
+        "{name = 'far', kind = 'tally', topic = '$share/g/count'}",
+    ];
+    let examples = EXAMPLES.map(|(id, of_bridge, second)| (id, of_bridge, second, "", ""));
+    let mut left: BTreeSet<_> = twinboard::lint::CHECKS.iter().map(|check| check.id).collect();
+    for (id, of_bridge, second, text, replacement) in examples.into_iter().chain(CHOICES) {
+        let has_programs = ["split-group", "idle-rule", "qos-cap"].contains(&id);
+        let old = files(of_bridge, second, if has_programs { PROGRAMS } else { [""; 2] });
+        let found = check(&old);
+        let Some(finding) = found.iter().find(|own| own.id == id) else { continue };
+        let mut new = old.clone();
+        if text.is_empty() {
+            new = follow(finding, &old).unwrap_or(new);
+        }
+        new.values_mut().flatten().for_each(|line| *line = line.replace(text, replacement));
+        if assert_nothing_is_worse(finding, (&old, &found), &new)
+            .iter()
+            .all(|own| own.cure != finding.cure)
+        {
+            left.remove(id);
+        }
+    }
+    assert_eq!(left, BTreeSet::new(), "these checks have no example whose advice helps");
+}
+
+#[test]
+fn no_advice_for_random_files_makes_anything_worse() {
+    let mut followed = 0;
+    for seed in crate::sample::of(0..100) {
+        let mut random = Random(seed);
+        let mut some = |choices: &[&str]| -> String {
+            let lines =
+                choices.iter().filter_map(|own| own.split('|').min_by_key(|_| random.next_u64()));
+            lines.map(|line| format!("{line}\n")).collect()
+        };
+        let logins = [
+            "allow_anonymous true|allow_anonymous false|",
+            "password_file users|",
+            "acl_file acl|acl_file readers||",
+        ];
+        let second = [
+            some(&["per_listener_settings true|", "listener 1884|listener 1884 127.0.0.1"]),
+            some(&logins),
+            some(&["listener 1885|listener 1885 127.0.0.1"]),
+            some(&logins),
+            some(&["max_qos 1|retain_available false|persistence true|", &format!("{BACK}||")]),
+        ];
+        let bridge = some(&[
+            "topic # both|topic t out 2|topic + in 0",
+            "topic t both 1|",
+            "cleansession true|try_private false|",
+            "username u\npassword p|",
+        ]);
+        let old = files(&bridge, &second.concat(), [""; 2]);
+        let found = check(&old);
+        for (finding, new) in found.iter().filter_map(|own| Some((own, follow(own, &old)?))) {
+            assert_nothing_is_worse(finding, (&old, &found), &new);
+            followed += 1;
+        }
+    }
+    assert!(followed > 10);
+}
+
+#[test]
+fn the_advice_to_separate_the_ports_names_each_option_that_a_port_would_lose() {
+    for lines in ["listener 1885\nallow_anonymous false", "per_listener_settings true"] {
+        let found = check(&files("topic t out 1", &format!("acl_file acl\n{lines}"), [""; 2]));
+        assert!(
+            found.iter().any(|own| own.cure.contains("first line")
+                && SECURITY.iter().all(|name| own.cure.contains(name))),
+            "{found:?}"
+        );
+    }
+}
