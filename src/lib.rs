@@ -183,15 +183,13 @@ mod child_process;
 pub mod cli;
 mod compat;
 pub mod conf;
-mod copies;
 #[doc(hidden)]
 pub mod defect;
-mod edit;
 #[cfg(feature = "live")]
 pub mod engine;
 mod experiment;
+mod files;
 mod finding;
-mod folder;
 #[cfg(feature = "live")]
 mod freeze;
 mod fsync;
@@ -203,14 +201,12 @@ pub mod mqtt;
 #[cfg(feature = "live")]
 pub mod net;
 pub mod program;
-mod project;
 #[doc(hidden)]
 pub mod random;
 pub mod report;
 pub mod run;
 #[cfg(test)]
 mod sample;
-mod saving;
 pub mod standby;
 #[cfg(feature = "live")]
 pub mod store;

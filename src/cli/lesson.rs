@@ -16,7 +16,7 @@ use super::{open, windows};
 use crate::conf::nearest::suggestion;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::{EngineOverride, Mistake, builtin};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::run::lesson;
 use crate::system::System;
 use crate::system::consent::Code;

@@ -19,7 +19,7 @@ use super::script::script_run::ScriptRun;
 use crate::conf::scenario::Step;
 use crate::conf::{Engine, EngineOverride};
 use crate::engine;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::report::matrix::{MatrixReport, Outcome, TrialReport};
 use crate::report::{self, Report};
 use crate::run::matrix::{self, Trial};

@@ -40,7 +40,7 @@ use self::process::output::{self, errln};
 use crate::conf::EngineOverride;
 use crate::conf::nearest::nearest;
 use crate::engine::{die_with_parent, rumqttd};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui;
 use crate::net;
 use crate::system::System;

@@ -9,7 +9,7 @@ use clap::Args;
 use super::process::output::outln;
 use crate::conf::builtin;
 use crate::conf::nearest::suggestion;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::program::KINDS;
 use crate::text::visible;
 

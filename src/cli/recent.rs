@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use crate::folder::{DRAFT, Folder, draft_time};
+use crate::files::folder::{DRAFT, Folder, draft_time};
 
 /// In the folder for all data, beside the folders of the scenarios.
 const FILE: &str = "recent-folders";

@@ -20,7 +20,7 @@ use super::script::script_run::{ScriptRun, attempt_report};
 use super::script::trace_files::TraceSink;
 use super::windows::SimWindows;
 use crate::conf::text_file;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::report::{Report, StepReport};
 use crate::run::explore::{Attempt, FalseClaims, repair_and_judge};
 use crate::run::player::{ScriptTarget, VirtualTime, WaitFor};
@@ -247,7 +247,7 @@ mod tests {
 
     use super::*;
     use crate::conf::scenario::BreachKind;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::report::VerdictReport;
     use crate::run::explore::{Failure, attempt, schedule};
 

@@ -24,7 +24,7 @@ use crate::conf::Engine;
 use crate::conf::mosquitto::without_passwords;
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
 use crate::engine::{free_ports, mosquitto};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::report::Report;
 use crate::system::System;
 use crate::text::visible;

@@ -17,13 +17,13 @@ use super::process::signals;
 use super::script::trace_files::TraceFiles;
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
 use crate::cli::open::Scenario;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
+use crate::files::save::in_place;
 use crate::program::kind::Window;
 use crate::report::jsonl::Header;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
-use crate::saving::save;
 use crate::system::{Command, NodeName, System};
 use crate::trace::names;
 use crate::world::live::data::Data;
@@ -263,9 +263,9 @@ fn source(folder: Folder, host: &str, data: Option<&Path>) -> gui::Source {
     folder.path().or(folder.originals.as_deref()).into_iter().for_each(remember);
     let disk = gui::Disk {
         save_as: |folder, path| folder.save_as(path).inspect(|()| remember(path)),
-        replace_text: save::replace_text,
+        replace_text: in_place::replace_text,
         keep: Folder::keep,
-        forget: save::forget,
+        forget: in_place::forget,
     };
     let draft = data.map(|data| recent::draft(data, &folder));
     gui::Source {

@@ -108,7 +108,7 @@ fn has_loop(system: &System) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     /// The result for the dual board, whose bridge has these rules.
     fn preview(rules: &str) -> Result<Preview, String> {

@@ -97,7 +97,7 @@ pub(crate) fn texts(name: &str) -> Option<Files> {
 #[cfg(test)]
 mod tests {
     use crate::conf::builtin;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::mqtt::QoS;
 
     #[test]

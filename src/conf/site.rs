@@ -1,5 +1,5 @@
 //! Where a broker runs: the source of its config file, its container, and where its addresses lead. These are only
-//! the facts; `project` finds them.
+//! the facts; `files/discover` finds them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

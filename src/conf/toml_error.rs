@@ -129,7 +129,7 @@ pub(super) fn known_key(error: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     /// The error of the greenhouse, after one change of its files.
     fn error(old: &str, new: &str) -> String {

@@ -15,7 +15,7 @@ use super::{EngineError, find_program, free_ports, io_error, output_of};
 use crate::conf::ConfText;
 use crate::conf::mosquitto::Document;
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
-use crate::folder::transaction::{Contents, Transaction};
+use crate::files::folder::transaction::{Contents, Transaction};
 
 /// Folders that may be missing in a user's `PATH`. Debian keeps daemons in `/usr/sbin`.
 const EXTRA_FOLDERS: &[&str] = &[
@@ -139,9 +139,9 @@ mod tests {
         use std::process::{Command, Stdio};
 
         use crate::conf::builtin;
-        use crate::edit::Template;
-        use crate::folder::Folder;
-        use crate::folder::security::{Security, Tls};
+        use crate::files::edit::Template;
+        use crate::files::folder::Folder;
+        use crate::files::folder::security::{Security, Tls};
 
         for program in [find().expect("mosquitto")]
             .into_iter()

@@ -14,7 +14,7 @@ use crate::broker::acl::Action;
 use crate::broker::differences::Difference;
 use crate::broker::is_reserved_topic;
 use crate::broker::settings::StartType;
-use crate::folder::PartialScenario;
+use crate::files::folder::PartialScenario;
 use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 /// Mosquitto does not unsubscribe from the topics of a rule that was removed.
@@ -413,7 +413,7 @@ fn end_at(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     /// The routes of the dual board, whose bridge has these rules.
     fn check(rules: &str, extra: Option<&str>, expected: &[&str]) {

@@ -4,7 +4,7 @@ use super::{Client, Finding, Node, System, check};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::{Board, Program, Scenario, StepAction};
 use crate::conf::{Engine, Mistake};
-use crate::folder::{CheckedScenario, Folder, PartialScenario};
+use crate::files::folder::{CheckedScenario, Folder, PartialScenario};
 
 impl crate::system::System {
     /// The system of a folder as it was opened. The findings about copies are those about their originals.
@@ -127,7 +127,7 @@ fn client(scenario: &Scenario, program: &Program) -> Client {
 mod tests {
     use super::check_scenario;
     use crate::conf::builtin;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     #[test]
     fn built_in_scenarios_have_no_findings() {

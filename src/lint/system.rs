@@ -12,8 +12,8 @@ use crate::conf::remote::Reachable;
 use crate::conf::site::Store;
 use crate::conf::{Mistake, remote};
 use crate::experiment::{Way, of_bridge};
+use crate::files::discover::Project;
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
-use crate::project::Project;
 
 /// No config file can have this port. A cluster's link has it, and the name of the other node as its host.
 pub(super) const CLUSTER_PORT: u16 = 0;

@@ -7,7 +7,7 @@ use crate::conf::scenario::lesson::{
     Answer, Extras, LESSON_FILE, Lesson, Otherwise, Solution, Task, replace_in_steps,
 };
 use crate::conf::scenario::{Condition, Step};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::PacketKind;
 
 /// A lesson with its files.

@@ -7,7 +7,7 @@ use super::player::ScriptPlayer;
 use crate::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
 use crate::conf::scenario::{Condition, SCENARIO_FILE, StepAction, StepTarget};
 use crate::experiment::{Cause, Failure, QUEUED};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::program::count::{COUNTER, TALLY};
 use crate::system::System;
 use crate::world::sim::World;

@@ -10,7 +10,7 @@ use crate::cable::CableCommand;
 use crate::conf::scenario::lesson::{Answer, DecisivePacket, LESSON_FILE, Lesson, Solution, Task};
 use crate::conf::scenario::{Step, StepAction};
 use crate::conf::{Engine, Mistake};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::system::{BridgeName, System};
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;

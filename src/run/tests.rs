@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::player::{ScriptPlayer, VirtualTime};
 use crate::conf::builtin;
 use crate::conf::scenario::{Condition, Step, StepAction};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::system::{Command, System};
 use crate::world::Snapshot;
 use crate::world::fixtures::builtin_system;

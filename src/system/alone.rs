@@ -72,7 +72,7 @@ fn remote(node: &Node) -> Option<Node> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     fn only(system: &str, program: &str) -> Result<System, String> {
         let opened = Folder::builtin(system).expect("built in").open("host").expect("no mistake");

@@ -14,7 +14,7 @@ use crate::conf::mosquitto::{DEFAULT_PORT, Listener};
 use crate::conf::relay;
 use crate::conf::scenario::{self};
 use crate::conf::{ConfError, Engine, Mistake, MistakeKind, compatibility};
-use crate::folder::CheckedScenario;
+use crate::files::folder::CheckedScenario;
 use crate::program::Link;
 
 impl System {
@@ -336,7 +336,7 @@ mod tests {
 
     use super::*;
     use crate::broker::transport::Protocol;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     /// Board 1 has a broker; board 2 has a counter with these options.
     fn system(options: &str) -> Result<System, String> {

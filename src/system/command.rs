@@ -13,7 +13,7 @@ use super::run_control::RunControl;
 use super::{Role, System};
 use crate::cable::CableCommand;
 use crate::conf::scenario::{StepAction, StepTarget};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{ClientId, Message};
 use crate::program::SensorName;
 

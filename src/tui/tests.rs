@@ -10,7 +10,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::app::Mode;
 use super::*;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::run::spec::RunSpec;
 
 struct TestApp {

@@ -281,7 +281,7 @@ pub(super) fn sources<'a>(
 
 #[cfg(test)]
 mod tests {
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::system::Action;
     use crate::world::fixtures::SimLab;
 

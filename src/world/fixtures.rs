@@ -15,7 +15,7 @@ use super::snapshot::{
 };
 use crate::cable::{CableCommand, Fault};
 use crate::conf::scenario::PrivateStep;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::Message;
 use crate::program::count::{COUNTER, TALLY};
 use crate::program::sensors::{CARD1, CARD2, DISPLAY};

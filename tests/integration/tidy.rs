@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-/// The top-level modules, and the other modules that each may import. The order is that of the map
+/// The modules, and the other modules that each may import. The order is that of the map
 /// in `src/lib.rs`: a module imports only modules below it.
 const MAP: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "copies",
+            "files/localize",
             "experiment",
-            "saving",
-            "folder",
-            "project",
+            "files/save",
+            "files/folder",
+            "files/discover",
             "gui",
             "tui",
             "bench",
@@ -46,10 +46,10 @@ const MAP: &[(&str, &[&str])] = &[
             "random",
             "report",
             "experiment",
-            "saving",
-            "edit",
-            "folder",
-            "project",
+            "files/save",
+            "files/edit",
+            "files/folder",
+            "files/discover",
             "run",
             "world",
             "verdict",
@@ -74,7 +74,7 @@ const MAP: &[(&str, &[&str])] = &[
         "report",
         &[
             "experiment",
-            "folder",
+            "files/folder",
             "run",
             "world",
             "verdict",
@@ -93,8 +93,8 @@ const MAP: &[(&str, &[&str])] = &[
         &[
             "experiment",
             "lint",
-            "edit",
-            "folder",
+            "files/edit",
+            "files/folder",
             "world",
             "verdict",
             "trace",
@@ -111,8 +111,23 @@ const MAP: &[(&str, &[&str])] = &[
     (
         "world",
         &[
-            "folder", "verdict", "trace", "system", "engine", "net", "store", "lint", "conf",
-            "standby", "broker", "balancer", "program", "cable", "mqtt", "defect", "random",
+            "files/folder",
+            "verdict",
+            "trace",
+            "system",
+            "engine",
+            "net",
+            "store",
+            "lint",
+            "conf",
+            "standby",
+            "broker",
+            "balancer",
+            "program",
+            "cable",
+            "mqtt",
+            "defect",
+            "random",
         ],
     ),
     ("verdict", &["trace", "system", "conf", "broker", "program", "cable", "mqtt"]),
@@ -123,8 +138,8 @@ const MAP: &[(&str, &[&str])] = &[
             "experiment",
             "system",
             "finding",
-            "folder",
-            "project",
+            "files/folder",
+            "files/discover",
             "conf",
             "program",
             "broker",
@@ -132,16 +147,34 @@ const MAP: &[(&str, &[&str])] = &[
         ],
     ),
     ("experiment", &["system", "conf", "broker", "cable", "mqtt"]),
-    ("system", &["folder", "finding", "conf", "broker", "program", "cable", "mqtt"]),
-    ("engine", &["folder", "net", "store", "conf", "broker", "cable", "mqtt", "child_process"]),
+    ("system", &["files/folder", "finding", "conf", "broker", "program", "cable", "mqtt"]),
+    (
+        "engine",
+        &["files/folder", "net", "store", "conf", "broker", "cable", "mqtt", "child_process"],
+    ),
     ("net", &["store", "standby", "broker", "balancer", "cable", "mqtt", "freeze"]),
     ("store", &["broker", "mqtt", "fsync"]),
     ("finding", &[]),
-    ("saving", &["project", "edit", "folder", "copies", "conf", "broker", "program", "mqtt"]),
-    ("edit", &["folder", "copies", "project", "conf", "broker", "program", "mqtt"]),
-    ("folder", &["copies", "project", "conf", "broker", "random", "fsync"]),
-    ("copies", &["program", "project", "conf", "broker", "mqtt"]),
-    ("project", &["conf", "broker"]),
+    (
+        "files/save",
+        &[
+            "files/discover",
+            "files/edit",
+            "files/folder",
+            "files/localize",
+            "conf",
+            "broker",
+            "program",
+            "mqtt",
+        ],
+    ),
+    (
+        "files/edit",
+        &["files/folder", "files/localize", "files/discover", "conf", "broker", "program", "mqtt"],
+    ),
+    ("files/folder", &["files/localize", "files/discover", "conf", "broker", "random", "fsync"]),
+    ("files/localize", &["program", "files/discover", "conf", "broker", "mqtt"]),
+    ("files/discover", &["conf", "broker"]),
     ("conf", &["broker", "program", "cable", "mqtt", "random"]),
     ("standby", &["broker", "mqtt", "defect"]),
     ("broker", &["mqtt", "defect", "random"]),
@@ -186,6 +219,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "join",
         ],
     ),
+    ("files", &["save", "edit", "folder", "localize", "discover"]),
     ("verdict", &["ledger", "clients", "protocol", "tracker"]),
 ];
 
@@ -194,7 +228,16 @@ const MAX_FILES: usize = 22;
 
 /// Modules without sockets, clocks, threads and files.
 const PURE: &[&str] = &[
-    "mqtt", "broker", "standby", "balancer", "cable", "conf", "lint", "program", "copies", "edit",
+    "mqtt",
+    "broker",
+    "standby",
+    "balancer",
+    "cable",
+    "conf",
+    "lint",
+    "program",
+    "files/localize",
+    "files/edit",
 ];
 
 /// What pure modules must not use.
@@ -234,8 +277,11 @@ struct Source {
 }
 
 impl Source {
-    /// The top-level module of the file, or `lib` or `main`.
+    /// Its entry of [`MAP`], or else its top-level module.
     fn module(&self) -> &str {
+        if let Some((module, _)) = MAP.iter().find(|(module, _)| self.path.starts_with(module)) {
+            return module;
+        }
         let first = self.path.iter().next().and_then(|name| name.to_str()).unwrap_or_default();
         first.trim_end_matches(".rs")
     }
@@ -344,7 +390,9 @@ fn every_source_file_begins_with_a_doc_header() {
 fn modules_import_only_the_modules_below_them() {
     check("Imports go downward only (see the map in src/lib.rs).", |source, report| {
         let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-            if !["compat", "lib", "main", "manual", "sample", "web"].contains(&source.module()) {
+            if !["compat", "files", "lib", "main", "manual", "sample", "web"]
+                .contains(&source.module())
+            {
                 report(
                     1,
                     format!("`{}` is missing in MAP of tests/integration/tidy.rs", source.module()),
@@ -353,7 +401,7 @@ fn modules_import_only_the_modules_below_them() {
             return;
         };
         for (line, code) in source.code() {
-            if code.ends_with("crate::{") {
+            if code.ends_with("crate::{") || code.contains("crate::files::{") {
                 report(line, "write one `use crate::MODULE` for each module".to_owned());
             }
             for imported in imports(code) {
@@ -361,7 +409,7 @@ fn modules_import_only_the_modules_below_them() {
                 let is_allowed = imported == source.module()
                     || FOR_ALL.contains(&imported)
                     || below.contains(&imported)
-                    || (source.is_tests() && imported == "folder");
+                    || (source.is_tests() && imported == "files/folder");
                 if is_module(imported) && !is_allowed {
                     report(line, format!("`{}` must not import `{imported}`", source.module()));
                 }
@@ -410,7 +458,8 @@ fn no_module_goes_up_through_the_released_paths() {
 #[test]
 fn parts_of_a_module_import_only_the_parts_after_them() {
     check("Keep the order of PARTS in tests/integration/tidy.rs.", |source, report| {
-        let Some((module, parts)) = PARTS.iter().find(|(module, _)| *module == source.module())
+        let Some((module, parts)) =
+            PARTS.iter().find(|(module, _)| source.path.starts_with(module))
         else {
             return;
         };
@@ -498,7 +547,12 @@ fn imports(code: &str) -> Vec<&str> {
             Some(list) => list.split(", ").collect(),
             None => vec![rest],
         };
-        found.extend(names.iter().map(|name| &name[..identifier(name).unwrap_or(name.len())]));
+        for name in names {
+            let mut inner =
+                MAP.iter().map(|(module, _)| *module).filter(|module| module.contains('/'));
+            let inner = inner.find(|module| name.starts_with(&module.replace('/', "::")));
+            found.push(inner.unwrap_or(&name[..identifier(name).unwrap_or(name.len())]));
+        }
     }
     found
 }
@@ -571,6 +625,7 @@ fn the_repository_root_has_only_known_entries() {
 fn the_checks_read_imports_and_tests_correctly() {
     let source = |path: &str, text: &str| Source { path: path.into(), text: text.to_owned() };
     assert_eq!(imports("use crate::mqtt::Topic;"), ["mqtt"]);
+    assert_eq!(imports("use crate::files::edit::Template;"), ["files/edit"]);
     assert_eq!(imports("use crate::{broker, mqtt::QoS};"), ["broker", "mqtt"]);
     assert_eq!(imports("let x = crate::lab::f(crate::gui::g);"), ["lab", "gui"]);
     let used = source("net/http/mod.rs", "use super::{self, a::{B, C}};\npub use crate::d::E;")

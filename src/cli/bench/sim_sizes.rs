@@ -10,7 +10,7 @@ use crate::cli::open;
 use crate::cli::process::output::outln;
 use crate::cli::script::script_run::ScriptRun;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::world::sim::World;
 
 pub(super) fn run() -> anyhow::Result<()> {

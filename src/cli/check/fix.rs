@@ -10,7 +10,7 @@ use super::read::{Checked, Place};
 use super::{Check, patch};
 use crate::cli::process::output::{self, errln, outln};
 use crate::conf::paths::parent;
-use crate::folder::transaction::{self, Contents, Protection, Transaction, real};
+use crate::files::folder::transaction::{self, Contents, Protection, Transaction, real};
 use crate::lint::losses::Losses;
 use crate::lint::safety::{self, Decision, Risk};
 use crate::lint::{Advised, Edit, Fix, Proof, System};

@@ -14,7 +14,7 @@ use self::read::Checked;
 use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
-use crate::folder::transaction::Contents;
+use crate::files::folder::transaction::Contents;
 use crate::lint::{self, Advised, CHECKS, Finding, Fix, Severity, System};
 use crate::mqtt::Topic;
 use crate::report;

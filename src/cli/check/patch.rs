@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
-use crate::folder::staged::encode;
-use crate::folder::transaction::{Contents, real};
+use crate::files::folder::staged::encode;
+use crate::files::folder::transaction::{Contents, real};
 use crate::text::{is_control, visible, with_slashes};
 
 /// The folder in which the patch applies: the working folder if all files are below it, because both tools refuse other

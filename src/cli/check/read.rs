@@ -10,14 +10,14 @@ use crate::conf::nearest::nearest;
 use crate::conf::paths::{is_conf, name};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::{Mistake, text_file};
-use crate::folder::home::has_secrets;
-use crate::folder::transaction::{Contents, real};
-use crate::folder::{Folder, is_scenario};
+use crate::files::discover::compose::is_compose;
+use crate::files::discover::{Choices, Project};
+use crate::files::folder::home::has_secrets;
+use crate::files::folder::transaction::{Contents, real};
+use crate::files::folder::{Folder, is_scenario};
 use crate::lint::{self, Finding, System};
 use crate::net::tls;
 use crate::program::command;
-use crate::project::compose::is_compose;
-use crate::project::{Choices, Project};
 
 /// Begins a comment that silences findings in the line below it. Their ids follow.
 const ALLOW: &str = "twinboard: allow";

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::Check;
 use super::read::Checked;
-use crate::folder::transaction::Contents;
+use crate::files::folder::transaction::Contents;
 use crate::lint::{self, Edit, Fix, Proof};
 
 /// The limit for all checks together, in lines of config files, and what a check costs besides its lines.

@@ -1,8 +1,8 @@
 //! What a run of copies cannot show by itself: whether the real brokers would start, and how the copies differ.
 
 use crate::conf::Engine;
-use crate::copies::cause;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
+use crate::files::localize::cause;
 use crate::lint::{self, losses::Losses};
 use crate::report::{ExpectationReport, Report};
 use crate::system::System;

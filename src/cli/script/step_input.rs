@@ -14,7 +14,7 @@ use crate::cable::fault;
 use crate::cli::help;
 use crate::cli::process::output::errln;
 use crate::conf::scenario;
-use crate::folder::CheckedScenario;
+use crate::files::folder::CheckedScenario;
 use crate::report::StepReport;
 use crate::text::{brief, visible};
 use crate::world::Snapshot;
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
     use crate::cable::fault::Hold;
     use crate::cable::{Direction, Fault};
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::system::{CableName, DiskFault, HostName};
     use crate::trace::Endpoint;
     use crate::world::fixtures;

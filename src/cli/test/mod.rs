@@ -23,7 +23,7 @@ use self::temp_folder::TempFolder;
 use super::script::report_args::{Format, ReportArgs};
 use super::script::script_run::{ScriptRun, print_output};
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{Message, QoS, Topic};
 use crate::net::{self, BindError};
 use crate::report::{self, Report, StepReport, trials};

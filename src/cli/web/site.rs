@@ -15,7 +15,7 @@ use anyhow::{Context, bail};
 use super::{FILES, gzip, handout_in, link, read, with_data};
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::report::html::escape;
 use crate::text::visible;
 

@@ -484,7 +484,7 @@ impl ScenarioReader<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     fn parse(text: &str) -> Result<Lesson, String> {
         let folder = Folder::builtin("counting").expect("a built-in scenario");

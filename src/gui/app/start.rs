@@ -5,11 +5,11 @@ use std::sync::{Arc, OnceLock};
 use egui::{CentralPanel, ScrollArea, Ui, ViewportBuilder, ViewportCommand};
 
 use super::screen::{DisplayError, display_available};
+use crate::files::discover::{Choices, KnownAddress, UnclearAddress};
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::theme;
 use crate::gui::widgets::tokens::space;
-use crate::project::{Choices, KnownAddress, UnclearAddress};
 
 /// Shows an error in a window of its own, until the user closes it.
 ///
@@ -37,7 +37,7 @@ pub fn ask_for_brokers(
 /// The same for all that a folder leaves open; none if there is no question.
 #[cfg(feature = "live")]
 pub(crate) fn ask(
-    folder: &crate::folder::Folder,
+    folder: &crate::files::folder::Folder,
     chosen: &Choices,
 ) -> Option<Result<Option<Choices>, DisplayError>> {
     Question::about(folder, chosen).map(show_question)

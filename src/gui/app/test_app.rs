@@ -13,7 +13,7 @@ use egui_kittest::{Harness, Node};
 
 use super::arrangement::Screen;
 use super::{App, show_window};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::widgets::outbox::{AppRequest, Outbox};
 use crate::gui::{Choice, Scenarios, Source, fixtures};

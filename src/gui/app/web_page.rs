@@ -16,7 +16,8 @@ use egui::{Context, DroppedFileHandle, Ui, Visuals};
 
 use super::App;
 use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::folder::Folder;
+use crate::files::discover::Choices;
+use crate::files::folder::Folder;
 use crate::gui::build::{Disk, Source};
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
@@ -24,7 +25,6 @@ use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{dialog, theme};
-use crate::project::Choices;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{Controller, Timeline};

@@ -4,8 +4,8 @@ use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
 use lucide_icons::Icon;
 
 use super::{Files, program};
-use crate::edit::{SensorId, SensorText};
-use crate::folder::Folder;
+use crate::files::edit::{SensorId, SensorText};
+use crate::files::folder::Folder;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::space;

@@ -6,7 +6,7 @@ use lucide_icons::Icon;
 use super::Files;
 use super::Suggestion;
 use crate::broker::service;
-use crate::edit::Template;
+use crate::files::edit::Template;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};

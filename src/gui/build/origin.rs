@@ -9,8 +9,8 @@ use super::files::Texts;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::text_file;
-use crate::folder::Folder;
-use crate::folder::home::{HOME_FILE, ORIGIN_FILE};
+use crate::files::folder::Folder;
+use crate::files::folder::home::{HOME_FILE, ORIGIN_FILE};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Origin {

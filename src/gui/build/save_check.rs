@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use super::files::Texts;
 use crate::compat::markers::is_about_unreadable;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
+use crate::files::save::in_place::{line_in_original, merge};
+use crate::files::save::machines::FOLDER;
 use crate::lint::{self, Finding, Fix, Severity};
-use crate::saving::machines::FOLDER;
-use crate::saving::save::{line_in_original, merge};
 
 #[derive(Debug)]
 pub(super) struct Checked {

@@ -5,14 +5,14 @@ use lucide_icons::Icon;
 
 use super::files::Texts;
 use super::save_check::{self, Checked};
-use crate::folder::Folder;
-use crate::folder::security::{BOARD, Security, Tls};
+use crate::files::discover::listed;
+use crate::files::folder::Folder;
+use crate::files::folder::security::{BOARD, Security, Tls};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::findings::{fix_button, show_findings};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::lint::Severity;
-use crate::project::listed;
 use crate::text::counted;
 
 #[derive(Debug)]

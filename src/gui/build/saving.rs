@@ -8,14 +8,14 @@ use lucide_icons::Icon;
 use super::files::{Files, Message};
 use super::origin::Origin;
 use super::save_dialog::Dialog;
-use crate::folder::Folder;
-use crate::folder::transaction::Transaction;
+use crate::files::discover::listed;
+use crate::files::folder::Folder;
+use crate::files::folder::transaction::Transaction;
+use crate::files::save::in_place::contents;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{IN_BROWSER, dialog};
-use crate::project::listed;
-use crate::saving::save::contents;
 
 #[derive(Debug)]
 pub(crate) struct Saving {
@@ -114,7 +114,7 @@ impl Saving {
             if old == new {
                 // An editor may have changed a board's file, and that of its machine is older. The user is asked.
                 old.retain(|path, text| {
-                    !path.starts_with(crate::saving::machines::FOLDER)
+                    !path.starts_with(crate::files::save::machines::FOLDER)
                         || std::fs::read_to_string(place.join(path)).is_ok_and(|own| own == *text)
                 });
             }

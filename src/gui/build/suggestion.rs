@@ -1,7 +1,7 @@
 //! The changes that the Lab suggests after another one. Each has a button that makes it.
 
 use super::Files;
-use crate::edit::NewTile;
+use crate::files::edit::NewTile;
 use crate::gui::widgets::outbox::Outbox;
 use crate::mqtt::BridgeRule;
 use crate::system::{BridgeName, HostName, System};

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use super::*;
 use crate::conf::builtin;
-use crate::edit::{SensorText, Template};
-use crate::folder::Folder;
-use crate::folder::security::Tls;
+use crate::files::edit::{SensorText, Template};
+use crate::files::folder::Folder;
+use crate::files::folder::security::Tls;
+use crate::files::save::in_place;
 use crate::gui::widgets::outbox::Outbox;
 use crate::mqtt::{BridgeRule, Direction, QoS};
-use crate::saving::save;
 
 const MAIN: &str = "# Mine\r\nlistener 8883 10.0.0.7\r\ncertfile /etc/a.crt\r\nkeyfile /etc/a.key\r\nallow_anonymous false\r\npassword_file /etc/users\r\ninclude_dir /etc/mosquitto/conf.d";
 const UP: &str = "connection up\naddress mqtt.example.com:8883 # the cloud\nremote_username ann\nremote_password hidden\ntopic a/# out 1\nbridge_cafile /etc/up.crt\n";
@@ -29,9 +29,9 @@ impl Builder {
         let (outbox, _) = Outbox::new(&egui::Context::default(), crossbeam_channel::unbounded().0);
         let disk = Disk {
             save_as: Folder::save_as,
-            replace_text: save::replace_text,
+            replace_text: in_place::replace_text,
             keep: Folder::keep,
-            forget: save::forget,
+            forget: in_place::forget,
         };
         let files = Files::new(Source { disk, draft, ..Source::new(folder, "lab") });
         Self { saving: Saving::new(&files), files, outbox }
@@ -121,10 +121,15 @@ fn only_the_change_gets_into_the_files_of_an_existing_system() {
     let root = site(UP);
     let mut builder = Builder::open(&root.path().join("site"));
     builder.type_in("mosquitto.conf", "out 1", "out 2");
-    builder.files.source.folder.keep(&root.path().join(crate::folder::DRAFT)).expect("a draft");
+    builder
+        .files
+        .source
+        .folder
+        .keep(&root.path().join(crate::files::folder::DRAFT))
+        .expect("a draft");
     builder.save();
     builder.save_with(Some(&root.path().join("new")), |_| {});
-    Builder::open(&root.path().join(crate::folder::DRAFT))
+    Builder::open(&root.path().join(crate::files::folder::DRAFT))
         .save_with(Some(&root.path().join("later")), |_| {});
     for folder in ["site", "new/machines/mosquitto", "later/machines/mosquitto"] {
         assert_eq!(read(&root, &format!("{folder}/mosquitto.conf")), MAIN);
@@ -325,7 +330,7 @@ fn a_display_follows_copies_prefixes_and_new_names() {
 fn unsaved_work_is_saved_into_the_folder_that_it_came_from() {
     let root = site(UP);
     Builder::garden().save_with(Some(&root.path().join("built")), |_| {});
-    let draft = root.path().join(crate::folder::DRAFT);
+    let draft = root.path().join(crate::files::folder::DRAFT);
     for (folder, file, (old, new), saved) in [
         ("site", "mosquitto.conf", ("out 1", "out 2"), "site/conf.d/up.conf"),
         ("built", "garden.conf", ("out 2", "out 1"), "built/machines/garden/mosquitto.conf"),
@@ -348,7 +353,7 @@ fn unsaved_work_is_saved_into_the_folder_that_it_came_from() {
 fn an_undone_or_deleted_paste_leaves_no_password() {
     for is_undone in [true, false] {
         let (root, mut builder) = (site(""), Builder::garden());
-        let draft = root.path().join(crate::folder::DRAFT);
+        let draft = root.path().join(crate::files::folder::DRAFT);
         builder.files.source.draft = Some(draft.clone());
         builder.change(|folder| folder.paste(UP));
         if is_undone {
@@ -466,8 +471,10 @@ fn a_reset_can_be_undone_after_a_typing_mistake_and_keeps_the_passwords() {
 #[test]
 fn resumed_work_keeps_its_password_files_when_its_draft_is_removed() {
     let root = tempfile::tempdir().expect("a folder");
-    let (draft, gateway) =
-        (root.path().join(crate::folder::DRAFT), Folder::builtin("gateway").expect("a scenario"));
+    let (draft, gateway) = (
+        root.path().join(crate::files::folder::DRAFT),
+        Folder::builtin("gateway").expect("a scenario"),
+    );
     gateway.save_as(&root.path().join("own")).expect("the files");
     for (index, folder) in
         [gateway.clone(), Folder::read(&root.path().join("own")).expect("a folder")]

@@ -7,7 +7,7 @@ use egui::{ThemePreference, Ui};
 
 use super::lessons::{LessonChoice, Lessons};
 use super::systems::{self, Systems};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui::widgets::{IN_BROWSER, dialog};
 
 /// The scenarios that can be opened.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Drafts {
@@ -66,7 +66,7 @@ impl Drafts {
 pub(crate) fn label(folder: &Folder, time: &str) -> String {
     let scenario = folder.scenario().parse::<toml::Table>().unwrap_or_default();
     let boards = scenario.get("board").and_then(toml::Value::as_array).into_iter().flatten();
-    let boards = crate::project::listed(
+    let boards = crate::files::discover::listed(
         boards.filter_map(|board| Some(board.get("title")?.as_str()?.to_owned())),
     );
     format!(

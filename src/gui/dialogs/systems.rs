@@ -10,7 +10,8 @@ use super::drafts;
 use super::folder_picker::FolderPicker;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::folder::{Folder, draft_time};
+use crate::files::folder::{Folder, draft_time};
+use crate::files::save::in_place;
 use crate::gui::map::Picture;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls::typed_path;
@@ -19,7 +20,6 @@ use crate::gui::widgets::tokens::{radius, space};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
 use crate::run::lesson;
 use crate::run::spec::RunSpec;
-use crate::saving::save;
 use crate::system::System;
 use crate::world::sim::World;
 
@@ -209,7 +209,7 @@ impl Systems {
                 if discard.is_some_and(|discard| discard.clicked(ui)) {
                     self.doomed = Some(path.clone());
                     if is_sure {
-                        save::forget(path.as_ref());
+                        in_place::forget(path.as_ref());
                         self.recent.retain(|(other, _)| *other != path);
                         discarded.push(path.clone());
                     }

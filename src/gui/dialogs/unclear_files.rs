@@ -2,11 +2,11 @@
 
 use egui::Ui;
 
-use crate::folder::Folder;
+use crate::files::discover::{Choices, KnownAddress, UnclearAddress};
+use crate::files::folder::Folder;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::tokens::space;
-use crate::project::{Choices, KnownAddress, UnclearAddress};
 
 /// One question for each address.
 #[derive(Clone)]

@@ -4,7 +4,7 @@
 use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::experiment::{Failure, Outcome};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui::build::Source;
 use crate::lint::losses::{Losses, Row};
 use crate::lint::{self, Finding, Route};

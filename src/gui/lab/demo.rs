@@ -368,7 +368,7 @@ mod tests {
 
     use super::*;
     use crate::conf::builtin;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::run::spec::RunSpec;
     use crate::run::timeline::{Controller, Timeline};
 

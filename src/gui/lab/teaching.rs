@@ -6,7 +6,7 @@ use super::regions::{Bars, MIN_MAP};
 use super::tabs::Tab;
 use super::{Lab, Now};
 use crate::conf::scenario::lesson::Lesson;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui::lesson::{Answers, LessonPage, PageRequest, Surroundings};
 use crate::gui::map::Selection;
 use crate::gui::widgets::tokens::{NARROW, space};

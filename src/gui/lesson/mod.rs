@@ -29,7 +29,7 @@ use super::widgets::scene_text;
 use super::widgets::tokens::{bold_family, space};
 use super::widgets::{controls, dialog, theme};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::run::course::Course;
 use crate::run::story::{Scene, Story};
 use crate::run::{course, lesson};

@@ -5,7 +5,7 @@ use egui::{Key, Ui};
 use super::text::plain;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::lesson::{Answer, Solution};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui::build::program;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, names};

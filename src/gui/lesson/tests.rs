@@ -4,7 +4,7 @@ use egui_kittest::kittest::Queryable;
 
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::Answer;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::gui::app::test_app::DESKTOP;
 use crate::gui::app::test_app::{PHONE, TestApp};
 use crate::gui::fixtures::MemoryStorage;

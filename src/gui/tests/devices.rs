@@ -1,7 +1,7 @@
 //! The values of a device on tiles. The console stands for the device.
 
 use super::*;
-use crate::edit::NewTile;
+use crate::files::edit::NewTile;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::truth::Accuracy;
 use crate::mqtt::Topic;

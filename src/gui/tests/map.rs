@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use egui::Rect;
 
 use super::*;
-use crate::edit::Template;
-use crate::folder::Folder;
+use crate::files::edit::Template;
+use crate::files::folder::Folder;
 use crate::gui::fixtures::MemoryStorage;
 use crate::world::sim::World;
 use crate::world::snapshot::SessionView;

@@ -25,7 +25,7 @@ use egui::{Key, vec2};
 use super::app::test_app::{DESKTOP, LAPTOP, PHONE, TestApp};
 use super::fixtures::{self, SimLab, bridge_mut, broker_mut, program_mut};
 use crate::cable::CableCommand;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::system::{Action, CableName, Command, HostName, NodeName};
 use crate::world::Snapshot;
 

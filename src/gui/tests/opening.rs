@@ -61,7 +61,7 @@ fn a_laptop_shows_all_lessons_without_scrolling() {
 #[test]
 fn the_next_start_offers_unsaved_work_until_it_is_declined() {
     let root = tempfile::tempdir().expect("a folder");
-    let draft = root.path().join(crate::folder::DRAFT);
+    let draft = root.path().join(crate::files::folder::DRAFT);
     Folder::builtin("counting").expect("a scenario").keep(&draft).expect("a draft");
     let start_system = |name: &str, storage: &MemoryStorage| {
         let mut app = TestApp::new(&fixtures::dual_board());

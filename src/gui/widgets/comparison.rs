@@ -170,7 +170,7 @@ fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     /// Both sides for a part of a lesson, which is counted from 1.
     fn sides(lesson: &str, part: usize) -> [Side; 2] {

@@ -294,7 +294,7 @@ pub(crate) fn kept_messages<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::gui::fixtures::SimLab;
     use crate::system::Command;
 

@@ -42,7 +42,7 @@ pub(crate) fn tint(palette: &Palette, tone: Tone) -> (Color32, Color32) {
 mod tests {
     use super::*;
     use crate::conf::builtin::LESSONS;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::run::lesson;
 
     #[test]

@@ -7,9 +7,9 @@ use crate::broker::transport::Protocol;
 use crate::conf::mosquitto::{Config, TLS_PORT};
 use crate::conf::reach::Login;
 use crate::conf::site::{Container, Effect, Lead, Source};
+use crate::files::discover::compose::CONF;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::project::compose::CONF;
 
 pub(super) static CHECK: Check = Check {
     id: "unreachable",

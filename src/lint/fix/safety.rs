@@ -21,7 +21,7 @@ use crate::conf::MistakeKind;
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Image, Lead, Location, StoreRival};
 use crate::experiment::{InFlight, Outcome, Retained};
-use crate::folder::transaction::Protection;
+use crate::files::folder::transaction::Protection;
 use crate::lint::limits::{gaps_of_bridge, gaps_of_broker};
 use crate::lint::system::{Link, Node, System};
 use crate::lint::trial::Walks;

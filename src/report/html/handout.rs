@@ -60,7 +60,7 @@ fn styled(spans: Vec<(Style, String)>) -> String {
 #[cfg(test)]
 mod tests {
     use crate::conf::builtin;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
     use crate::run::lesson;
 
     #[test]

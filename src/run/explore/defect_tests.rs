@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{attempt, schedule};
 use crate::conf::builtin;
 use crate::defect::{Defect, plant};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::sample;
 use crate::system::System;
 use crate::world::fixtures::builtin_system;

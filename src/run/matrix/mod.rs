@@ -172,7 +172,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     #[test]
     fn every_trial_is_valid_and_has_a_unique_name() {

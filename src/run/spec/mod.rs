@@ -24,7 +24,7 @@ use super::timeline::Moment;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::{Step, StepAction};
 use crate::conf::{ConfError, Engine, EngineOverride, builtin};
-use crate::folder::{CheckedScenario, Folder};
+use crate::files::folder::{CheckedScenario, Folder};
 use crate::system::System;
 
 /// The host name of simulated brokers. With the real one, the client id of a bridge without

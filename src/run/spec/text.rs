@@ -39,7 +39,7 @@ use crate::compat::digests;
 use crate::conf::scenario::Step;
 use crate::conf::scenario::write::quoted;
 use crate::conf::{text_file, toml_error};
-use crate::folder::{CheckedScenario, Folder};
+use crate::files::folder::{CheckedScenario, Folder};
 use crate::program::console::Line;
 use crate::random::Random;
 use crate::run::timeline::Moment;

@@ -4,7 +4,7 @@ use super::{Fate, Subject, Tone};
 use crate::broker::event::DropReason;
 use crate::cable::fault::Hold;
 use crate::cable::{CableCommand, Fault};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{Direction, Message, QoS, Topic};
 use crate::system::{Action, CableName, Command, HostName, NodeName};
 use crate::trace::{Endpoint, Event};

@@ -11,7 +11,7 @@ use super::{Moment, Timeline, TimelineEntry};
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::conf::scenario::{StepAction, StepTarget};
 use crate::experiment::Failure;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::program;
 use crate::run::spec::{HOST, ManualStep, RunSpec};
 use crate::system::command::{to_command, to_step_action};
@@ -363,7 +363,7 @@ fn save(spec: &RunSpec, path: &Path) -> Result<PathBuf, String> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::edit::Template;
+    use crate::files::edit::Template;
     use crate::program::SensorName;
     use crate::system::NodeName;
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::cable::fault::Drop;
 use crate::cable::{CableCommand, Fault, PacketSelector};
 use crate::conf::scenario::StepAction;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::PacketKind;
 use crate::program::SensorName;
 use crate::run::explore;

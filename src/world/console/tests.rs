@@ -1,7 +1,7 @@
 //! Lines of the console in the simulated dual board.
 
 use super::Printed;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{Direction, Message, QoS, Topic};
 use crate::system::{Action, CableName, Command, NodeName, System};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss};

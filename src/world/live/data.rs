@@ -19,7 +19,7 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::system::name::HostName;
 use crate::text::visible;
 

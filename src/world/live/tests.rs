@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 use super::*;
 use crate::cable::fault::Hold;
 use crate::cable::{CableCommand, Direction, Fault};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::program::ConnectionState;
 use crate::system::{Action, CableName, NodeName};
 use crate::world::snapshot::{ProgramView, RunState};

@@ -3,8 +3,8 @@
 use egui::Ui;
 
 use super::tree::Place;
-use crate::edit::NewTile;
-use crate::folder::Folder;
+use crate::files::edit::NewTile;
+use crate::files::folder::Folder;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::controls;

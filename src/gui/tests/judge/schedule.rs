@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::claims::Falsehood;
-use crate::folder::{CheckedScenario, Folder};
+use crate::files::folder::{CheckedScenario, Folder};
 use crate::random::Random;
 use crate::system::command::to_command;
 use crate::system::{Command, Role, System};

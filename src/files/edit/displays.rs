@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, Value, value};
 
 use super::boards::{find, programs, text};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{Direction, Topic};
 
 /// Above such a program.

@@ -2,7 +2,7 @@
 //!
 //! It owns how files are changed safely, and what must not leave with them.
 
+pub(crate) mod in_place;
 pub(crate) mod machines;
-pub(crate) mod save;
 mod without_secrets;
 pub(crate) mod zip;

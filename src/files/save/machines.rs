@@ -17,17 +17,17 @@ use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Entry, HOST, TLS_PORT, bridge_address, is_own_option,
 };
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
-use crate::copies::conf_copy::LEFT_OUT;
-use crate::copies::originals::{Original, WITHOUT_TEXT};
-use crate::folder::Folder;
-use crate::folder::home::LOGINS_FILE;
-use crate::folder::security::{Security, TLS_FILES, Tls};
+use crate::files::discover::tree::Tree;
+use crate::files::discover::{Choices, Project};
+use crate::files::folder::Folder;
+use crate::files::folder::home::LOGINS_FILE;
+use crate::files::folder::security::{Security, TLS_FILES, Tls};
+use crate::files::localize::conf_copy::LEFT_OUT;
+use crate::files::localize::originals::{Original, WITHOUT_TEXT};
 use crate::mqtt::{Direction, QoS};
-use crate::project::tree::Tree;
-use crate::project::{Choices, Project};
 
 /// The folder of these files, beside `scenario.toml`.
-pub const FOLDER: &str = crate::folder::home::MACHINES;
+pub const FOLDER: &str = crate::files::folder::home::MACHINES;
 /// Where Debian keeps the state of mosquitto.
 const STATE: &str = "persistence_location /var/lib/mosquitto/";
 
@@ -201,7 +201,7 @@ impl Folder {
             let (board, address) = (own.board.name.as_str(), own.address_of(own.config.ports()[0]));
             if own.original.is_none() {
                 // A pasted copy may have the users of the lab, whose password everybody knows.
-                let hash = crate::copies::probes::hash();
+                let hash = crate::files::localize::probes::hash();
                 let real = |text: String| {
                     text.split_inclusive('\n').filter(|line| !line.contains(&hash)).collect()
                 };
@@ -246,7 +246,7 @@ impl Folder {
         if !rows.is_empty() {
             all.insert(
                 format!("{FOLDER}/README.md"),
-                include_str!("../../assets/machines.md").replace("ROWS", rows.trim_end()),
+                include_str!("../../../assets/machines.md").replace("ROWS", rows.trim_end()),
             );
         }
         all.extend(

@@ -13,7 +13,7 @@ use crate::conf::mosquitto::{
 };
 use crate::conf::site::Image;
 use crate::conf::site::Store;
-use crate::project::Found;
+use crate::files::discover::Found;
 
 /// Begins the comment in place of a line. Its option follows, without the value, which may be secret. Saved
 /// systems have this text, so it must not change.

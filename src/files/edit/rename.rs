@@ -4,7 +4,7 @@ use toml_edit::visit_mut::{VisitMut, visit_table_like_mut};
 use toml_edit::{Item, TableLike};
 
 use super::boards::{SensorText, plain, set, text};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{BridgeRule, Topic};
 
 impl Folder {

@@ -15,9 +15,9 @@ use crate::conf::paths::{is_conf, is_inside, name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
 use crate::conf::text_file;
-use crate::copies::with_scenario;
-use crate::project::tree::Tree;
-use crate::project::{Choices, KnownAddress, Project};
+use crate::files::discover::tree::Tree;
+use crate::files::discover::{Choices, KnownAddress, Project};
+use crate::files::localize::with_scenario;
 use crate::text::with_slashes;
 
 /// The files of a changed system are kept until the user saves them. Their folder has this name, and the time.
@@ -34,7 +34,7 @@ pub(crate) fn draft_time(path: &Path) -> Option<String> {
 
 impl Folder {
     /// Reads a folder, or a file in it: `scenario.toml` and every `.conf` file beside it. Without `scenario.toml`,
-    /// it is the system of the conf files, as copies: see `copies`.
+    /// it is the system of the conf files, as copies: see `localize`.
     ///
     /// # Errors
     /// When the folder or a file in it cannot be read.

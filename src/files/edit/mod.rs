@@ -20,11 +20,11 @@ use std::collections::BTreeSet;
 
 use toml_edit::DocumentMut;
 
-use super::project::names::unique;
 use crate::conf::mosquitto::{Config, HOST};
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::folder::Folder;
+use crate::files::discover::names::unique;
+use crate::files::folder::Folder;
 
 pub use boards::{SensorText, Template};
 pub(crate) use displays::SensorId;

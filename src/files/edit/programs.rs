@@ -3,7 +3,7 @@
 use toml_edit::{Array, DocumentMut, Item, Value};
 
 use super::boards::{find_program, set};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::program::command::COMMAND;
 use crate::program::{self, sensors};
 

@@ -6,8 +6,8 @@ use toml_edit::{
 
 use crate::conf::mosquitto::{DEFAULT_PORT, parse_address};
 use crate::conf::scenario::write::quoted;
-use crate::copies::free_port;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
+use crate::files::localize::free_port;
 
 /// What a new board has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,10 +6,10 @@ use std::path::Path;
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
 use crate::conf::paths::{is_conf, is_inside, name, parent};
-use crate::edit::line_end;
-use crate::folder::home::{HOME_FILE, Home};
-use crate::folder::transaction::{Contents, Transaction};
-use crate::folder::{Folder, draft_time};
+use crate::files::edit::line_end;
+use crate::files::folder::home::{HOME_FILE, Home};
+use crate::files::folder::transaction::{Contents, Transaction};
+use crate::files::folder::{Folder, draft_time};
 
 /// Files by their paths. Names from a link cannot lead out of the folder.
 pub(crate) fn contents(files: BTreeMap<String, String>) -> Contents {

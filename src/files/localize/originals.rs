@@ -12,7 +12,7 @@ use crate::broker::Address;
 use crate::conf::mosquitto::{Document, Line, OtherFiles, bridge_address, is_own_option};
 use crate::conf::paths::{name, parent};
 use crate::conf::site::Source;
-use crate::project::{Found, Project};
+use crate::files::discover::{Found, Project};
 use crate::text::with_slashes;
 
 /// What a file for mosquitto has in place of `protocol text`.
@@ -408,7 +408,7 @@ fn with_changed_words(
 #[cfg(test)]
 mod tests {
     use super::{WITHOUT_TEXT, with_changed_words};
-    use crate::folder::Folder;
+    use crate::files::folder::Folder;
 
     const START: &str = "listener 1883\n# made with the password SECRET\npassword_file pw\n";
     const ONE: &str =

@@ -10,7 +10,7 @@ fn rule(pattern: &str, direction: Direction, qos: QoS) -> BridgeRule {
 }
 
 /// Opens the folder, so that mistakes are found.
-fn check(folder: &Folder) -> crate::folder::CheckedScenario {
+fn check(folder: &Folder) -> crate::files::folder::CheckedScenario {
     folder.open(HOST).unwrap_or_else(|why| panic!("{why}\n{:#?}", folder.files))
 }
 

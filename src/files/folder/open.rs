@@ -14,7 +14,7 @@ use crate::conf::paths::is_conf;
 use crate::conf::scenario::read::{MAX_SUGGESTIONS, suggestion};
 use crate::conf::scenario::source::SourceFile;
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
-use crate::project;
+use crate::files::discover;
 
 /// A scenario whose conf files may have mistakes.
 #[derive(Debug, Clone)]
@@ -139,7 +139,7 @@ impl Folder {
     /// The name that a board has today.
     fn board_name<'a>(&'a self, name: &'a str) -> &'a str {
         let brokers = self.project.as_ref().map_or(&[][..], |project| &project.brokers);
-        project::position(brokers, name).map_or(name, |at| &brokers[at].name)
+        discover::position(brokers, name).map_or(name, |at| &brokers[at].name)
     }
 
     /// The conf files that no board has.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::broker::{BridgeSettings, Transport};
 use crate::conf::mosquitto::{self, Config, Document, Entry, HOST, rule_line, topic_value};
 use crate::conf::scenario::{SCENARIO_FILE, Scenario};
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
 
 impl Folder {

@@ -1,7 +1,7 @@
 //! Folders as people have them: which brokers are found, where their bridges lead, and who reaches them.
 
 use super::*;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 
 const OPEN: &str = "listener 1883\nallow_anonymous true\n";
 

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use tempfile::TempDir;
 
 use super::*;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 
 const OLD: [(&str, &str); 3] = [("a.conf", "a"), ("b.conf", "b"), ("scenario.toml", "s")];
 const NEW: [(&str, &str); 4] =

@@ -10,9 +10,9 @@ use crate::broker::Address;
 use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, Edit, Entry, HOST, bridge_address};
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::copies::free_port;
-use crate::folder::Folder;
-use crate::project::names::unique;
+use crate::files::discover::names::unique;
+use crate::files::folder::Folder;
+use crate::files::localize::free_port;
 
 /// Begins the text of a conf file; the name of the file follows.
 const FILE: &str = "# ---- ";

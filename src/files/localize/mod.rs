@@ -22,8 +22,6 @@ use self::conf_copy::ConfCopy;
 pub(crate) use self::conf_copy::free_port;
 use self::originals::Originals;
 use self::probes::Probes;
-use super::project::names::{plain, unique};
-use super::project::{Project, listed};
 use crate::broker::settings::StartType;
 use crate::broker::{Address, service};
 use crate::conf::Mistake;
@@ -34,6 +32,8 @@ use crate::conf::reach::Login;
 use crate::conf::scenario::Condition;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::builder::{NewBoard, ScenarioBuilder};
+use crate::files::discover::names::{plain, unique};
+use crate::files::discover::{Project, listed};
 use crate::text::counted;
 
 /// The last sentence of the description.
@@ -338,8 +338,8 @@ fn description(
 mod tests {
     use super::*;
     use crate::broker::password::PasswordHash;
-    use crate::folder::{CheckedScenario, Folder};
-    use crate::project::UnclearAddress;
+    use crate::files::discover::UnclearAddress;
+    use crate::files::folder::{CheckedScenario, Folder};
     use std::path::Path;
 
     /// The files of the scenario for these conf files, and the unclear addresses.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use flate2::Crc;
 
-use crate::folder::home::has_secrets;
+use crate::files::folder::home::has_secrets;
 
 /// The bytes of a zip file with these files. The names are paths.
 ///

@@ -12,9 +12,9 @@ use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::access::files::acl_text;
 use crate::conf::scenario::builder::NewProgram;
 use crate::conf::scenario::{Condition, Counts, StepAction};
+use crate::files::discover::names::plain_letters;
 use crate::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};
 use crate::program::count::{COUNTER, TALLY};
-use crate::project::names::plain_letters;
 
 /// The limit of pairs.
 const MAX_PROBES: usize = 12;

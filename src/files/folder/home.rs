@@ -8,7 +8,7 @@ use super::security::Security;
 use crate::conf::mosquitto::replace_secrets;
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::copies::originals::Originals;
+use crate::files::localize::originals::Originals;
 
 /// It has the [`Home`], beside `scenario.toml`.
 pub(crate) const HOME_FILE: &str = "machines.json";

@@ -15,8 +15,8 @@ use crate::conf::mosquitto::include::{self, ScenarioFiles};
 use crate::conf::mosquitto::{Line, OtherFiles, replace_secrets};
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::folder::Folder;
-use crate::folder::home::has_secrets;
+use crate::files::folder::Folder;
+use crate::files::folder::home::has_secrets;
 use crate::program::{console, passwords};
 
 impl Folder {
@@ -55,7 +55,7 @@ impl Folder {
                 }
                 // People note passwords in the comments of their real files.
                 None if self.home.originals.brokers.contains_key(name)
-                    && !raw.starts_with(crate::copies::conf_copy::LEFT_OUT)
+                    && !raw.starts_with(crate::files::localize::conf_copy::LEFT_OUT)
                     || raw.contains("mosquitto_passwd -b") =>
                 {
                     String::new()

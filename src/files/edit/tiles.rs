@@ -4,7 +4,7 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, Table};
 
 use super::boards::{add_program, find_program, push, set, text};
 use super::displays::is_generated;
-use crate::folder::Folder;
+use crate::files::folder::Folder;
 use crate::mqtt::Topic;
 use crate::program::Setup;
 use crate::program::sensors::{self, DISPLAY, SENSORS};

@@ -16,10 +16,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use self::home::Home;
-use super::project::{Project, UnclearAddress};
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
-use crate::copies;
+use crate::files::discover::{Project, UnclearAddress};
+use crate::files::localize;
 use crate::text::with_slashes;
 
 pub use self::open::{CheckedScenario, PartialScenario};
@@ -109,7 +109,7 @@ impl Folder {
     /// Without a `scenario.toml` of the user, nothing is expected of bridges that are not in the conf files any more.
     pub fn forget_removed_bridges(&mut self) {
         if self.project.is_some() {
-            copies::forget_removed_bridges(&mut self.files);
+            localize::forget_removed_bridges(&mut self.files);
         }
     }
 
