@@ -178,8 +178,6 @@ pub mod bench;
 pub mod broker;
 pub mod cable;
 #[cfg(feature = "live")]
-mod child_process;
-#[cfg(feature = "live")]
 pub mod cli;
 mod compat;
 pub mod conf;
@@ -190,27 +188,23 @@ pub mod engine;
 mod experiment;
 mod files;
 mod finding;
-#[cfg(feature = "live")]
-mod freeze;
-mod fsync;
 pub mod gui;
 pub mod lint;
-#[cfg(test)]
-mod manual;
 pub mod mqtt;
 #[cfg(feature = "live")]
 pub mod net;
+mod os;
 pub mod program;
 #[doc(hidden)]
 pub mod random;
 pub mod report;
 pub mod run;
-#[cfg(test)]
-mod sample;
 pub mod standby;
 #[cfg(feature = "live")]
 pub mod store;
 pub mod system;
+#[cfg(test)]
+mod testing;
 mod text;
 pub mod trace;
 #[cfg(feature = "live")]

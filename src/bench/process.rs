@@ -12,7 +12,7 @@ use super::options::Protocol;
 use super::packet::{self, ConnectOptions};
 use crate::bench::error::LoadError;
 use crate::broker::event::BRIDGE_UP;
-use crate::child_process::{BrokerProcess, ProcessEvent};
+use crate::os::child_process::{BrokerProcess, ProcessEvent};
 
 /// How long a broker may take until it answers a CONNECT. A large stored state takes time.
 const START_TIMEOUT: Duration = Duration::from_mins(1);

@@ -23,7 +23,7 @@ mod tests {
                 forms.iter().map(|(example, meaning)| format!("| `{example}` | {meaning} |\n"));
             let table =
                 format!("| {head} | what it does |\n| --- | --- |\n{}", rows.collect::<String>());
-            crate::manual::assert_has_table("scenario.md", &table);
+            crate::testing::manual::assert_has_table("scenario.md", &table);
         }
     }
 }

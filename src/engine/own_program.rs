@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::locate::Search;
 use super::process::{POLL_INTERVAL, Signal};
-use crate::child_process::spawn;
+use crate::os::child_process::spawn;
 
 /// How long a program may take to end after the stop signal; then it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -132,7 +132,7 @@ impl OwnProgram {
         let ((input, lines), stdin) = (bounded::<String>(MAX_INPUT_LINES), child.stdin.take());
         let program = Self {
             #[cfg(windows)]
-            job: crate::child_process::job_of(&child),
+            job: crate::os::child_process::job_of(&child),
             #[cfg(target_os = "linux")]
             pipe: stdin
                 .as_ref()

@@ -16,9 +16,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use super::{EngineError, io_error};
-use crate::child_process::BrokerProcess;
-pub use crate::child_process::{ProcessEvent, ProcessEventHandler};
 use crate::engine::die_with_parent;
+use crate::os::child_process::BrokerProcess;
+pub use crate::os::child_process::{ProcessEvent, ProcessEventHandler};
 
 /// How long a broker may take until it listens. Reading a large state takes some seconds.
 const START_TIMEOUT: Duration = Duration::from_secs(20);

@@ -46,7 +46,7 @@ fn has_fault(snapshot: &Snapshot) -> bool {
 #[test]
 fn a_built_in_script_passes_wherever_it_is_cut_off() {
     let (mut judged, mut failed) = (0, Vec::new());
-    let seeds = if crate::sample::is_full() { 5 } else { 1 };
+    let seeds = if crate::testing::sample::is_full() { 5 } else { 1 };
     for (name, seed) in
         builtin::NAMES.iter().flat_map(|name| (0..seeds).map(move |seed| (name, seed)))
     {

@@ -10,7 +10,7 @@ use rusqlite::{Connection, OpenFlags};
 
 use super::error::StoreError;
 use super::schema;
-use crate::fsync;
+use crate::os::fsync;
 
 /// The suffixes of SQLite's files with changes that are not in the database yet.
 const LOG_SUFFIXES: [&str; 2] = ["-wal", "-journal"];

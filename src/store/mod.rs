@@ -258,7 +258,7 @@ impl Store {
             let copied = self.db.execute("VACUUM INTO ?1", [new.to_string_lossy()]);
             let copied = copied.map_err(TableError::from).and_then(|_| {
                 // Windows flushes only files that are open for writing.
-                crate::fsync::sync_all(&File::options().write(true).open(&new)?)?;
+                crate::os::fsync::sync_all(&File::options().write(true).open(&new)?)?;
                 Ok(fs::rename(&new, &copy)?)
             });
             if copied.is_err() {

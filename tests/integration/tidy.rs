@@ -38,7 +38,7 @@ const MAP: &[(&str, &[&str])] = &[
         ],
     ),
     // It uses brokers through their sockets and their logs only.
-    ("bench", &["broker", "child_process", "fsync"]),
+    ("bench", &["broker", "os"]),
     (
         "gui",
         &[
@@ -148,12 +148,9 @@ const MAP: &[(&str, &[&str])] = &[
     ),
     ("experiment", &["system", "conf", "broker", "cable", "mqtt"]),
     ("system", &["files/folder", "finding", "conf", "broker", "program", "cable", "mqtt"]),
-    (
-        "engine",
-        &["files/folder", "net", "store", "conf", "broker", "cable", "mqtt", "child_process"],
-    ),
-    ("net", &["store", "standby", "broker", "balancer", "cable", "mqtt", "freeze"]),
-    ("store", &["broker", "mqtt", "fsync"]),
+    ("engine", &["files/folder", "net", "store", "conf", "broker", "cable", "mqtt", "os"]),
+    ("net", &["store", "standby", "broker", "balancer", "cable", "mqtt", "os"]),
+    ("store", &["broker", "mqtt", "os"]),
     ("finding", &[]),
     (
         "files/save",
@@ -172,21 +169,19 @@ const MAP: &[(&str, &[&str])] = &[
         "files/edit",
         &["files/folder", "files/localize", "files/discover", "conf", "broker", "program", "mqtt"],
     ),
-    ("files/folder", &["files/localize", "files/discover", "conf", "broker", "random", "fsync"]),
+    ("files/folder", &["files/localize", "files/discover", "conf", "broker", "random", "os"]),
     ("files/localize", &["program", "files/discover", "conf", "broker", "mqtt"]),
     ("files/discover", &["conf", "broker"]),
     ("conf", &["broker", "program", "cable", "mqtt", "random"]),
     ("standby", &["broker", "mqtt", "defect"]),
     ("broker", &["mqtt", "defect", "random"]),
-    ("program", &["mqtt", "defect", "random", "freeze"]),
+    ("program", &["mqtt", "defect", "random", "os"]),
     ("balancer", &["defect"]),
     ("cable", &["mqtt", "random"]),
     ("mqtt", &[]),
     ("defect", &[]),
     ("random", &[]),
-    ("freeze", &[]),
-    ("fsync", &[]),
-    ("child_process", &[]),
+    ("os", &[]),
     ("text", &[]),
 ];
 
@@ -390,9 +385,7 @@ fn every_source_file_begins_with_a_doc_header() {
 fn modules_import_only_the_modules_below_them() {
     check("Imports go downward only (see the map in src/lib.rs).", |source, report| {
         let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-            if !["compat", "files", "lib", "main", "manual", "sample", "web"]
-                .contains(&source.module())
-            {
+            if !["compat", "files", "lib", "main", "testing", "web"].contains(&source.module()) {
                 report(
                     1,
                     format!("`{}` is missing in MAP of tests/integration/tidy.rs", source.module()),

@@ -213,7 +213,7 @@ fn the_manual_has_the_table() {
         text +=
             &format!("| {difference:?} | {} | {mosquitto} | {twinboard} |\n", versions.join(", "));
     }
-    crate::manual::assert_ends_with("conf-files.md", &text);
+    crate::testing::manual::assert_ends_with("conf-files.md", &text);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::counts;
 use super::test_bench::*;
 use crate::broker::storage::durable::{Expiry, SessionKind};
 use crate::mqtt::codec::DecodeError;
-use crate::sample;
+use crate::testing::sample;
 
 #[derive(Debug, Clone)]
 enum Step {

@@ -472,7 +472,7 @@ mod tests {
              ## Where mosquitto 2.0 differs from 2.1\n\n\
              | options | mosquitto 2.0 |\n| --- | --- |\n{rows}\n| {once} | does not start if it is given twice |\n"
         );
-        crate::manual::assert_ends_with("options.md", &text);
+        crate::testing::manual::assert_ends_with("options.md", &text);
     }
 
     /// The integration tests give each of these options to the real mosquitto.
@@ -480,6 +480,9 @@ mod tests {
     fn the_golden_file_has_the_options_of_mosquitto() {
         let options = OPTIONS.iter().filter(|option| option.support != Support::Own);
         let names: BTreeSet<_> = options.map(|option| shown(option.name)).collect();
-        crate::manual::assert_golden("options.txt", &(Vec::from_iter(names).join("\n") + "\n"));
+        crate::testing::manual::assert_golden(
+            "options.txt",
+            &(Vec::from_iter(names).join("\n") + "\n"),
+        );
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn write(file: &Path, bytes: &[u8], mode: Mode) -> io::Result<()> {
         tracing::debug!(%error, "the file is new, or is going to be overwritten in place");
     }
     new.write_all(bytes)?;
-    crate::fsync::sync_all(&new)
+    crate::os::fsync::sync_all(&new)
 }
 
 /// Gives a file its staged text. A rename does that in one step, but it cannot keep all that belongs to some files: then
@@ -69,7 +69,7 @@ pub(super) fn overwrite(file: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut open = File::options().write(true).open(file)?;
     open.write_all(bytes)?;
     open.set_len(bytes.len() as u64)?;
-    crate::fsync::sync_all(&open)
+    crate::os::fsync::sync_all(&open)
 }
 
 /// Removes the staged text of a file, if there is one.

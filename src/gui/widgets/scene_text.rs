@@ -61,6 +61,6 @@ mod tests {
                 }
             }
         }
-        crate::manual::assert_golden("lessons.txt", text.trim_start());
+        crate::testing::manual::assert_golden("lessons.txt", text.trim_start());
     }
 }

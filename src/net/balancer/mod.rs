@@ -32,9 +32,9 @@ use super::transport::stream::Stream;
 use crate::balancer::{CHECK_CLIENT, Check, Selection};
 use crate::broker::transport::BridgeTls;
 use crate::cable::{CableCommand, CableState};
-use crate::freeze::FreezeGate;
 use crate::mqtt::packet::{Notice, Publish, Subscribe};
 use crate::mqtt::{Filter, Message, Packet, PacketId, QoS, Reason, Topic};
+use crate::os::freeze::FreezeGate;
 
 /// Called when a broker is well again, or not any more, with a sentence about it.
 pub type ChangeHandler = Arc<dyn Fn(String) + Send + Sync>;

@@ -12,7 +12,6 @@ use super::inbox::{Inbox, InternalEvent, InternalSender, LocalConnector, Network
 use super::ports::Listener;
 use crate::broker::transport::BridgeTls;
 use crate::broker::{Address, BridgeNumber, Input};
-use crate::freeze::FreezeGate;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::net::handshakes::{Translator, dial_tls};
 use crate::net::join::resume_panic;
@@ -20,6 +19,7 @@ use crate::net::transport::accept::accept;
 use crate::net::transport::dial::dial;
 use crate::net::transport::relay::Relay;
 use crate::net::transport::stream::Stream;
+use crate::os::freeze::FreezeGate;
 
 #[derive(Default)]
 pub(super) struct Tasks {

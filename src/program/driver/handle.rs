@@ -10,8 +10,8 @@ use thiserror::Error;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use crate::freeze::FreezeGate;
 use crate::mqtt::Message;
+use crate::os::freeze::FreezeGate;
 use crate::program::{Input, ProgramState};
 
 /// How many commands may wait. The task takes them faster than a person can click.

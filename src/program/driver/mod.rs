@@ -44,10 +44,10 @@ pub(crate) use self::socket::Socket;
 use super::limits::Limits;
 use super::session::Session;
 use super::{ConnectOptions, Event, Input, Link, Output, Program, ProgramState, Token};
-use crate::freeze::FreezeGate;
 use crate::mqtt::Message;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{ClientId, Filter};
+use crate::os::freeze::FreezeGate;
 
 /// This bit marks the tokens of messages from [`Command::Publish`]. A program's own tokens never
 /// have it: they count up from 0, or have the highest bit.

@@ -8,7 +8,7 @@ mod hazards;
 mod model;
 
 use super::SensorName;
-use crate::sample;
+use crate::testing::sample;
 use model::{Part, World};
 
 const PARTS: [Part; 6] =

@@ -8,8 +8,8 @@ use super::{attempt, schedule};
 use crate::conf::builtin;
 use crate::defect::{Defect, plant};
 use crate::files::folder::Folder;
-use crate::sample;
 use crate::system::System;
+use crate::testing::sample;
 use crate::world::fixtures::builtin_system;
 
 /// A defect, and in which scenario it is found within how many seeds. The scenario `teeth` is in

@@ -8,8 +8,8 @@ use super::exhaustive::Exhaustive;
 use super::search::{Options, Search, SearchReport};
 use super::{Attempt, attempt_unless, schedule, shrink};
 use crate::conf::scenario::{FailureKind, Step};
-use crate::sample;
 use crate::system::System;
+use crate::testing::sample;
 use crate::world::fixtures::builtin_system;
 
 /// Runs `steps` to their end and judges what came of them.

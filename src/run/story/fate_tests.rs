@@ -147,7 +147,7 @@ fn the_words_are_those_of_the_golden_file() {
         text +=
             &format!("\n# {title}\n{subject}{}. {}\n    {summary}\n", caption.words, caption.why);
     }
-    crate::manual::assert_golden("fates.txt", text.trim_start());
+    crate::testing::manual::assert_golden("fates.txt", text.trim_start());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use rusqlite::config::DbConfig;
 
 use super::*;
-use crate::sample;
+use crate::testing::sample;
 
 /// The contents of all files of the store's folder, except the lock file and SQLite's shared
 /// memory, which is created again at each start.

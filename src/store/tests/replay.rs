@@ -5,7 +5,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
-use crate::sample;
+use crate::testing::sample;
 
 const CLIENTS: [&str; 3] = ["card1_monitor", "", "bridge_to_broker1"];
 const TOPICS: [&str; 4] = ["sensors/all", "sensors/card1", "/", "$SYS/ü"];

@@ -12,7 +12,7 @@ use crate::cable::{CableCommand, Fault};
 use crate::defect::{self, Defect};
 use crate::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 use crate::random::next_simple;
-use crate::sample;
+use crate::testing::sample;
 use crate::trace;
 
 const PRIMARY: u16 = 1883;

@@ -90,7 +90,7 @@ fn play(plan: Plan, model: Model) -> (Results, Duration) {
 fn models(habit: Habit) -> impl Iterator<Item = Model> {
     let libraries =
         LIBRARIES.into_iter().filter(|own| own.keep_alive > 0).cycle().skip(habit as usize);
-    let count = PERIODS.len() * if crate::sample::is_full() { 3 } else { 1 };
+    let count = PERIODS.len() * if crate::testing::sample::is_full() { 3 } else { 1 };
     libraries.zip(PERIODS.into_iter().cycle()).take(count).map(move |(library, period)| Model {
         library,
         period,

@@ -1,0 +1,7 @@
+//! Helpers for processes, tasks and disks. They know nothing of MQTT.
+
+#[cfg(feature = "live")]
+pub(crate) mod child_process;
+#[cfg(feature = "live")]
+pub(crate) mod freeze;
+pub(crate) mod fsync;
