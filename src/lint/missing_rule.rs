@@ -1,7 +1,7 @@
 //! The rule that a bridge lacks for a topic, or for the topics of a public service.
 
+use super::routing::Walker;
 use super::system::{Link, System};
-use super::trial::Walker;
 use crate::broker::service::Service;
 use crate::conf::mosquitto::line_numbers::RuleLine;
 use crate::conf::mosquitto::rule_line;

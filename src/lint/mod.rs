@@ -1,12 +1,12 @@
 //! The linter: finds problems in the conf files of brokers that belong together.
 //!
 //! ```text
-//! System (conf files, their programs) ---> trials ---> each Check in turn ---> Findings (file, line, fix)
+//! System (conf files, their programs) --> routing ---> each Check in turn ---> Findings (file, line, fix)
 //!                                            ^                                     |
 //!                                            '------- the same, with the fix ------'
 //! ```
 //!
-//! Each check has a file in `checks` and an entry in [`CHECKS`]. What it says about messages comes from a trial. The
+//! Each check has a file in `checks` and an entry in [`CHECKS`]. What it says about messages comes from `routing`. The
 //! linter reads no files: its callers build the [`System`].
 
 mod checks;
@@ -19,11 +19,11 @@ pub(crate) mod losses;
 mod missing_rule;
 mod rights;
 mod routes;
+mod routing;
 mod scenario;
 pub mod system;
 #[cfg(test)]
 mod tests;
-mod trial;
 
 pub use crate::finding::{Finding, Severity};
 pub use checks::CHECKS;
@@ -43,7 +43,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::fix::Change;
-use self::trial::Walks;
+use self::routing::Walks;
 use crate::conf::mosquitto::Config;
 
 #[derive(Debug)]
@@ -130,20 +130,20 @@ pub(crate) fn count_mistakes(system: &System) -> BTreeMap<&'static str, usize> {
     fix::verify::counts(&found)
 }
 
-/// The findings about single lines and about who can connect. They need no trial.
+/// The findings about single lines and about who can connect. They need no routing.
 pub(crate) fn check_lines_and_ports(system: &System) -> Vec<Finding> {
-    without_trials(system, checks::ABOUT_A_LINE.into_iter().chain(checks::ABOUT_A_PORT))
+    without_routing(system, checks::ABOUT_A_LINE.into_iter().chain(checks::ABOUT_A_PORT))
 }
 
 /// What can stop a message in the real system, and is not in its [`routes`](routes()).
 #[cfg(feature = "live")]
 pub(crate) fn obstacles(system: &System) -> Vec<Finding> {
-    let mut found = without_trials(system, checks::OBSTACLES.into_iter());
+    let mut found = without_routing(system, checks::OBSTACLES.into_iter());
     found.retain(|finding| finding.severity > Severity::Note);
     found
 }
 
-fn without_trials(system: &System, checks: impl Iterator<Item = &'static Check>) -> Vec<Finding> {
+fn without_routing(system: &System, checks: impl Iterator<Item = &'static Check>) -> Vec<Finding> {
     let mut found: Vec<_> = checks
         .flat_map(|check| check.run(system, &Arc::default()))
         .map(|(finding, _)| finding)

@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use super::missing_rule::{self, Missing};
 use super::rights;
+use super::routing::{Hop, Walk, Walker};
 use super::scenario::system;
 use super::system::{Link, Node, System};
-use super::trial::{Hop, Walk, Walker};
 use crate::broker::acl::Action;
 use crate::broker::differences::Difference;
 use crate::broker::is_reserved_topic;

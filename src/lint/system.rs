@@ -256,7 +256,7 @@ impl<'a> Link<'a> {
     }
 
     /// Its settings without what a wire does not need.
-    pub(super) fn bridge_for_trial(&self) -> BridgeSettings {
+    pub(super) fn bridge_for_routing(&self) -> BridgeSettings {
         let addresses = vec![Address { host: String::new(), port: 0 }];
         let mut bridge = BridgeSettings { addresses, tls: None, ..self.settings.clone() };
         // A file with mistakes is tried, too.

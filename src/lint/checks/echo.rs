@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::lint::fix::{BridgeOption, Change};
-use crate::lint::trial::Hop;
+use crate::lint::routing::Hop;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 

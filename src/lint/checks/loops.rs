@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
+use crate::lint::routing::Hop;
 use crate::lint::system::Link;
-use crate::lint::trial::Hop;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {

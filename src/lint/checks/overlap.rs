@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::{BrokerOption, Change};
+use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::Link;
-use crate::lint::trial::{Hop, Walks};
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{Direction, TopicSet};
 

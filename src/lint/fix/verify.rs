@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::{Advised, Change, Changed, Cost, Fix, source};
 use crate::conf::site::Source;
+use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
-use crate::lint::trial::Walks;
 use crate::lint::{Finding, Severity, find_all};
 use crate::mqtt::Topic;
 
@@ -23,7 +23,7 @@ pub(in crate::lint) fn try_all(
     walks: &Walks,
     found: Vec<(Finding, Vec<Vec<Change>>)>,
 ) -> Vec<(Finding, Option<Fix>)> {
-    let trial = Trial { system, links: system.links().collect(), walks, known: counts(&found) };
+    let before = Before { system, links: system.links().collect(), walks, known: counts(&found) };
     let mut tries = MAX_WORK / work(system, walks);
     let confs = system.nodes.iter().map(|node| &node.conf);
     let vernemq: BTreeSet<_> =
@@ -31,10 +31,10 @@ pub(in crate::lint) fn try_all(
     let fixed = found.into_iter().map(|(mut finding, proposals)| {
         let (mut best, mut is_tried) = (None::<Fix>, false);
         let readable =
-            proposals.iter().filter(|changes| Change::are_readable(changes, system, &trial.links));
+            proposals.iter().filter(|changes| Change::are_readable(changes, system, &before.links));
         for changes in readable.take(tries) {
             (tries, is_tried) = (tries - 1, true);
-            best = best.into_iter().chain(trial.play(&finding, changes)).min_by_key(Fix::rank);
+            best = best.into_iter().chain(before.play(&finding, changes)).min_by_key(Fix::rank);
             if best.as_ref().is_some_and(|best| best.rank() == 0) {
                 break;
             }
@@ -62,7 +62,7 @@ pub(in crate::lint) fn try_all(
     for (finding, fix, proposals) in ordered {
         // The words of a loss without a verified fix are those of its first proposal.
         let first = proposals.first().filter(|_| fix.is_none() && finding.is_loss());
-        let first = first.map(|changes| Fix::outline(&trial.links, changes));
+        let first = first.map(|changes| Fix::outline(&before.links, changes));
         match fix.as_ref().or(first.as_ref()).and_then(|fix| advised.instead_of(fix)) {
             Some(words) => (finding.fix, *fix) = (words, None),
             None => advised.add(finding, fix.as_ref()),
@@ -90,14 +90,14 @@ fn for_vernemq(finding: &Finding) -> &'static str {
 }
 
 /// The system before any fix.
-struct Trial<'a> {
+struct Before<'a> {
     system: &'a System,
     links: Vec<Link<'a>>,
     walks: &'a Walks,
     known: BTreeMap<&'static str, usize>,
 }
 
-impl Trial<'_> {
+impl Before<'_> {
     /// The fix, if the changes remove the finding.
     fn play(&self, finding: &Finding, changes: &[Change]) -> Option<Fix> {
         let Self { system, links, walks, known } = self;

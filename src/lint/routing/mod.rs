@@ -4,7 +4,7 @@
 //! System --> examples --> walks: where a marked message goes, and why it ends --> checks
 //! ```
 //!
-//! Trials need no clock, no programs and no verdict. So they use no `World`, which costs many times as much.
+//! They need no clock, no programs and no verdict. So they use no `World`, which costs many times as much.
 
 mod examples;
 mod walks;

@@ -222,7 +222,7 @@ impl<'a> Walker<'a> {
                 })
             });
             let (settings, targets) = &mut sites[link.local_node];
-            let mut bridge = link.bridge_for_trial();
+            let mut bridge = link.bridge_for_routing();
             // Equal ids are a finding of their own, which must not hide others.
             bridge.local_clientid = ClientId::new(&format!("bridge {}", link.number));
             if link.id_has_host_name() {
