@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 /// The modules, and the other modules that each may import. The order is that of the map
-/// in `src/lib.rs`: a module imports only modules below it.
+/// in `assets/manual/architecture.md`: a module imports only modules below it.
 const MAP: &[(&str, &[&str])] = &[
     (
         "cli",
@@ -383,7 +383,7 @@ fn every_source_file_begins_with_a_doc_header() {
 
 #[test]
 fn modules_import_only_the_modules_below_them() {
-    check("Imports go downward only (see the map in src/lib.rs).", |source, report| {
+    check("Imports go downward only (see the map in assets/manual/architecture.md).", |source, report| {
         let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
             if !["compat", "files", "lib", "main", "testing", "web"].contains(&source.module()) {
                 report(
@@ -506,6 +506,7 @@ fn the_files_that_comments_name_exist() {
         names.filter(|name| !exists(name)).map(str::to_owned).collect()
     };
     assert_eq!(missing_in(include_str!("../../assets/manual/contributing.md")), [""; 0]);
+assert_eq!(missing_in(include_str!("../../assets/manual/architecture.md")), [""; 0]);
     check("Write the path that the file has now.", |source, report| {
         for (line, text) in source.lines().filter(|(_, text)| text.trim_start().starts_with("//")) {
             // What stands in brackets cites another project.
