@@ -76,13 +76,7 @@ pub(crate) struct Web {
 /// Answers requests until the process ends, or writes the site.
 pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
     let own = own_folders(&web.folders)?;
-    let program = open::program_path()?;
-    // A package has the page beside the program. A build has it in `target/page`, and the program in
-    // `target/release`.
-    let mut folders = program.ancestors().skip(1).take(2).map(|folder| folder.join("page"));
-    let folder = folders.find(|folder| folder.is_dir()).context(
-        "the web version is not built yet: run assets/web.sh in the folder of the source code",
-    )?;
+    let folder = page_folder()?;
     if let Some(output) = &web.output {
         let own = own.iter().map(|(_, path)| open::folder(path, &Choices::default()));
         let bytes = site::write(&folder, &own.collect::<anyhow::Result<Vec<_>>>()?, output)?;
@@ -117,6 +111,18 @@ pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
     }
     tokio::runtime::Runtime::new()?.block_on(serve(listener, router))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// A package has the page beside the program. `assets/web.sh` builds it in `target/page`, which is above the program of
+/// `cargo run`, and in the source code of one that `cargo install` has built.
+fn page_folder() -> anyhow::Result<PathBuf> {
+let (program, source) = (open::program_path()?, Path::new(env!("CARGO_MANIFEST_DIR")));
+let target = source.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()));
+let mut folders = program.ancestors().skip(1).take(2).chain([&*target]).map(|folder| folder.join("page"));
+folders.find(|folder| folder.is_dir()).with_context(|| match source.join("assets/web.sh") {
+script if script.is_file() => format!("the web version is not built yet: run {}", script.display()),
+_ => format!("the web version is not built yet: run assets/web.sh in the source code, and copy the folder target/page to {}", program.with_file_name("page").display()),
+})
 }
 
 /// The names and paths of the user's folders. A name is the folder's address, so it must be free.
