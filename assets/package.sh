@@ -18,11 +18,23 @@ fail() {
     exit 1
 }
 
-# Copies the README and all that it links to into a folder.
+# Copies the README and all that it links to, and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
-    tar -cf - README.md LICENSE-* broker-configs assets/{manual,lessons,services} assets/*.{png,gif,svg} |
+    tar -cf - README.md LICENSE-* broker-configs assets/{manual,lessons,services,systems} assets/*.{png,gif,svg} |
         (cd "$1" && tar -xf -)
+    cp "$out/THIRD-PARTY-LICENSES" "$1"
+}
+
+collect_licenses() {
+    mkdir -p "$out"
+    python3 assets/licenses.py >"$out/THIRD-PARTY-LICENSES"
+    grep -q "The Inter Project Authors" "$out/THIRD-PARTY-LICENSES" || fail "The licence of the font is missing."
+}
+
+# Writes the man pages and the shell completions into a folder.
+write_shell_files() {
+    if [ "$host" = "$system" ]; then "$built" shell-files "$1"; else cargo run --locked -- shell-files "$1"; fi
 }
 
 # Packs the content of a folder into FOLDER.zip.
@@ -55,6 +67,8 @@ try_program() {
 build() {
     case $host/$system in
     linux/linux)
+        # jemalloc does not start with larger pages than it was built for, and a Raspberry Pi 5 has 16 kB.
+        if [ "$(uname -m)" = aarch64 ]; then export JEMALLOC_SYS_WITH_LG_PAGE=14; fi
         cargo build --profile dist --features jemalloc --locked
         built=$target/dist/twinboard
         ;;
@@ -63,8 +77,9 @@ build() {
         built=$target/dist/twinboard
         ;;
     windows/windows)
-        cargo build --profile dist --locked
+        RUSTFLAGS="${RUSTFLAGS:-} -C target-feature=+crt-static" cargo build --profile dist --locked
         built=$target/dist/twinboard.exe
+        if grep -qai VCRUNTIME140.dll "$built"; then fail "$built needs VCRUNTIME140.dll, which Windows does not have."; fi
         ;;
     linux/windows)
         # MinGW's linker fails if one object file has more than 10 MB of names.
@@ -77,7 +92,7 @@ build() {
 }
 
 package_linux() {
-    local architecture name root program
+    local architecture name root program glibc
     architecture=$(dpkg --print-architecture)
     name=twinboard_${version}_$architecture
     rm -rf "${out:?}"/{"$name",twinboard,from-package}
@@ -97,16 +112,23 @@ package_linux() {
     # The archive has the same files, without the folders of a system.
     cp -r "$program" "$out/twinboard"
     copy_documents "$out/twinboard"
+    write_shell_files "$out/twinboard"
     find "$root"/usr/share/{applications,icons} -type f -exec cp {} "$out/twinboard" \;
     tar -czf "$out/$name.tar.gz" -C "$out" twinboard
 
+    install -D -m 644 -t "$root/usr/share/man/man1" "$out"/twinboard/man/*
+    gzip -9n "$root"/usr/share/man/man1/*
+    install -D -m 644 "$out/twinboard/completions/twinboard.bash" "$root/usr/share/bash-completion/completions/twinboard"
+    install -D -m 644 -t "$root/usr/share/fish/vendor_completions.d" "$out/twinboard/completions/twinboard.fish"
+    install -D -m 644 -t "$root/usr/share/zsh/vendor-completions" "$out/twinboard/completions/_twinboard"
+    glibc=$(objdump -p "$built" | sed -n 's/.*GLIBC_\([0-9.]\+\)$/\1/p' | sort -V | tail -n 1)
     mkdir "$root/DEBIAN"
     cat >"$root/DEBIAN/control" <<END
 Package: twinboard
 Version: $version
 Architecture: $architecture
 Maintainer: The Twinboard authors <twinboard@localhost>
-Depends: libc6, libgcc-s1, libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0
+Depends: libc6 (>= $glibc), libgcc-s1, libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0
 Recommends: libfontconfig1, xdg-desktop-portal | zenity
 Suggests: mosquitto, mosquitto-clients
 Section: net
@@ -129,6 +151,7 @@ package_macos() {
     local app=$folder/Twinboard.app/Contents
     rm -rf "$folder"
     copy_documents "$folder"
+    write_shell_files "$folder"
     mkdir -p "$app"/{MacOS,Resources}
     cp "$built" "$app/MacOS/twinboard"
     sed "s/@VERSION@/$version/" assets/Info.plist >"$app/Info.plist"
@@ -148,6 +171,7 @@ package_windows() {
     local folder=$out/twinboard_${version}_windows
     rm -rf "$folder"
     copy_documents "$folder"
+    write_shell_files "$folder"
     cp -R "$target/page" "$folder"
     if [ "$host" = windows ]; then
         cp "$built" "$folder/twinboard.exe"
@@ -177,6 +201,7 @@ fi
 
 # First, because it fails at once where Rust cannot build for the web.
 assets/web.sh
+collect_licenses
 built=${1:-}
 if [ -z "$built" ]; then build; fi
 "package_$system"

@@ -11,7 +11,7 @@ assets/build-for.sh "$platform" --profile web --bin twinboard-web --no-default-f
 version=$(sed -n '/^name = "wasm-bindgen"$/{n;s/^version = "\(.*\)"/\1/p;}' Cargo.lock)
 tools=$target/wasm-bindgen-$version
 if [ ! -x "$tools/bin/wasm-bindgen" ]; then
-    CARGO_PROFILE_DEV_DEBUG=false cargo install --debug wasm-bindgen-cli --version "$version" --root "$tools"
+    CARGO_PROFILE_DEV_DEBUG=false cargo install --debug --locked wasm-bindgen-cli --version "$version" --root "$tools"
 fi
 
 mkdir -p "$target/page"

@@ -1,4 +1,4 @@
-# Tests and packages with the project's own scripts. A tag such as v0.1.0 also makes a release, and publishes the web
+# Tests and packages with the project's own scripts. A tag such as v0.1.6 also makes a release, and publishes the web
 # version: see assets/manual/install.md.
 name: CI
 
@@ -60,24 +60,29 @@ jobs:
           # A program runs only with a C library that is at least as new as the one it was built with.
           - os: ubuntu-latest
             image: rust:1.95-bookworm
+          - os: ubuntu-24.04-arm
+            image: rust:1.95-bookworm
     runs-on: ${{ matrix.os }}
     container: ${{ matrix.image }}
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
+      - name: The tag must be the version in Cargo.toml
+        if: github.ref_type == 'tag'
+        run: test "$GITHUB_REF_NAME" = "v$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)"
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target wasm32-unknown-unknown
       - run: assets/package.sh
       - uses: actions/upload-artifact@v7
         with:
-          name: twinboard-${{ runner.os }}
+          name: twinboard-${{ runner.os }}-${{ runner.arch }}
           if-no-files-found: error
           path: |
             target/package/*.deb
             target/package/*.tar.gz
             target/package/*.zip
-      - if: runner.os == 'Linux' && github.ref_type == 'tag'
+      - if: matrix.os == 'ubuntu-latest' && github.ref_type == 'tag'
         run: target/package/twinboard/twinboard web --output target/site
-      - if: runner.os == 'Linux' && github.ref_type == 'tag'
+      - if: matrix.os == 'ubuntu-latest' && github.ref_type == 'tag'
         uses: actions/upload-pages-artifact@v5
         with:
           path: target/site

@@ -11,6 +11,7 @@ mod lesson;
 mod matrix;
 mod new;
 mod open;
+mod shell_files;
 mod process;
 mod recent;
 mod replay;
@@ -151,7 +152,10 @@ enum Command {
         #[arg(required = true, last = true)]
         command: Vec<OsString>,
     },
-    #[command(hide = true)]
+    /// Write the man pages and the shell completions of a package into a folder
+#[command(hide = true)]
+ShellFiles { folder: PathBuf },
+#[command(hide = true)]
     Cable(cable::Cable),
 }
 
@@ -237,7 +241,8 @@ pub fn run() -> ExitCode {
         Some(Command::DieWithParent { command }) => replace_process(&command),
         #[cfg(unix)]
         Some(Command::Supervise { lab, command }) => supervise(lab, &command),
-        Some(Command::Cable(cable)) => cable::run(&cable),
+        Some(Command::ShellFiles { folder }) => shell_files::write(&Cli::command(), &folder),
+Some(Command::Cable(cable)) => cable::run(&cable),
     };
     result.unwrap_or_else(|error| {
         output::error(&error);
