@@ -29,8 +29,7 @@ fn assert_unchanged(page: &str, generate: impl Fn(&str) -> String) {
     if std::env::var_os("TWINBOARD_WRITE_MANUAL").is_some() {
         return std::fs::write(&path, generate(&old)).expect("the page is written");
     }
-    assert!(
-        old == generate(&old),
-        "{page} is out of date: run this test with TWINBOARD_WRITE_MANUAL=1"
-    );
+    let new = generate(&old);
+let difference = similar::TextDiff::from_lines(&old, &new).unified_diff().to_string();
+assert!(old == new, "{page} is out of date: run this test with TWINBOARD_WRITE_MANUAL=1\n{difference}");
 }

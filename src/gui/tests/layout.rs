@@ -1,4 +1,5 @@
 //! Walks through every tab, dialog and lesson on a phone, a laptop and a large screen, and looks for faults of the layout.
+//! Without `TWINBOARD_FULL`, it uses only the laptop.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,7 @@ struct Walk {
 
 impl Walk {
     fn on_all_screens(steps: impl Fn(&mut Self)) {
-        let lines = [PHONE, LAPTOP, DESKTOP].into_iter().flat_map(|screen| {
+        let lines = crate::testing::sample::of([LAPTOP, PHONE, DESKTOP]).flat_map(|screen| {
             let mut walk = Self { screen, faults: BTreeMap::new() };
             steps(&mut walk);
             walk.faults

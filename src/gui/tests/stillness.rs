@@ -51,7 +51,7 @@ fn places(app: &mut TestApp) -> BTreeMap<String, egui::Rect> {
 #[test]
 fn neither_a_selection_nor_a_failure_moves_a_board() {
     for (name, size) in builtin::NAMES.iter().flat_map(|name| SIZES.map(|size| (name, size))) {
-        if size != SIZES[1] && *name != "dual-board" {
+        if size != SIZES[1] && !(*name == "dual-board" && crate::testing::sample::is_full()) {
             continue;
         }
         let mut app = TestApp::playing(name, size);
