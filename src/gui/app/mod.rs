@@ -13,6 +13,8 @@ pub(super) mod arrangement;
 pub(super) mod desktop;
 #[cfg(target_os = "linux")]
 mod display_server;
+#[cfg(target_os = "linux")]
+mod event_loop;
 mod feed;
 pub(super) mod geometries;
 #[cfg(not(target_arch = "wasm32"))]
@@ -23,8 +25,6 @@ pub mod screen;
 pub(super) mod start;
 #[cfg(test)]
 pub(super) mod test_app;
-#[cfg(target_os = "linux")]
-mod wayland_loop;
 pub(super) mod web_page;
 
 use std::collections::BTreeSet;

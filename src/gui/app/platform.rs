@@ -65,20 +65,14 @@ impl Platform {
         create: AppCreator<'a>,
     ) -> eframe::Result {
         use winit::platform::x11::EventLoopBuilderExtX11;
-        match self.server {
-            DisplayServer::X11 { .. } => {}
-            DisplayServer::XWayland { .. } => {
-                options.event_loop_builder = Some(Box::new(|builder| {
-                    builder.with_x11();
-                }));
-                // A covered window gets one refresh a second there, and all windows would wait for it.
-                options.glow_options.vsync = false;
-            }
-            DisplayServer::Wayland(_) => {
-                return super::wayland_loop::run(NAME, options, create, &self.needs_frame);
-            }
+        if let DisplayServer::XWayland { .. } = self.server {
+            options.event_loop_builder = Some(Box::new(|builder| {
+                builder.with_x11();
+            }));
+            // A covered window gets one refresh a second there, and all windows would wait for it.
+            options.glow_options.vsync = false;
         }
-        eframe::run_native(NAME, options, create)
+        super::event_loop::run(NAME, options, create, &self.needs_frame)
     }
 
     /// Whether the desktop is known to have a scale of 100 %. Where nobody tells it a scale, winit guesses another one

@@ -75,6 +75,28 @@ fn show(mut content: impl FnMut(&mut Ui) -> bool + 'static) -> Result<(), Displa
             }
         });
     };
-    eframe::run_ui_native("twinboard start", native_options, show)
-        .map_err(|error| DisplayError::from_eframe(&error))
+    let mut has_opened = false;
+    let create: eframe::AppCreator<'_> = Box::new(|_| {
+        has_opened = true;
+        Ok(Box::new(StartApp(show)))
+    });
+    #[cfg(target_os = "linux")]
+    let result = super::event_loop::run(
+        "twinboard start",
+        native_options,
+        create,
+        &std::cell::Cell::default(),
+    );
+    #[cfg(not(target_os = "linux"))]
+    let result = eframe::run_native("twinboard start", native_options, create);
+    result.map_err(|error| DisplayError::from_eframe(&error))?;
+    if has_opened { Ok(()) } else { Err(DisplayError::no_opengl()) }
+}
+
+struct StartApp<F>(F);
+
+impl<F: FnMut(&mut egui::Ui, &mut eframe::Frame)> eframe::App for StartApp<F> {
+    fn ui(&mut self, ui: &mut egui::Ui, frame: &mut eframe::Frame) {
+        self.0(ui, frame);
+    }
 }

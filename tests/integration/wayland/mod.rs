@@ -38,11 +38,6 @@ fn is_green([red, green, blue]: [u8; 3]) -> bool {
     green.saturating_sub(red.max(blue)) > 20
 }
 
-/// The colour of a sensor that is OK, under the pointer.
-fn is_lit([red, green, _]: [u8; 3]) -> bool {
-    (92..112).contains(&red) && green > 180
-}
-
 fn is_red([red, green, blue]: [u8; 3]) -> bool {
     red.saturating_sub(green.max(blue)) > 30
 }
@@ -132,13 +127,7 @@ fn clicks_closing_and_quitting_work_while_the_lab_is_hidden() {
     // The display is green only after the bridge has connected.
     wait_for_sensor(&sway, DISPLAY, is_green);
     let (board, [_, y]) = wait_for_sensor(&sway, BOARD_1, is_green);
-    // A click counts only after the window has got the pointer, which may take more than one motion.
-    let mut steps = (0..8).cycle();
-    wait_for("the sensor to light up", || {
-        sway.point_at([board.pos[0] + 60 + steps.next()?, y + 20]);
-        (sway.find_colour(&board, is_lit).len() > SENSOR_PIXELS).then_some(())
-    });
-    sway.click();
+    sway.click([board.pos[0] + 60, y + 20]);
     for title in [BOARD_1, BOARD_2, DISPLAY] {
         wait_for_sensor(&sway, title, is_red);
     }

@@ -163,14 +163,10 @@ impl Sway {
         self.output("wtype", &["-k", key]);
     }
 
-    pub fn point_at(&self, [x, y]: [u32; 2]) {
+    pub fn click(&self, [x, y]: [u32; 2]) {
         self.pointer.motion_absolute(0, x, y, self.size[0], self.size[1]);
         self.pointer.frame();
-        self.connection.roundtrip().expect("sway answers");
-    }
 
-    /// Clicks where the pointer is.
-    pub fn click(&self) {
         for state in [ButtonState::Pressed, ButtonState::Released] {
             self.pointer.button(0, BTN_LEFT, state);
             self.pointer.frame();
