@@ -73,8 +73,8 @@ sleep 4
 click 990 45 1
 xdotool type --delay 100 Garden
 xdotool key Return sleep 2
-drag 940 100 530 100
-drag 940 100 150 100
+drag 1270 100 600 100
+drag 1270 100 150 100
 picture assets/ring.png
 kill "${processes[-1]}"
 sleep 1
@@ -102,7 +102,7 @@ start "$program" "$work/site" --data "$work/files" --one-window
 sleep 4
 click 832 110
 click 130 232
-click 1250 302 3
+click 880 632 3
 picture assets/own-config.png
 kill "${processes[-1]}"
 sleep 1

@@ -83,7 +83,13 @@ impl Tile<'_> {
         let earlier = lane.iter().rev().filter(|change| change.at <= arrived + LATE_AFTER / 20);
         let same = earlier.skip_while(|change| !change.has_value_of(self.shown));
         let first = same.take_while(|change| change.has_value_of(self.shown)).last()?;
-        Some(arrived.saturating_sub(first.at)).filter(|delay| *delay >= LATE_AFTER)
+        // A viewer that had this state before its restart only gets it again.
+        let seen = snapshot.lab.history.sensor(&self.viewer.name, &self.shown.name).iter();
+        let mut seen =
+            seen.filter(|change| change.at >= first.at && change.at + LATE_AFTER / 20 < arrived);
+        Some(arrived.saturating_sub(first.at))
+            .filter(|delay| *delay >= LATE_AFTER)
+            .filter(|_| !seen.any(|change| change.has_value_of(self.shown)))
     }
 }
 

@@ -14,7 +14,11 @@ const NUMBERS: [Key; 6] = [Key::Num1, Key::Num2, Key::Num3, Key::Num4, Key::Num5
 
 /// Whether the user has pressed this key without Ctrl or Alt, and not to type a text. No other window gets it then.
 pub(crate) fn is_pressed(ui: &Ui, wanted: Key) -> bool {
-    if ui.ctx().text_edit_focused() || dialog::is_open(ui) {
+    // Enter takes the focus from a field, also from one that has got its last letters in this frame.
+    if ui.ctx().text_edit_focused()
+        || ui.input(|input| input.key_pressed(Key::Enter))
+        || dialog::is_open(ui)
+    {
         return false;
     }
     ui.input_mut(|input| {

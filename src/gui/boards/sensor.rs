@@ -77,13 +77,21 @@ impl SensorFace<'_> {
             let sensor = replaced.as_ref().unwrap_or(self.sensor);
             SensorFace { sensor, accuracy, ..*self }.paint(ui, &response);
         }
-        match (self.runs, is_own) {
-            (false, _) => response.on_hover_text("Its program does not run"),
-            (true, false) => response.on_hover_text(self.label()),
-            (true, true) => response
-                .on_hover_cursor(CursorIcon::PointingHand)
-                .on_hover_text(format!("{}. Click to change it.", self.label())),
-        }
+        let (response, hint) = match (self.runs, is_own) {
+            (false, _) => (response, "Its program does not run".to_owned()),
+            (true, false) => (response, self.label()),
+            (true, true) => (
+                response.on_hover_cursor(CursorIcon::PointingHand),
+                format!("{}. Click to change it.", self.label()),
+            ),
+        };
+        // A program's window can be narrower than a tooltip.
+        response.on_hover_ui(|ui| {
+            ui.set_max_width(
+                ui.spacing().tooltip_width.min(ui.ctx().content_rect().width() - space::XL),
+            );
+            ui.label(hint);
+        })
     }
 
     /// "Sensor 2: KO, clicked here 12:03:04, not sent yet".

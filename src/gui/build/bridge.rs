@@ -7,6 +7,7 @@ use super::Files;
 use super::Suggestion;
 use super::board::field;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::controls::begin_form;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::rule_switch::{self, Switch};
 use crate::gui::widgets::tokens::space;
@@ -47,6 +48,7 @@ pub(crate) fn show(
     let settings = &broker.settings.bridges[index];
     let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let ends = [&*here.title, remote.map_or("the remote broker", |host| &host.title)];
+    begin_form(ui);
     ui.add(
         Label::new(theme::bold(format!("Rules in {}'s {}", here.title, broker.conf.file_name())))
             .wrap(),

@@ -118,7 +118,8 @@ impl Lab {
 
     /// Offers to publish a state again if a tile stays wrong, although a new message would reach it now.
     pub(super) fn republish_notice(&self, cx: &ViewContext) -> Option<Notice> {
-        if self.verdict.level != Level::Bad || self.demos.is_open() || !is_at_rest(cx) {
+        let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
+        if self.verdict.level != Level::Bad || is_held || self.demos.is_open() || !is_at_rest(cx) {
             return None;
         }
         let owner = cx.tiles().iter().filter(|tile| tile.is_wrong()).find_map(|tile| {

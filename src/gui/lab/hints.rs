@@ -112,7 +112,10 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     let (first, again, was_tried) = match (with_sensors, counters().next()) {
         (Some(program), _) => (
             if parts::has_any(&snapshot.system) {
-                format!("Click {} on the map, and then one of its sensors.", name(program))
+                format!(
+                    "Click a sensor of {}. If you see none, click its card first.",
+                    name(program)
+                )
             } else {
                 format!("Click a sensor of {}, here on the map.", name(program))
             },

@@ -84,7 +84,8 @@ impl Verdict {
         lasts: impl Fn(&str, bool) -> bool,
     ) -> Self {
         let tiles = cx.tiles();
-        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx));
+        let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
+        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
         let has_found = lasts("found", !cx.lab.breaches.is_empty());
         let breach = cx.verdict.breaches.first().or(cx.lab.breaches.first().filter(|_| has_found));
         if let Some(split) = Self::of_split(cx) {

@@ -51,6 +51,10 @@ pub(super) struct Sources<'a> {
 }
 
 impl BoardCard {
+    pub(super) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
         let mut nodes: Vec<_> = host
             .nodes

@@ -18,6 +18,7 @@ use super::rule::{RuleRow, ShownRule};
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::parts;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::controls::request_form;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::part_text::queued_text;
 use crate::gui::widgets::rule_switch;
@@ -307,6 +308,7 @@ impl CableCard {
         );
         if button.show_at(canvas.ui, canvas.id(&part).with("settings"), place).clicked() {
             canvas.clicked = Some(part);
+            request_form(canvas.ui);
         }
     }
 
@@ -404,10 +406,7 @@ impl CableCard {
             canvas.text(room, &texts, font, palette.weak);
         } else {
             let counts = counts.join(", ");
-            let file =
-                self.file.iter().map(|file| format!("In {}'s {file}: {counts}", self.ends[0]));
-            let texts: Vec<_> =
-                file.chain([format!("{}: {counts}", self.name), counts.clone()]).collect();
+            let texts = [format!("{}: {counts}", self.name), counts];
             canvas.text(room, &texts, font, palette.warn);
         }
     }

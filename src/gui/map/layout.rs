@@ -110,8 +110,9 @@ struct State {
     conditions: Conditions,
     grid: Grid,
     style: Style,
-    /// The cards do not show more again when a client from outside has left.
+    /// The cards show more again only when one of them has gone.
     look: Look,
+    nodes: usize,
     columns: Columns,
     rows: Vec<Rangef>,
 }
@@ -147,16 +148,18 @@ impl Layout {
             };
             (self.plans, self.state) = (((structure.clone(), per_row), plans), None);
         }
+        let nodes = cards.boards.iter().map(BoardCard::node_count).sum();
         let (grid, places) = match self.state.take().filter(|old| old.conditions == conditions) {
             Some(old) => {
-                let places = Draft { grid: &old.grid, cards, conditions }.best(Some(old.look));
+                let places = Draft { grid: &old.grid, cards, conditions }
+                    .best((nodes >= old.nodes).then_some(old.look));
                 (old.grid, places)
             }
             None => self.choose(cards, conditions),
         };
         let (style, look, columns, rows) =
             (cards.style, places.look, places.columns, places.rows.clone());
-        self.state = Some(State { conditions, grid, style, look, columns, rows });
+        self.state = Some(State { conditions, grid, style, look, nodes, columns, rows });
         places
     }
 
@@ -178,7 +181,7 @@ impl Layout {
 
     /// The grid if the user drops a board at `at`, and the place of that board.
     pub(super) fn dropped(&self, id: &str, at: Pos2) -> Option<(Grid, Rect)> {
-        let State { conditions, grid, style, look, columns, rows } = self.state.as_ref()?;
+        let State { conditions, grid, style, look, columns, rows, .. } = self.state.as_ref()?;
         let (last, per_row) = (grid.last(), conditions.per_row(*style));
         let below = rows.last()?.max + space::S;
         let rows = rows.iter().copied().chain([Rangef::new(below, below + look.head())]);

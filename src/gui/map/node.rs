@@ -173,6 +173,10 @@ impl NodeCard {
         (self.icon, self.title) = (Icon::Database, "Broker".to_owned());
         self.name = format!("{}'s broker", host.title);
         self.remarks = vec![format!("port {}", broker.port)];
+        if !broker.reports_status {
+            let name = broker.engine.split(' ').next().unwrap_or_default();
+            self.remarks.insert(0, format!("{name}, port {}", broker.port));
+        }
         let snapshot = sources.cx;
         if let Some((texts, level)) = standby::role(snapshot, host) {
             self.state = (texts[0].clone(), level);

@@ -191,3 +191,17 @@ pub(in crate::gui) fn typed_path(text: &str) -> PathBuf {
         .zip(std::env::home_dir())
         .map_or_else(|| text.into(), |(rest, home)| home.join(rest))
 }
+
+/// Asks the inspector to scroll to the form of the selected part.
+pub(crate) fn request_form(ui: &Ui) {
+    ui.data_mut(|data| data.insert_temp(egui::Id::unique(FORM_REQUEST), true));
+}
+
+/// Scrolls to the place of the next widget, once after [`request_form`].
+pub(crate) fn begin_form(ui: &Ui) {
+    if ui.data_mut(|data| data.remove_temp::<bool>(egui::Id::unique(FORM_REQUEST))).is_some() {
+        ui.scroll_to_cursor(Some(egui::Align::TOP));
+    }
+}
+
+const FORM_REQUEST: &str = "scroll to the form";

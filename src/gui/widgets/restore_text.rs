@@ -142,6 +142,7 @@ impl Restore {
         let retained = self.sources.values().filter(|source| matches!(source, Source::Retained(_)));
         let topics = retained.collect::<BTreeSet<_>>().len();
         let mut groups: Vec<(String, BTreeSet<&SensorName>)> = Vec::new();
+        let mut first_sources = BTreeMap::new();
         for ((program, sensor), source) in &self.sources {
             let program = names::part(&snapshot.system, program.as_str());
             let from = match source {
@@ -150,6 +151,13 @@ impl Restore {
                 Source::Retained(_) if topics > MAX_NAMES => counted(topics, "retained message"),
                 Source::Retained(topic) => format!("the retained message on {topic}"),
                 Source::Default => "a default".to_owned(),
+            };
+            // A sensor is named once, unless a queue has brought it to a second program.
+            let is_second = *first_sources.entry(sensor).or_insert(source) != source;
+            let from = match source {
+                Source::Session if is_second => format!("{from}, for its window"),
+                _ if is_second && sensor.number().is_some() => continue,
+                _ => from,
             };
             match groups.iter_mut().find(|(known, _)| *known == from) {
                 Some((_, sensors)) => sensors.extend([sensor]),

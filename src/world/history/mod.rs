@@ -15,6 +15,7 @@ use self::requests::Requests;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
 use crate::cable::CableCommand;
+use crate::mqtt::ClientId;
 use crate::mqtt::{Packet, QoS};
 use crate::program::count::CountMessage;
 use crate::program::fence::{is_fence, is_internal};
@@ -93,8 +94,8 @@ pub(crate) struct History {
     sensors: Arc<BTreeMap<(NodeName, SensorName), Arc<Lane>>>,
     /// A board and its broker have one name, and so have a program or a bridge and its cable.
     parts: Arc<BTreeMap<Arc<str>, Arc<Lane>>>,
-    /// The number of the open connection of each program and bridge.
-    connections: Arc<BTreeMap<Arc<str>, u64>>,
+    /// The client ids and the numbers of the open connections of each program and bridge.
+    connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
     numbers: Arc<BTreeMap<NodeName, Arc<Numbers>>>,
     pub requests: Arc<Requests>,
     pub readings: Arc<Readings>,
@@ -168,9 +169,15 @@ impl History {
                 if self.requests.is_open(connection.number) {
                     self.requests_mut().close(connection.number);
                 }
-                if self.connections.get(cable) == Some(&connection.number) {
-                    Arc::make_mut(&mut self.connections).remove(cable);
-                    self.add(cable, entry, What::Disconnected);
+                let open =
+                    self.connections.get(cable).and_then(|open| open.get(&connection.client));
+                if open == Some(&connection.number)
+                    && let Some(open) = Arc::make_mut(&mut self.connections).get_mut(cable)
+                {
+                    open.remove(&connection.client);
+                    if open.is_empty() {
+                        self.add(cable, entry, What::Disconnected);
+                    }
                 }
             }
             // In slow motion, each packet is released by a command.
@@ -243,7 +250,8 @@ impl History {
                     && !answer.reason.is_error()
                     && matches!(dialer, Endpoint::Board(_) | Endpoint::Program(_)) =>
             {
-                Arc::make_mut(&mut self.connections).insert(cable.as_str().into(), *number);
+                let open = Arc::make_mut(&mut self.connections).entry(cable.as_str().into());
+                open.or_default().insert(packet.connection.client.clone(), *number);
                 self.add(cable.as_str(), entry, What::Connected(target.as_board().cloned()));
             }
             _ => {}
@@ -263,6 +271,8 @@ impl History {
         push(Arc::make_mut(&mut self.parts).entry(part.into()).or_default(), entry, what);
     }
 }
+
+type OpenConnections = BTreeMap<Option<ClientId>, u64>;
 
 fn push(lane: &mut Arc<Lane>, entry: &Entry, what: What) {
     let lane = Arc::make_mut(lane);

@@ -196,7 +196,7 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         notice_times(ui, cx, name);
     }
     for packet in held {
-        let text = format!("Held until you release it: {}", packet.description);
+        let text = format!("Held on the cable: {}", packet.description);
         ui.add(Label::new(text).wrap());
     }
     let unfinished = cable.map_or(&[][..], |cable| &cable.unfinished);
