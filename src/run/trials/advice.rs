@@ -13,6 +13,7 @@ pub(crate) enum Language {
 
 impl Language {
     /// What the interpreter or the script of a command shows.
+    #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a live world has commands"))]
     pub(crate) fn of(command: &[String]) -> Option<Self> {
         command.iter().take(3).find_map(|word| {
             let file = word.rsplit(['/', '\\']).next()?.to_ascii_lowercase();
@@ -78,7 +79,7 @@ fn in_mqtt(problem: &Problem) -> Option<&'static str> {
         }
         P::NoAnswer(_) => "let the message handler receive and answer on the new connection",
         P::StateOverwritten { .. } => {
-            "at the start, subscribe to that topic, and wait for the retained state before you publish"
+            "publish no default after a connection; at the start, subscribe to that topic, and wait for the retained state"
         }
         P::StillOffline { .. } => Cause::StaleWill.fix()?,
         P::StillOnline { is_will_retained: false, .. } => "set the retain flag of the will",
@@ -93,7 +94,7 @@ fn in_mqtt(problem: &Problem) -> Option<&'static str> {
         P::BadPayload(..) | P::LostConnection | P::Unacknowledged(_) | P::LoopEnded => {
             "check each payload before you use it, and catch errors in the message callback"
         }
-        P::Undecided(_) => return None,
+        P::NoAttempt(_) | P::Undecided(_) => return None,
     })
 }
 

@@ -73,6 +73,12 @@ impl Judge<'_> {
         {
             match new.iter().position(|own| differing_ids(old.as_str(), own.as_str()).is_some()) {
                 Some(index) => drop(new.remove(index)),
+                // It reads its own state there, which it needs only at its start.
+                None if self
+                    .log
+                    .series
+                    .iter()
+                    .any(|own| own.is_retained && own.topic.as_str() == old.as_str()) => {}
                 None => missing.push(old.clone()),
             }
         }

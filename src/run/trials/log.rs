@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::Subject;
-use super::series::{Series, differing_ids};
+use super::series::{BEAT, Series, differing_ids};
 use crate::broker::inventory::PayloadDigest;
 use crate::broker::{self, StateChange};
 use crate::cable::Direction;
@@ -17,7 +17,7 @@ use crate::trace::fact::Fact;
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::world::conduct::OtherProtocol;
 
-/// So many topics are followed, and those of its wills.
+/// So many topics are followed.
 pub(super) const MAX_TOPICS: usize = 5_000;
 
 pub(super) type Subscriptions = BTreeMap<Filter, QoS>;
@@ -50,6 +50,13 @@ pub(super) struct Log {
     /// Its attempts to connect during failures.
     pub attempts: u64,
     pub refusals: u64,
+    /// How often it has connected with the id of one of its open connections.
+    pub takeovers: usize,
+    /// When it has last closed a connection, and when it has last sent DISCONNECT.
+    closed_at: Duration,
+    pub left_at: Duration,
+    /// Its last message on a new topic.
+    newest_topic: Option<(Topic, Duration)>,
     pub processes: Vec<Process>,
     /// How often its program has ended by itself.
     pub exits: usize,
@@ -125,6 +132,9 @@ impl Log {
             Fact::Attempts { cable, attempts } if cable == subject.cable() => {
                 self.attempts = attempts.count;
             }
+            Fact::ClosedByClient { connection } if self.links.contains_key(&connection) => {
+                self.closed_at = at;
+            }
             Fact::ProgramStarted { program } if subject.program() == Some(&program) => {
                 self.processes.push(Process { started: at, ended: None, is_success: None });
                 self.sent.clear();
@@ -154,6 +164,9 @@ impl Log {
             Some(packet) if self.links.contains_key(&number) => self.follow_link(at, event, packet),
             _ if !subject.has(&event.connection) => {}
             Some(Packet::Connect(connect)) => {
+                let id = Some(&connect.client_id).filter(|id| !id.as_str().is_empty());
+                let is_taken = self.links().any(|link| Some(&link.connect.client_id) == id);
+                self.takeovers += usize::from(is_taken);
                 let link = Link {
                     connect: Connect::clone(connect),
                     began: at,
@@ -205,7 +218,12 @@ impl Log {
             Packet::PubAck(ack) | Packet::PubRec(ack) if is_sent => {
                 link.unacknowledged.remove(&ack.id);
             }
-            Packet::Disconnect(_) => self.end_link(number),
+            Packet::Disconnect(_) => {
+                if is_sent {
+                    self.left_at = at;
+                }
+                self.end_link(number);
+            }
             _ => {}
         }
     }
@@ -252,9 +270,24 @@ impl Log {
         if publish.dup && earlier == Some(message) {
             return;
         }
+        if !self.indexes.contains_key(topic) {
+            self.note_new_topic(at, topic);
+        }
         if let Some(index) = self.indexes.get(topic).copied().or_else(|| self.add_topic(topic)) {
             self.series[index].add(at);
             self.series[index].is_retained = publish.retain && !publish.payload.is_empty();
+        }
+    }
+
+    /// Topics with an id for each message are together one series.
+    fn note_new_topic(&mut self, at: Duration, topic: &Topic) {
+        let Some((last, since)) = self.newest_topic.replace((topic.clone(), at)) else { return };
+        if at >= since + BEAT / 4 && differing_ids(last.as_str(), topic.as_str()).is_some() {
+            let name = Topic::parse("topics that change").expect("a topic");
+            if let Some(index) = self.indexes.get(&name).copied().or_else(|| self.add_topic(&name))
+            {
+                self.series[index].add(at);
+            }
         }
     }
 
@@ -301,6 +334,11 @@ impl Log {
 
     pub(super) fn wills(&self) -> impl Iterator<Item = &Will> {
         self.links().filter_map(|link| link.connect.will.as_ref())
+    }
+
+    /// Whether its last connection has ended, and not by its own doing.
+    pub(super) fn was_dropped(&self) -> bool {
+        !self.is_connected() && self.accepted.last() > Some(&self.left_at.max(self.closed_at))
     }
 
     pub(super) fn runs(&self) -> bool {

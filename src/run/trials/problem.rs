@@ -87,6 +87,8 @@ pub(super) enum Problem {
     LostConnection,
     Unacknowledged(usize),
     LoopEnded,
+    /// The failure has not reached a client that is not connected.
+    NoAttempt(Duration),
     Undecided(String),
 }
 
@@ -110,7 +112,7 @@ impl Problem {
             | Self::StateOverwritten { .. }
             | Self::NoWill { .. }
             | Self::NotStopped(_) => Grade::Warning,
-            Self::Undecided(_) => Grade::Undecided,
+            Self::NoAttempt(_) | Self::Undecided(_) => Grade::Undecided,
             _ => Grade::Failed,
         }
     }
@@ -135,7 +137,10 @@ impl Problem {
     pub(super) fn is_slow_to_find(&self) -> bool {
         matches!(
             self,
-            Self::NotBack(_) | Self::FewerConnections { .. } | Self::StoppedPublishing(_)
+            Self::NotBack(_)
+                | Self::NoAttempt(_)
+                | Self::FewerConnections { .. }
+                | Self::StoppedPublishing(_)
         )
     }
 
@@ -241,6 +246,10 @@ impl fmt::Display for Problem {
                 format!("it left {} without an acknowledgement", counted(count, "message"))
             }
             Self::LoopEnded => "it no longer reconnects, so its network loop has ended".to_owned(),
+            Self::NoAttempt(time) => format!(
+                "it did not try to connect within {} s; `--patience` waits longer",
+                time.as_secs()
+            ),
             Self::Undecided(why) => format!("this could not be decided: {why}"),
         })
     }

@@ -13,6 +13,8 @@ use crate::trace::payload_preview;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Profile {
     pub style: Style,
+    /// Whether the broker has ended the only connection of its program. Then it does not sleep by choice.
+    pub was_dropped: bool,
     /// The CONNECT of each connection that it keeps open.
     pub connections: Vec<Connect>,
     pub subscriptions: Subscriptions,

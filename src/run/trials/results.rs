@@ -35,7 +35,7 @@ pub(crate) struct Outcome {
     pub grade: Grade,
     /// What was observed, in a few words.
     pub text: String,
-    /// An error that the program has printed during a trial that it has failed.
+    /// An error that the program has printed during a trial that it has failed, or after a payload.
     pub error: Option<String>,
     /// The fixes that no earlier outcome has.
     pub fixes: Vec<String>,

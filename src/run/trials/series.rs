@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::mqtt::Topic;
 
 /// Messages within this time are one beat.
-const BEAT: Duration = Duration::from_millis(200);
+pub(super) const BEAT: Duration = Duration::from_millis(200);
 /// What a client publishes within this time after it has connected may be a backlog, or come from its connect callback.
 pub(super) const GREETING: Duration = Duration::from_secs(1);
 

@@ -35,7 +35,7 @@ impl Player {
         };
         if !self.profile.subscriptions.keys().any(|filter| filter.matches(&topic)) {
             self.report(Update::Sentence(format!(
-                "It has no lasting subscription to {topic}, so the command gets no answer."
+                "It does not stay connected with a subscription to {topic}, so the command is not sent."
             )));
             return Ok(());
         }
@@ -126,10 +126,15 @@ impl Player {
         if !self.log.is_connected() {
             return undecided("it did not connect after its restart");
         }
+        self.judge_states(states)
+    }
+
+    /// Whether these earlier states are still retained.
+    pub(super) fn judge_states(&self, states: Vec<(Answer, Bytes)>) -> Findings {
         let mut findings = undecided("the command leads to the state with which it starts");
         for (answer, state) in states {
             let topic = self.log.series[answer.series].topic.clone();
-            let present = self.log.retained.get(&topic).cloned().unwrap_or_default();
+            let Some(present) = self.log.retained.get(&topic).cloned() else { continue };
             let shown = payload_preview(&present);
             findings = match is_kept(&answer.first_state.unwrap_or_default(), &state, &present) {
                 Some(true) => (Some(format!("{topic} still says `{shown}`")), Vec::new()),
@@ -146,7 +151,7 @@ impl Player {
     }
 
     /// The retained answers that differ from the first state.
-    fn changed_states(&self) -> Vec<(Answer, Bytes)> {
+    pub(super) fn changed_states(&self) -> Vec<(Answer, Bytes)> {
         let states = self.answers.iter().filter(|own| own.is_state).filter_map(|answer| {
             let state = self.log.retained.get(&self.log.series[answer.series].topic)?;
             (answer.first_state.as_ref() != Some(state)).then(|| (answer.clone(), state.clone()))

@@ -21,6 +21,10 @@ impl Player {
         if self.has_ended() && self.log.exit() != Some(true) {
             return Err(format!("Before any failure, it {}", self.how_it_ended()));
         }
+        let takeovers = self.log.takeovers;
+        if self.is_program() && takeovers > 3.max(self.log.connections_since(since).len() / 2) {
+            return Err("Its connections have the same client id, and disconnect each other: give each its own id".to_owned());
+        }
         self.profile.style = if self.has_ended() {
             Style::RunsOnce
         } else if self.log.links_from((since + self.now) / 2) == 0 {
@@ -29,6 +33,9 @@ impl Player {
             self.profile.setup_time = self.log.last_new_filter.saturating_sub(since);
             Style::StaysConnected
         };
+        self.profile.was_dropped = self.log.runs()
+            && self.log.was_dropped()
+            && self.log.connections_since(since).len() == 1;
         self.calm.push(since..self.now);
         self.profile.learn(&self.log, &self.calm, self.now);
         if !self.plan.is_in_lab {

@@ -129,8 +129,8 @@ impl Player {
             findings = undecided("its packets came faster than Twinboard could record them");
         }
         let outcome = self.outcome(trial, findings);
-        let error =
-            error.filter(|line| outcome.grade == Grade::Failed && !outcome.text.contains(line));
+        let matters = outcome.grade == Grade::Failed || trial == Trial::Payloads;
+        let error = error.filter(|line| matters && !outcome.text.contains(line));
         Outcome { error, ..outcome }
     }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::waits::{GOOD_MINUTE, SHORT_SLACK};
-use super::{Findings, Player, undecided};
+use super::{Findings, Player};
 use crate::run::trials::problem::Problem;
 use crate::run::trials::profile::Style;
 use crate::run::trials::series::GREETING;
@@ -30,6 +30,7 @@ impl Outage {
 
 impl Player {
     pub(super) async fn play_outage(&mut self, trial: Trial) -> Findings {
+        let (states, processes) = (self.changed_states(), self.log.processes.len());
         let outage = self.fail(trial).await;
         let (repaired, subscribes) = (outage.time.end, self.log.subscribes);
         self.send(if trial.stops_broker() { Step::StartBroker } else { Step::Mend }).await;
@@ -42,19 +43,22 @@ impl Player {
         };
         let back = self.await_connection(repaired, limit).await;
         // Only the end of a connection reaches a client that does not try to connect.
-        let was_connected = trial != Trial::LateBroker && self.profile.stays();
+        let was_connected =
+            trial != Trial::LateBroker && (self.profile.stays() || self.profile.was_dropped);
         let is_missed = !was_connected || trial == Trial::Refusal && back.is_some();
         if is_missed && outage.tried_after.is_none() && !self.is_blind(trial) && !self.has_ended() {
-            let seconds = outage.length().as_secs();
-            return undecided(&format!(
-                "it did not try to connect within {seconds} s; `--patience` waits longer"
-            ));
+            return (None, vec![Problem::NoAttempt(outage.length())]);
         }
         let Some(back) = back else { return self.stayed_away(trial, &outage) };
         let pause = back.saturating_sub(repaired);
         let mut problems = self.faults_during(trial, &outage);
         if self.profile.style != Style::RunsOnce {
-            problems.extend(self.recovery(trial, &outage.time, (back, subscribes)).await);
+            let differences = self.settle(&outage.time).await;
+            self.note_greeting(back, subscribes);
+            if processes == self.log.processes.len() {
+                problems.extend(self.judge_states(states).1.into_iter().filter(Problem::lasts));
+            }
+            problems.extend(self.recovery(trial, &outage.time, differences).await);
         }
         if trial.is_outage() {
             let first = outage.tried_after.filter(|_| trial != Trial::Silence);
@@ -168,15 +172,13 @@ impl Player {
         }
     }
 
-    /// What is wrong with a client that is back. `greeting` is what [`Self::note_greeting`] needs.
+    /// What is wrong with a client that is back. `problems` are its lasting differences.
     async fn recovery(
         &mut self,
         trial: Trial,
         failure: &Range<Duration>,
-        greeting: (Duration, u32),
+        mut problems: Vec<Problem>,
     ) -> Vec<Problem> {
-        let mut problems = self.settle(failure).await;
-        self.note_greeting(greeting.0, greeting.1);
         let judge = self.judge(failure);
         let calm = problems.is_empty().then(|| judge.recovered()..self.now);
         let counts_readings = calm.is_some() && self.is_first_outage(trial);

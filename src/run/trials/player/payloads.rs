@@ -131,6 +131,10 @@ impl Player {
         }
         if self.log.exits > exits {
             Some(Problem::Ended(self.how_it_ended()))
+        } else if self.log.left_at >= sent && self.log.is_connected() {
+            // Some programs connect anew after each message.
+            self.settle(&(sent..sent)).await;
+            None
         } else if has_left(self) {
             Some(Problem::LostConnection)
         } else {

@@ -76,6 +76,10 @@ pub(super) enum Habit {
     WillNotRetained,
     LeavesSilently,
     IgnoresSigterm,
+    ResetsState,
+    EventsDie,
+    LeavesAfterEachMessage,
+    NoLoop,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -141,6 +145,7 @@ impl Lamp {
         match self.link {
             None if now >= self.next_attempt => self.connect(network)?,
             None => {}
+            Some(_) if self.model.habit == Habit::NoLoop => return Ok(()),
             Some(link) if network.is_silent() => {
                 let silence = now.saturating_sub(self.last_heard).as_secs();
                 if silence >= self.model.library.notices && !self.has(Habit::NeverNotices) {
@@ -237,6 +242,7 @@ impl Lamp {
         if !self.shows(Habit::OnlineOnce) {
             self.publish(network, "status", "online", true);
         }
+        self.is_on &= !self.shows(Habit::ResetsState);
         if !self.shows(Habit::StateOnce) {
             self.publish_state(network);
         }
@@ -261,6 +267,9 @@ impl Lamp {
         for packet in packets {
             if let Packet::Publish(publish) = packet {
                 self.handle(network, &publish)?;
+                if self.has(Habit::LeavesAfterEachMessage) {
+                    self.send(network, Packet::Disconnect(Notice::default()));
+                }
             }
         }
         Ok(())
@@ -304,6 +313,9 @@ impl Lamp {
             Habit::IrregularTopic => [2, 3, 11, 30, 32, 58, 140].contains(&age.as_secs()),
             _ => false,
         };
+        if self.has(Habit::EventsDie) && self.connections == 1 && age.subsec_millis() < 250 {
+            self.publish(network, &format!("events/{}", network.now.as_secs()), "1", false);
+        }
         if is_due && age.subsec_millis() < 250 {
             self.publish(network, "event", "1", false);
         }

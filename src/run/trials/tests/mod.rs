@@ -180,6 +180,8 @@ fn mistakes_in_connecting_are_found() {
         (Habit::NoPause, "FAIL reset", "tried to connect"),
         (Habit::GivesUpIfRefused, "warn refusal", "did not connect"),
     ]);
+    let dropped = Model { library: LIBRARIES[10], ..paho(Habit::NoLoop) };
+    assert!(first_finding(&play(plan(), dropped).0).starts_with("FAIL reset"));
     let silence = |period| {
         first_finding(&play(only(Trial::Silence), Model { period, ..paho(Habit::NeverNotices) }).0)
     };
@@ -195,6 +197,7 @@ fn what_does_not_come_back_fails_and_other_differences_are_warnings() {
         (Habit::SubscribesOnce, "FAIL empty-disk", "subscribe to lamp/set"),
         (Habit::OnlineOnce, "FAIL reset", "says `offline`"),
         (Habit::StopsPublishing, "FAIL reset", "no longer publishes on lamp/temperature"),
+        (Habit::EventsDie, "FAIL reset", "topics that change"),
         (Habit::CleanSession, "warn reset", "clean session"),
         (Habit::StateOnce, "warn empty-disk", "lamp/state was not published"),
         (Habit::DropsReadings, "warn reset", "never arrived"),
@@ -209,6 +212,7 @@ fn the_command_shows_whether_it_still_works() {
     assert_findings(&[
         (Habit::AnswersOnOldConnection, "FAIL reset", "no longer answers"),
         (Habit::AddsHandlers, "warn reset", "with 2 messages"),
+        (Habit::ResetsState, "warn reset", "overwrote `ON`"),
         (Habit::ForgetsState, "warn restore", "overwrote `ON`"),
     ]);
     let mut plan = only(Trial::Reset);
@@ -222,6 +226,10 @@ fn the_command_shows_whether_it_still_works() {
 
 #[test]
 fn the_harmful_payload_is_named() {
+    assert_eq!(
+        first_finding(&play(only(Trial::Payloads), paho(Habit::LeavesAfterEachMessage)).0),
+        ""
+    );
     assert_findings(&[
         (Habit::NeedsUtf8, "FAIL payloads", "not UTF-8"),
         (Habit::NeedsObject, "FAIL payloads", "`[1]`"),
