@@ -131,7 +131,15 @@ impl Config {
             .then(|| "clients without a user name".to_owned());
         let idle =
             listed(anonymous.into_iter().chain(users.map(|user| format!("`{user}`"))), MAX_USERS);
+        let has_unused = !acl.anonymous.is_empty()
+            && rules.by_port.values().chain([access]).all(|own| !own.allow_anonymous);
         (!idle.is_empty())
             .then(|| format!("lets {idle} connect, but neither publish nor receive (`acl_file`)"))
+            .or_else(|| {
+                has_unused.then(|| {
+                    "gives its users none of the rights above the first `user` (`acl_file`)"
+                        .to_owned()
+                })
+            })
     }
 }

@@ -116,7 +116,9 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
         }
     }
     if site.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
-        add("`docker run` publishes its ports, and mounts a volume for its data");
+        add(
+            "`docker run` publishes its ports, and mounts its data and each file that the image lacks",
+        );
     }
     if site.source == Source::Package {
         add("its main config file is that of Debian's package");

@@ -34,6 +34,7 @@ pub(crate) struct Row {
 }
 
 #[derive(Debug, Clone)]
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `check` reads the ending"))]
 enum Subject {
     Broker(usize, Ending),
     Bridge(usize, Vec<Way>),

@@ -92,12 +92,11 @@ fn follow(finding: &Finding, files: &Files) -> Option<Files> {
             {
                 for new in quoted {
                     let below = (at..lines.len()).find(|at| option(&lines[*at]) == option(new));
-                    match below.filter(|_| new != "password_file users") {
-                        Some(old) => new.clone_into(&mut lines[old]),
-                        None => {
-                            let at = at.min(lines.len() - 1);
-                            lines[at] += &format!("\n{new}");
-                        }
+                    if let Some(old) = below.filter(|_| new != "password_file users") {
+                        new.clone_into(&mut lines[old]);
+                    } else {
+                        let at = at.min(lines.len() - 1);
+                        lines[at] += &format!("\n{new}");
                     }
                 }
             }

@@ -505,3 +505,18 @@ fn a_fix_that_brings_another_finding_is_not_called_verified() {
         answer(&[("a.conf", &format!("{LOCAL}persistence_location missing/\n"))], &["check"]);
     assert_says(&said, &["add `persistence true`", "also reports `misleading`"], &["verified"]);
 }
+
+#[test]
+fn a_config_file_that_the_image_does_not_read_and_a_star_in_an_acl_are_named() {
+    for folder in ["/etc/mosquitto", "/mosquitto/conf"] {
+        let (dockerfile, conf) = (
+            format!("FROM eclipse-mosquitto\nCOPY mosquitto.conf {folder}/\n"),
+            format!("{OPEN}acl_file acl\n"),
+        );
+        let said = answer(
+            &[("Dockerfile", &dockerfile), ("mosquitto.conf", &conf), ("acl", "topic a/*")],
+            &["check"],
+        );
+        assert_says(&said, &["copied to another place", "`*` is no wildcard"], &[]);
+    }
+}

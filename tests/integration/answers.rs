@@ -300,7 +300,7 @@ fn check_and_sim_agree_on_a_store_that_a_container_cannot_write() {
         assert_says(&said(folder, "sim"), &["restarts  lost      50 of 50 lost"], &[]);
     }
     for folder in ["/mosquitto/data", "/mosquitto/", "/mosquitto/config", "/unnamed/"] {
-        assert_says(&said(folder, "sim"), &["restarts", "kept      kept"], &["saves nothing"]);
+        assert_says(&said(folder, "sim"), &["A crash of"], &["saves nothing"]);
     }
 }
 

@@ -26,7 +26,8 @@ use crate::text::{SCREEN_LINE, brief, counted, shortened, visible, wrapped};
 
 const OPEN_LISTENERS: Family = Family {
     noun: "listeners",
-    fix: "give each `allow_anonymous false` and a `password_file`; then each client and bridge needs a login",
+    fix: "change each `allow_anonymous` to `false`, and give each broker a `password_file` (each listener, with \
+          `per_listener_settings`); then each client and bridge needs a login",
 };
 const TLS_FILES: Family =
     Family { noun: "TLS files", fix: "correct the paths, or put the files there" };

@@ -71,8 +71,10 @@ pub(super) fn follow(
                 for source in sources.iter().map(|source| clean(&context.join(source))) {
                     let is_into = (target.ends_with('/') || target.ends_with("/config"))
                         && tree.text(&source).is_ok();
-                    let target =
-                        Path::new("/").join(target).join(if is_into { name(&source) } else { "" });
+                    let target = Path::new("/")
+                        .join(&container.working_dir)
+                        .join(target)
+                        .join(if is_into { name(&source) } else { "" });
                     container.mounts.insert(clean(&target), Mount::Path(source));
                 }
             }

@@ -188,13 +188,31 @@ impl<'a> Search<'a> {
         let above =
             self.tree.root.ancestors().take(LEVELS_UP + 1).map(|folder| folder.join("Dockerfile"));
         for path in own.into_iter().chain(above) {
-            let found = dockerfile::container(self.tree, &path)
-                .and_then(|own| self.of_container(&own, parent(&path), confs, &mut Vec::new()));
+            let Some(mut container) = dockerfile::container(self.tree, &path) else { continue };
+            let is_usual =
+                container.source(CONF).is_none() && compose::startup(&container).conf.is_none();
+            let misplaced = confs.iter().find(|file| {
+                is_usual && name(file) == name(Path::new(CONF)) && is_misplaced(&container, file)
+            });
+            container.mounts.extend(misplaced.map(|file| (CONF.into(), Mount::Path(file.clone()))));
+            let found = self.of_container(&container, parent(&path), confs, &mut Vec::new());
             let Some(mut found) =
                 found.filter(|own| confs.contains(&own.path) && !self.used().contains(&own.path))
             else {
                 continue;
             };
+            self.mistakes.extend(misplaced.map(|_| {
+                let what = format!(
+                    "the image reads {CONF}, and your config file is copied to another place"
+                );
+                Mistake {
+                    file: self.tree.shown(&path),
+                    ..Mistake::misleading(
+                        what,
+                        "copy it there; the other results assume that you did",
+                    )
+                }
+            }));
             let name = candidates::broker_name(found.relative().as_ref(), true);
             if let Some(container) = &mut found.paths.container {
                 container.service = name;
@@ -391,7 +409,8 @@ fn is_misplaced(container: &Container, file: &Path) -> bool {
     container.image.is_some()
         && container.unfollowed.iter().all(|own| own.effect.is_none())
         && container.mounts.iter().any(|(target, mount)| {
-            matches!(mount, Mount::Path(source) if source == file) && target.starts_with("/etc")
+            matches!(mount, Mount::Path(source) if source == file)
+                && ["/etc", "/mosquitto"].iter().any(|folder| target.starts_with(folder))
         })
 }
 

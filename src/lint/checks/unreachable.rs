@@ -63,7 +63,7 @@ fn of_text_listeners(conf: &Config, found: &mut Findings) {
 
 fn of_broker(conf: &Config, found: &mut Findings) {
     let Some(site) = conf.site() else { return };
-    let open = "`listener 1883` and a `password_file`, so that each client needs a login; `allow_anonymous true` lets everybody in";
+    let open = "`listener 1883`, a `password_file` and `allow_anonymous false`; then each client needs a login";
     let Some(container) = conf.container() else {
         if conf.listeners.is_empty() {
             let what =

@@ -197,12 +197,17 @@ fn misread(rule: &Rule, word: &str, text: &str) -> Option<Mistake> {
     } else if word == "topic" && named.next().is_some() {
         Some(Mistake::misleading(
             "`%c` and `%u` are replaced only in a `pattern`",
-            "write `pattern` in place of `topic`",
+            "write the name itself; with `pattern` in place of `topic`, every client gets this right",
         ))
     } else if named.any(|level| level.len() > 2) {
         Some(Mistake::misleading(
             "`%c` and `%u` stand for a whole level of the topic",
             "write them between two `/`: `pattern write sensors/%u/data`",
+        ))
+    } else if rule.filter.levels().any(|level| level == "*") {
+        Some(Mistake::misleading(
+            "`*` is no wildcard, so this rule matches only a topic with a `*`",
+            "write `+` for one level, or `#` for all further ones; the rule then applies to them",
         ))
     } else {
         decoration(rule.filter.as_str())
