@@ -11,12 +11,12 @@ mod lesson;
 mod matrix;
 mod new;
 mod open;
-mod shell_files;
 mod process;
 mod recent;
 mod replay;
 mod run;
 mod script;
+mod shell_files;
 mod sim;
 mod test;
 mod trace;
@@ -153,9 +153,9 @@ enum Command {
         command: Vec<OsString>,
     },
     /// Write the man pages and the shell completions of a package into a folder
-#[command(hide = true)]
-ShellFiles { folder: PathBuf },
-#[command(hide = true)]
+    #[command(hide = true)]
+    ShellFiles { folder: PathBuf },
+    #[command(hide = true)]
     Cable(cable::Cable),
 }
 
@@ -242,7 +242,7 @@ pub fn run() -> ExitCode {
         #[cfg(unix)]
         Some(Command::Supervise { lab, command }) => supervise(lab, &command),
         Some(Command::ShellFiles { folder }) => shell_files::write(&Cli::command(), &folder),
-Some(Command::Cable(cable)) => cable::run(&cable),
+        Some(Command::Cable(cable)) => cable::run(&cable),
     };
     result.unwrap_or_else(|error| {
         output::error(&error);

@@ -101,10 +101,13 @@ fn every_defect_is_found() {
         let first = match defect {
             Defect::AcksBeforeStandby => 37,
             Defect::ForgetsDeletions => 18,
-Defect::PublishesDefaults => 7,
-Defect::BridgeResendsRetained => 5,
-Defect::WillAfterDisconnect | Defect::BridgeDropsDeletes => 2,
-Defect::ResendsAfterRelease | Defect::ForgetsRelease | Defect::IgnoresDelete | Defect::IgnoresReceiveMaximum => 1,
+            Defect::PublishesDefaults => 7,
+            Defect::BridgeResendsRetained => 5,
+            Defect::WillAfterDisconnect | Defect::BridgeDropsDeletes => 2,
+            Defect::ResendsAfterRelease
+            | Defect::ForgetsRelease
+            | Defect::IgnoresDelete
+            | Defect::IgnoresReceiveMaximum => 1,
             _ => 0,
         };
         let found = (first..SEEDS)

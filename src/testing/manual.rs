@@ -30,6 +30,9 @@ fn assert_unchanged(page: &str, generate: impl Fn(&str) -> String) {
         return std::fs::write(&path, generate(&old)).expect("the page is written");
     }
     let new = generate(&old);
-let difference = similar::TextDiff::from_lines(&old, &new).unified_diff().to_string();
-assert!(old == new, "{page} is out of date: run this test with TWINBOARD_WRITE_MANUAL=1\n{difference}");
+    let difference = similar::TextDiff::from_lines(&old, &new).unified_diff().to_string();
+    assert!(
+        old == new,
+        "{page} is out of date: run this test with TWINBOARD_WRITE_MANUAL=1\n{difference}"
+    );
 }

@@ -96,14 +96,22 @@ fn lab(version: &str, name: &str) -> TempDir {
 
 #[test]
 fn labs_go_on_with_their_state() {
-// The scripts mostly wait.
-std::thread::scope(|scope| {
-    for (version, name) in [
-        ("e6da57a", "dual-board"),
-        ("ad8d67b", "dual-board"),
-        ("ad8d67b", "primary-backup"),
-        ("a34163a", "dual-board"),
-        ("a34163a", "primary-backup"), ] { scope.spawn(move || { let folder = lab(version, name); let data = folder.path().to_str().expect("text"); twinboard(&["run", name, "--data", data, "--ports", "auto"]); }); } });
+    // The scripts mostly wait.
+    std::thread::scope(|scope| {
+        for (version, name) in [
+            ("e6da57a", "dual-board"),
+            ("ad8d67b", "dual-board"),
+            ("ad8d67b", "primary-backup"),
+            ("a34163a", "dual-board"),
+            ("a34163a", "primary-backup"),
+        ] {
+            scope.spawn(move || {
+                let folder = lab(version, name);
+                let data = folder.path().to_str().expect("text");
+                twinboard(&["run", name, "--data", data, "--ports", "auto"]);
+            });
+        }
+    });
 }
 
 fn path(version: &str, name: &str) -> String {

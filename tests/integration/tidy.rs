@@ -383,32 +383,39 @@ fn every_source_file_begins_with_a_doc_header() {
 
 #[test]
 fn modules_import_only_the_modules_below_them() {
-    check("Imports go downward only (see the map in assets/manual/architecture.md).", |source, report| {
-        let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-            if !["compat", "files", "lib", "main", "testing", "web"].contains(&source.module()) {
-                report(
-                    1,
-                    format!("`{}` is missing in MAP of tests/integration/tidy.rs", source.module()),
-                );
-            }
-            return;
-        };
-        for (line, code) in source.code() {
-            if code.ends_with("crate::{") || code.contains("crate::files::{") {
-                report(line, "write one `use crate::MODULE` for each module".to_owned());
-            }
-            for imported in imports(code) {
-                // Tests of all modules make their systems from folders.
-                let is_allowed = imported == source.module()
-                    || FOR_ALL.contains(&imported)
-                    || below.contains(&imported)
-                    || (source.is_tests() && imported == "files/folder");
-                if is_module(imported) && !is_allowed {
-                    report(line, format!("`{}` must not import `{imported}`", source.module()));
+    check(
+        "Imports go downward only (see the map in assets/manual/architecture.md).",
+        |source, report| {
+            let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
+                if !["compat", "files", "lib", "main", "testing", "web"].contains(&source.module())
+                {
+                    report(
+                        1,
+                        format!(
+                            "`{}` is missing in MAP of tests/integration/tidy.rs",
+                            source.module()
+                        ),
+                    );
+                }
+                return;
+            };
+            for (line, code) in source.code() {
+                if code.ends_with("crate::{") || code.contains("crate::files::{") {
+                    report(line, "write one `use crate::MODULE` for each module".to_owned());
+                }
+                for imported in imports(code) {
+                    // Tests of all modules make their systems from folders.
+                    let is_allowed = imported == source.module()
+                        || FOR_ALL.contains(&imported)
+                        || below.contains(&imported)
+                        || (source.is_tests() && imported == "files/folder");
+                    if is_module(imported) && !is_allowed {
+                        report(line, format!("`{}` must not import `{imported}`", source.module()));
+                    }
                 }
             }
-        }
-    });
+        },
+    );
 }
 
 /// The paths in a tree such as `a::{b, c::{d, e}}`.
@@ -506,7 +513,7 @@ fn the_files_that_comments_name_exist() {
         names.filter(|name| !exists(name)).map(str::to_owned).collect()
     };
     assert_eq!(missing_in(include_str!("../../assets/manual/contributing.md")), [""; 0]);
-assert_eq!(missing_in(include_str!("../../assets/manual/architecture.md")), [""; 0]);
+    assert_eq!(missing_in(include_str!("../../assets/manual/architecture.md")), [""; 0]);
     check("Write the path that the file has now.", |source, report| {
         for (line, text) in source.lines().filter(|(_, text)| text.trim_start().starts_with("//")) {
             // What stands in brackets cites another project.

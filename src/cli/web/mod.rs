@@ -116,10 +116,11 @@ pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
 /// A package has the page beside the program. `assets/web.sh` builds it in `target/page`, which is above the program of
 /// `cargo run`, and in the source code of one that `cargo install` has built.
 fn page_folder() -> anyhow::Result<PathBuf> {
-let (program, source) = (open::program_path()?, Path::new(env!("CARGO_MANIFEST_DIR")));
-let target = source.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()));
-let mut folders = program.ancestors().skip(1).take(2).chain([&*target]).map(|folder| folder.join("page"));
-folders.find(|folder| folder.is_dir()).with_context(|| match source.join("assets/web.sh") {
+    let (program, source) = (open::program_path()?, Path::new(env!("CARGO_MANIFEST_DIR")));
+    let target = source.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()));
+    let mut folders =
+        program.ancestors().skip(1).take(2).chain([&*target]).map(|folder| folder.join("page"));
+    folders.find(|folder| folder.is_dir()).with_context(|| match source.join("assets/web.sh") {
 script if script.is_file() => format!("the web version is not built yet: run {}", script.display()),
 _ => format!("the web version is not built yet: run assets/web.sh in the source code, and copy the folder target/page to {}", program.with_file_name("page").display()),
 })

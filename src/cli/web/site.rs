@@ -29,8 +29,10 @@ type Files = BTreeMap<PathBuf, Vec<u8>>;
 pub(super) fn write(page: &Path, own: &[Folder], output: &Path) -> anyhow::Result<usize> {
     let [(index, _), (script, _), (program, _)] = FILES;
     // Once that folder is made, the path would lead to one whose files were not looked at.
-if output.ancestors().any(|path| path.ends_with("..") && !path.is_dir()) { bail!("{} has `..` after a folder that does not exist", visible(output.display())); }
-let has_files = fs::read_dir(output).is_ok_and(|mut files| files.next().is_some());
+    if output.ancestors().any(|path| path.ends_with("..") && !path.is_dir()) {
+        bail!("{} has `..` after a folder that does not exist", visible(output.display()));
+    }
+    let has_files = fs::read_dir(output).is_ok_and(|mut files| files.next().is_some());
     if has_files && !output.join(PACKED).is_file() {
         bail!(
             "{} has other files: choose an empty folder, or one with an earlier site",
@@ -53,8 +55,8 @@ let has_files = fs::read_dir(output).is_ok_and(|mut files| files.next().is_some(
             .with_context(|| format!("`{}` cannot be published", visible(&folder.name)))?;
     }
     // This file comes first, so that a half-written site is recognized.
-let first = files.remove_entry(Path::new(PACKED));
-for (name, bytes) in first.into_iter().chain(files) {
+    let first = files.remove_entry(Path::new(PACKED));
+    for (name, bytes) in first.into_iter().chain(files) {
         let file = output.join(name);
         let written =
             file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&file, bytes));
@@ -126,17 +128,20 @@ mod tests {
         let refused =
             write(page.path(), &[], root.path()).expect_err("it has the folder of the site");
         assert!(refused.to_string().contains("has other files"), "{refused}");
-write(page.path(), &[], &root.path().join("missing/..")).expect_err("it is the same folder");
-assert_eq!(fs::read_dir(root.path()).expect("a folder").count(), 1);
-}
+        write(page.path(), &[], &root.path().join("missing/.."))
+            .expect_err("it is the same folder");
+        assert_eq!(fs::read_dir(root.path()).expect("a folder").count(), 1);
+    }
 
-#[test]
-fn a_half_written_site_is_completed() {
-let [page, site] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
-for (name, _) in FILES { fs::write(page.path().join(name), name).expect("a file"); }
-let mut own = Folder::builtin_lesson("qos").expect("a lesson");
-own.name = "m".repeat(999);
-write(page.path(), &[own], site.path()).expect_err("no folder can have that name");
-write(page.path(), &[], site.path()).expect("a site");
-}
+    #[test]
+    fn a_half_written_site_is_completed() {
+        let [page, site] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+        for (name, _) in FILES {
+            fs::write(page.path().join(name), name).expect("a file");
+        }
+        let mut own = Folder::builtin_lesson("qos").expect("a lesson");
+        own.name = "m".repeat(999);
+        write(page.path(), &[own], site.path()).expect_err("no folder can have that name");
+        write(page.path(), &[], site.path()).expect("a site");
+    }
 }

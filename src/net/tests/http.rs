@@ -213,7 +213,7 @@ async fn metrics_do_not_count_themselves() {
 /// Whoever watches the broker must not think that it has ended.
 #[tokio::test]
 async fn health_is_answered_while_there_are_too_many_connections() {
-rlimit::increase_nofile_limit(u64::MAX).expect("more open files");
+    rlimit::increase_nofile_limit(u64::MAX).expect("more open files");
     let broker = free(Settings::default(), "one");
     let http = broker.addresses()[1];
     let mut idle = Vec::new();
