@@ -25,8 +25,8 @@ use super::join::run_blocking;
 use super::text::hold::TextHold;
 use super::text::{self, waiting};
 use super::transport::pipe::{ClientInfo, Pipe};
-use super::transport::relay::Relay;
 use super::transport::tls;
+use super::transport::tls_websocket::Relay;
 use crate::broker::transport::{BridgeTls, ListenerTls, Protocol};
 use crate::broker::{Settings, Transport};
 

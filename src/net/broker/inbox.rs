@@ -21,8 +21,8 @@ use crate::mqtt::codec::DecodeError;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::net::http::client::Connector;
 use crate::net::transport::pipe::{ClientInfo, Pipe};
-use crate::net::transport::relay::Relay;
 use crate::net::transport::stream::Stream;
+use crate::net::transport::tls_websocket::Relay;
 
 /// How many network events may wait.
 const MAX_WAITING_EVENTS: usize = 256;

@@ -35,8 +35,8 @@ use crate::net::clock::Clock;
 use crate::net::join::{resume_panic, run_blocking};
 use crate::net::text::hold::HoldSwitch;
 use crate::net::transport::dial::Route;
-use crate::net::transport::relay::Relay;
 use crate::net::transport::stream::{ResettableStream, Stream};
+use crate::net::transport::tls_websocket::Relay;
 use crate::standby::Replica;
 use crate::standby::StateObserver;
 

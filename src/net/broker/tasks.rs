@@ -17,8 +17,8 @@ use crate::net::handshakes::{Translator, dial_tls};
 use crate::net::join::resume_panic;
 use crate::net::transport::accept::accept;
 use crate::net::transport::dial::dial;
-use crate::net::transport::relay::Relay;
 use crate::net::transport::stream::Stream;
+use crate::net::transport::tls_websocket::Relay;
 use crate::os::freeze::FreezeGate;
 
 #[derive(Default)]

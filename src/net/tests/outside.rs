@@ -38,8 +38,8 @@ use crate::net::bind;
 use crate::net::cable::event::{CableEventKind, ConnectionCounter};
 use crate::net::handshakes::dial_tls;
 use crate::net::transport::pipe::Pipe;
-use crate::net::transport::relay::Relay;
 use crate::net::transport::tls::{client_config, server_config, user_name};
+use crate::net::transport::tls_websocket::Relay;
 use crate::net::{
     BalancedBroker, Balancer, BalancerOptions, BrokerHandle, CableConnector, CableListener, Clock,
     Observer, SharedCable, StartOptions, Target, Translator,

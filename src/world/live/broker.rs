@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
-use super::relay::Relays;
+use super::rumqttd_relay::Relays;
 use crate::broker::StateChange;
 use crate::broker::inventory::Inventory;
 use crate::broker::status::TopicTable;

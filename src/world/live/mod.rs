@@ -23,9 +23,9 @@ mod own_programs;
 mod ports;
 mod probe;
 mod program;
-mod relay;
 mod reports;
 mod requests;
+mod rumqttd_relay;
 #[cfg(test)]
 mod tests;
 mod trial_steps;
