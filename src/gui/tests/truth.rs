@@ -110,6 +110,19 @@ fn a_queued_state_says_how_long_it_took() {
 }
 
 #[test]
+fn a_state_that_a_restart_brings_again_is_not_late() {
+    let mut app = lab();
+    click_sensor(&mut app, 2);
+    wait(&mut app, 5);
+    app.click("Restart Global display on the map");
+    wait(&mut app, 3);
+    let snapshot = app.snapshot();
+    let tiles = truth::tiles(&snapshot);
+    assert!(tiles.len() >= 6);
+    assert!(tiles.iter().all(|tile| !tile.is_wrong() && tile.delay(&snapshot).is_none()));
+}
+
+#[test]
 fn a_lower_qos_and_a_clean_session_queue_nothing() {
     for (change, expected) in [
         (
@@ -187,7 +200,9 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
         "PUBLISH sensors/card1 \"sensor 2 KO\", QoS 2",
         "\"sensor_2\": false",
         "It is held until you release it.",
+        "The displays are behind",
     ]);
+    assert!(app.find("Publish again").is_none());
     app.click("Drop this packet");
     app.click("Slow motion on bridge_to_broker1");
     app.expect(&["Sensor 2 = KO: dropped on the cable of the bridge."]);

@@ -15,8 +15,7 @@ use self::requests::Requests;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
 use crate::cable::CableCommand;
-use crate::mqtt::ClientId;
-use crate::mqtt::{Packet, QoS};
+use crate::mqtt::{ClientId, Packet, QoS};
 use crate::program::count::CountMessage;
 use crate::program::fence::{is_fence, is_internal};
 use crate::program::{Event as ProgramEvent, SensorName, SensorState};
@@ -304,7 +303,41 @@ fn is_problem(event: &BrokerEvent) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cable::Direction;
     use crate::system::{Action, CableName};
+    use crate::trace::{CableEnds, ObservedPacket, TraceBuilder};
+
+    #[test]
+    fn a_program_is_connected_until_its_last_connection_ends() {
+        let ends = CableEnds {
+            cable: CableName::new("monitor"),
+            dialer: Some(Endpoint::Program(NodeName::new("monitor"))),
+            target: Endpoint::Board(HostName::new("board")),
+        };
+        let (mut builder, mut history) = (TraceBuilder::default(), History::default());
+        let mut is_connected_after = |event: Option<Event>| {
+            let entry = Entry { number: 0, at: Duration::ZERO, event: event.expect("an event") };
+            history.record(&Arc::new(entry), &Ledger::default());
+            history
+                .part("monitor")
+                .back()
+                .is_some_and(|last| matches!(last.what, What::Connected(_)))
+        };
+        for (number, client) in [(1, "a"), (2, "b")] {
+            builder.connection_opened(number, &ends, "peer".to_owned());
+            let connect = format!("\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01{client}");
+            for (direction, bytes) in
+                [(Direction::Out, connect.into()), (Direction::In, "\x20\x02\0\0".into())]
+            {
+                is_connected_after(
+                    builder
+                        .packet(number, ObservedPacket::arrived(direction, Duration::ZERO, bytes)),
+                );
+            }
+        }
+        assert!(is_connected_after(builder.connection_closed(2, String::new())));
+        assert!(!is_connected_after(builder.connection_closed(1, String::new())));
+    }
 
     #[test]
     fn days_of_changes_take_bounded_memory_and_a_copy_stays_as_it_was() {
