@@ -347,7 +347,7 @@ fn a_reload_keeps_the_edits_and_the_size() {
     let chromium = Chromium::start([1340, 1060]);
     let reload = || {
         chromium.ask("POST", "/refresh", &json!({}));
-        chromium.wait_for("/title", |title| title == RIGHT)
+        chromium.wait_for("/title", |title| title == "My system: The displays show the truth")
     };
     chromium.open(&address);
     chromium.wait_for("/title", |title| title == RIGHT);

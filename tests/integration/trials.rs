@@ -42,10 +42,10 @@ fn each_mistake_is_named_in_its_trial() {
             "has the will `offline` on lamp/status",
         ),
         ("needs-broker", "--only late-broker,kill", "warn ok", "catches `OSError`"),
-        ("none", "--only reset,restore --send lamp/set=off", "ok warn", "overwrote `off`"),
+        ("none", "--only reset,restore --send lamp/set=off", "warn warn", "overwrote `off`"),
         ("needs-broker", "--only late-broker --restart", "ok", ""),
         ("crashes", "--only restart,kill", "FAIL ok", "exit status 1"),
-        ("crashes", "--only restart --restart", "ok", ""),
+        ("crashes", "--only restart --restart", "warn", "from the outage never arrived"),
         ("subscribes-once", "--only reset,payloads", "FAIL ok", "did not subscribe to lamp/set"),
         ("online-once", "--only reset", "FAIL", "lamp/status says `offline` while it is connected"),
         (

@@ -68,7 +68,7 @@ connect(
 client.loop_start()
 start = time.monotonic()
 while HABIT != "ends-later" or time.monotonic() < start + 9:
-    client.publish(f"{NAME}/temperature", "21", qos=1)
+    client.publish(f"{NAME}/temperature", "21", qos=0 if HABIT == "crashes" else 1)
     time.sleep(0.5)
     if HABIT == "stops-publishing" and connections and not client.is_connected():
         signal.pause()
