@@ -18,10 +18,11 @@ fail() {
     exit 1
 }
 
-# Copies the README and all that it links to, and the licences, into a folder.
+# Copies the README with its examples, the manual and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
-    tar -cf - README.md LICENSE-* broker-configs assets/{manual,lessons,services,systems} assets/*.{png,gif,svg} |
+    tar -cf - README.md LICENSE-* broker-configs assets/{manual,lessons,services,systems} assets/*.{png,gif,svg} \
+        tests/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
     cp "$out/THIRD-PARTY-LICENSES" "$1"
 }
@@ -129,7 +130,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: The Twinboard authors <twinboard@localhost>
 Depends: libc6 (>= $glibc), libgcc-s1, libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0
-Recommends: libfontconfig1, xdg-desktop-portal | zenity
+Recommends: libfontconfig1, libwayland-egl1, xdg-desktop-portal | zenity
 Suggests: mosquitto, mosquitto-clients
 Section: net
 Priority: optional

@@ -89,6 +89,7 @@ jobs:
 
   release:
     # The tests have never run on real Windows or macOS, so only those on Linux can hold a release back.
+    # A package that cannot be built holds it back on any system.
     if: github.ref_type == 'tag'
     needs: [check-all, package]
     runs-on: ubuntu-latest
@@ -100,8 +101,11 @@ jobs:
           pattern: twinboard-*
           merge-multiple: true
           path: packages
-      - run: gh release create "$GITHUB_REF_NAME" packages/* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
+      - run: |
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
+          gh release upload "$GITHUB_REF_NAME" packages/* --clobber
         env:
+          GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
 
   pages:
