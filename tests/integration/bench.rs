@@ -128,11 +128,17 @@ fn a_build_without_optimization_refuses_to_compare_brokers() {
 }
 
 #[test]
-fn optimized_builds_make_no_exception_for_a_crate() {
+fn all_brokers_are_optimized_alike() {
     let manifest: toml::Table = include_str!("../../Cargo.toml").parse().expect("TOML");
-    let profile = &manifest["profile"];
-    for name in ["release", "dist"] {
-        assert_eq!(profile.get(name).and_then(|own| own.get("package")), None, "{name}");
+    let exceptions = |name: &str| manifest["profile"][name]["package"].as_table().expect("a table");
+    // The crates that a message passes through, in either broker or in the clients.
+    let used = "* twinboard rumqttd rumqttc tokio mio bytes flume crossbeam-channel parking_lot slab hashbrown \
+        smallvec rpds tracing metrics rusqlite libsqlite3-sys";
+    for name in used.split(' ') {
+        assert_eq!(exceptions("release").get(name), None, "{name}");
     }
-    assert_eq!(profile["dist"]["inherits"].as_str(), Some("release"));
+    // Packages take their settings from `dev`, and must undo each of its exceptions.
+    for (name, _) in exceptions("dev").iter().filter(|(_, own)| own.get("opt-level").is_some()) {
+        assert_eq!(exceptions("dist")[name]["opt-level"].as_integer(), Some(3), "{name}");
+    }
 }
