@@ -48,7 +48,7 @@ pub(super) fn watch_fuse<W: WorldBackend>(world: &mut W) {
         return;
     }
     world.recorded().found_loop = Some(Arc::clone(&note));
-    world.recorded().loop_cable = Some(cable.clone());
+    world.recorded().loop_cuts.insert(cable.clone(), Arc::clone(&note));
     world.apply(&cable, CableCommand::cut());
     world.record(Event::Note(note.to_string()));
     world.record(Event::Cable { cable, command: CableCommand::cut() });

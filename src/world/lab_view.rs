@@ -27,8 +27,8 @@ pub struct LabView {
     pub(crate) history: History,
     /// [`Snapshot::follower`](super::Snapshot::follower) completes them.
     pub(crate) journeys: Journeys,
-    /// The last bridge that was cut because of a loop, until it is mended.
-    pub(crate) loop_cable: Option<CableName>,
+    /// The bridges that are cut because of a loop, each with the note that says so.
+    pub(crate) loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// The first packet that a cable holds, for each connection and direction.
     pub(crate) held: Vec<PacketEvent>,
     /// What a final verdict would find besides the packets: wrong states of programs, and wrong retained messages.

@@ -47,8 +47,8 @@ pub(super) struct WorldRecord {
     is_final: bool,
     /// The last loop for which a bridge was cut, in words.
     pub(super) found_loop: Option<Arc<str>>,
-    /// That bridge, until it is mended.
-    pub(super) loop_cable: Option<CableName>,
+    /// The same for each such bridge, until it is mended.
+    pub(super) loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// Why the last command failed.
     pub(super) last_error: Option<String>,
     /// How many commands were carried out or failed.
@@ -69,9 +69,9 @@ impl WorldRecord {
     pub(super) fn add(&mut self, at: Duration, event: Event) -> Arc<Entry> {
         match &event {
             Event::Packet(packet) => self.observed.packet(at, packet),
-            Event::Fresh => self.loop_cable = None,
+            Event::Fresh => self.loop_cuts.clear(),
             Event::Cable { cable, command: CableCommand::Mend } => {
-                drop(self.loop_cable.take_if(|own| own == cable));
+                self.loop_cuts.remove(cable);
             }
             Event::ConnectionEnded { connection, .. } => {
                 self.observed.connection_closed(connection.number);
@@ -203,7 +203,7 @@ impl WorldRecord {
                 topics: view::topics(system, hosts),
                 history: self.history.clone(),
                 journeys: self.ledger.journeys(),
-                loop_cable: self.loop_cable.clone(),
+                loop_cuts: self.loop_cuts.clone(),
                 held,
                 breaches: Vec::new(),
                 clients: self.ledger.clients.iter().cloned().collect(),

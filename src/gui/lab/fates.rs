@@ -179,11 +179,20 @@ impl Lab {
 
 /// Why a bridge was cut, although the user did not do that.
 fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
-    let (cable, found) = snapshot.lab.loop_cable.as_ref().zip(snapshot.found_loop.as_ref())?;
-    snapshot.bridge_of(cable)?;
-    let text = "The rules lead the message back to a broker that has already had it, and that broker treats it as a \
-         new message. Change a rule, and then mend the bridge.";
-    Some(Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text.to_owned()))
+    let mut cuts =
+        snapshot.lab.loop_cuts.iter().filter(|(cable, _)| snapshot.bridge_of(cable).is_some());
+    let (cable, found) = cuts.next()?;
+    let others: Vec<_> = cuts.map(|(other, _)| other).collect();
+    let also = if others.is_empty() {
+        String::new()
+    } else {
+        format!(" Also cut for a loop: {}.", crate::text::listed(others, 3))
+    };
+    let text = format!(
+        "The rules lead the message back to a broker that has already had it, and that broker treats it as a \
+         new message. Change a rule, and then mend the bridge.{also}"
+    );
+    Some(Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text))
 }
 
 fn callout(fate: &Fate) -> Callout {

@@ -128,9 +128,9 @@ impl Held {
     fn callout(&self, cx: &ViewContext, packet: &PacketEvent) -> Callout {
         let is_slow = self.slow.contains_key(&packet.connection.cable);
         let (is_moving, boxed) = (is_slow && self.chosen.is_none(), || Box::new(packet.clone()));
-        let state =
-            if is_moving { "It is on its way." } else { "It is held until you release it." };
-        let mut callout = describe(cx, packet, &format!("{state} {}", if_dropped(cx, packet)));
+        // In slow motion, the text is the same before and after "Hold", so that the buttons keep their places.
+        let state = if is_slow { "" } else { "It is held until you release it. " };
+        let mut callout = describe(cx, packet, &format!("{state}{}", if_dropped(cx, packet)));
         callout.tone = if is_moving { Tone::Normal } else { Tone::Waits };
         let go = match (is_slow, is_moving) {
             (true, true) => (Button::new("Hold").icon(Icon::Pause), Request::Choose(boxed())),

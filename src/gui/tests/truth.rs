@@ -194,12 +194,14 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
     let mut app = lab();
     app.click("Slow motion on bridge_to_broker1");
     app.click("Click sensor 2 of *");
+    let place = app.place("Drop this packet");
     app.click("Hold this packet");
     wait(&mut app, 3);
+    assert_eq!(app.place("Drop this packet"), place);
     app.expect(&[
         "PUBLISH sensors/card1 \"sensor 2 KO\", QoS 2",
         "\"sensor_2\": false",
-        "It is held until you release it.",
+        "Release this packet",
         "The displays are behind",
     ]);
     assert!(app.find("Publish again").is_none());
@@ -216,7 +218,7 @@ fn slow_motion_delivers_by_itself() {
     let mut app = lab();
     app.click("Slow motion on bridge_to_broker1");
     app.click("Click sensor 2 of *");
-    app.expect(&["The displays are behind", "It is on its way."]);
+    app.expect(&["The displays are behind", "Hold this packet"]);
     wait(&mut app, 12);
     app.expect(&[RIGHT, "Sensor 2 = KO: delivered"]);
 }
@@ -245,6 +247,24 @@ fn a_loop_is_explained_at_its_bridge_until_the_reset() {
     app.click("Reset");
     wait(&mut app, 3);
     assert!(app.shows(RIGHT) && !app.shows_part("Loop protection"));
+}
+
+#[test]
+fn each_bridge_that_a_loop_has_cut_is_named() {
+    let mut app = lab();
+    for _ in 0..2 {
+        app.click_all(&["Bridge from Board 1", "Bridge to Board 2"]);
+    }
+    app.select("bridge_to_broker1");
+    app.click("Direction both for sensors/card1");
+    click_sensor(&mut app, 2);
+    wait(&mut app, 3);
+    let cut: Vec<_> = app.snapshot().lab.loop_cuts.keys().cloned().collect();
+    let [first, second, ..] = &cut[..] else { panic!("{cut:?}") };
+    app.expect(&[
+        &format!("Loop protection cuts {first}:"),
+        &format!("Also cut for a loop: {second}"),
+    ]);
 }
 
 #[test]
