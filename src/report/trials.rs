@@ -13,14 +13,22 @@ use crate::text::{brief, visible};
 use crate::verdict::Cause;
 use crate::world::Snapshot;
 
-/// The causes that the trials bring about and judge by themselves.
-const JUDGED_BY_TRIALS: [Cause; 5] = [
-    Cause::NoSubscribe,
-    Cause::CleanSession,
-    Cause::Qos0Subscription,
-    Cause::StaleWill,
-    Cause::Refused,
-];
+/// Whether the trials have brought this cause about, and have judged it by themselves.
+fn is_judged(cause: Cause, results: &Results) -> bool {
+    match cause {
+        Cause::NoSubscribe
+        | Cause::CleanSession
+        | Cause::Qos0Subscription
+        | Cause::StaleWill
+        | Cause::Refused => true,
+        // A program falls silent when a payload has ended its network loop.
+        Cause::Unacknowledged | Cause::KeepAlive => results
+            .outcomes
+            .iter()
+            .any(|own| (own.trial, own.grade) == (Trial::Payloads, Grade::Failed)),
+        _ => false,
+    }
+}
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub(crate) fn lines(results: &Results) -> Vec<String> {
@@ -66,7 +74,7 @@ pub(crate) fn report(run: Report, results: &Results, last: &Snapshot) -> Report 
     });
     let kinds: Vec<_> = run.verdict.breaches.iter().map(|breach| breach.kind).collect();
     let mut verdict = run.verdict.expecting(&kinds);
-    let mistakes = last.lab.causes.iter().filter(|own| !JUDGED_BY_TRIALS.contains(&own.cause));
+    let mistakes = last.lab.causes.iter().filter(|own| !is_judged(own.cause, results));
     let others = with([Grade::Warning, Grade::Undecided, Grade::Skipped])
         .map(|own| format!("{}: {}", own.trial, described(own)));
     let notes = mistakes.map(|own| cause_note(own.to_string())).chain(others);
