@@ -152,6 +152,14 @@ fn a_program_that_does_not_connect_fails_with_its_output() {
             ],
             "speaks WebSocket",
         ),
+        (
+            &[
+                "bash",
+                "-c",
+                r"exec 3<>/dev/tcp/$MQTT_HOST/$MQTT_PORT; printf '\x30\3\0\1a' >&3; cat <&3; exit 1",
+            ],
+            "another packet before CONNECT",
+        ),
         (&["sh my.sh"], "write each word of the command by itself"),
     ] {
         let (status, grades, text) = finish(start("", command));

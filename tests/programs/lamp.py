@@ -67,8 +67,13 @@ connect(
 )
 client.loop_start()
 start = time.monotonic()
+unsent = 0
 while HABIT != "ends-later" or time.monotonic() < start + 9:
-    client.publish(f"{NAME}/temperature", "21", qos=0 if HABIT == "crashes" else 1)
+    unsent = 1 if HABIT == "crashes" else unsent + 1
+    # While it connects, paho can send a PUBLISH ahead of its CONNECT.
+    while unsent and client.is_connected():
+        client.publish(f"{NAME}/temperature", "21", qos=1)
+        unsent -= 1
     time.sleep(0.5)
     if HABIT == "stops-publishing" and connections and not client.is_connected():
         signal.pause()

@@ -63,7 +63,7 @@ pub(super) struct Log {
     /// The time of the last failure or start, after which a random id may be another one.
     last_break: Duration,
     pub other_protocol: Option<OtherProtocol>,
-    /// Whether it has used a connection that is older than the first entry.
+    /// Whether it has used a connection whose CONNECT is not in the entries.
     pub has_unknown_link: bool,
     /// How often entries were missing.
     pub gaps: usize,
