@@ -11,7 +11,9 @@ assets/build-for.sh "$platform" --profile web --bin twinboard-web --no-default-f
 version=$(sed -n '/^name = "wasm-bindgen"$/{n;s/^version = "\(.*\)"/\1/p;}' Cargo.lock)
 tools=$target/wasm-bindgen-$version
 if [ ! -x "$tools/bin/wasm-bindgen" ]; then
-    CARGO_PROFILE_DEV_DEBUG=false cargo install --debug --locked wasm-bindgen-cli --version "$version" --root "$tools"
+    # The workflow of a release locks the tool's dependencies. Elsewhere, a mirror of crates.io may lack those versions.
+    CARGO_PROFILE_DEV_DEBUG=false cargo install --debug ${GITHUB_ACTIONS:+--locked} wasm-bindgen-cli \
+        --version "$version" --bin wasm-bindgen --root "$tools"
 fi
 
 mkdir -p "$target/page"
