@@ -1,15 +1,17 @@
 //! The bridges that Twinboard runs itself, as relays, because rumqttd can neither run nor accept them.
 
-use super::{Broker, Node, System, Target};
+use super::{Broker, System, Target};
 use crate::broker::BridgeSettings;
 use crate::conf::{Engine, compatibility};
 
 impl System {
+    pub(crate) fn target_broker(&self, target: &Target) -> Option<&Broker> {
+        let Target::Node(name) = target else { return None };
+        self.find(name)?.as_broker()
+    }
+
     pub(crate) fn is_rumqttd(&self, target: &Target) -> bool {
-        let Target::Node(name) = target else { return false };
-        self.find(name)
-            .and_then(Node::as_broker)
-            .is_some_and(|broker| broker.engine == Engine::Rumqttd)
+        self.target_broker(target).is_some_and(|broker| broker.engine == Engine::Rumqttd)
     }
 
     /// Whether a relay stands in for the bridge with this index.

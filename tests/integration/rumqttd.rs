@@ -175,6 +175,39 @@ fn a_relay_joins_rumqttd_and_mosquitto() {
 }
 
 #[test]
+#[ignore = "needs mosquitto"]
+fn a_backlog_reaches_mosquitto_whole() {
+    let cable = |command| Command::Cable { cable: CableName::new(BRIDGE), command };
+    for (from, to, limit) in [
+        ("board1", "board2", ""),
+        ("board2", "board1", ""),
+        ("board1", "board2", "max_inflight_messages 3"),
+    ] {
+        let system = with_lines(
+            &["rumqttd", &format!("{to}=mosquitto")],
+            &format!("topic n/# both 2\n{limit}\n"),
+        );
+        run(system.expect("a system"), |world| {
+            let (mut writer, mut reader) =
+                (subscriber(world, from, "writer"), subscriber(world, to, "n/#"));
+            at_rest(world, cable(CableCommand::cut()));
+            world.wait_until("it is down", |snapshot| {
+                !matches!(bridge(snapshot).state, BridgeState::Connected { .. })
+            });
+            let sent: Vec<_> = (0..60).map(|number| format!("n/{number}")).collect();
+            for (topic, payload) in
+                sent.iter().map(|topic| (&**topic, "1")).chain([("n/end", "end")])
+            {
+                writer.publish(topic, payload, QoS::ExactlyOnce, false).expect("sent");
+                writer.finish().expect("acknowledged");
+            }
+            world.execute_ok(cable(CableCommand::Mend));
+            assert_eq!(topics_until_end(&mut reader), sent, "to {to} {limit}");
+        });
+    }
+}
+
+#[test]
 fn a_restart_is_a_loss_with_its_reason_and_the_relay_brings_the_retained_messages_again() {
     for (board, topic) in [("board1", "sensors/all"), ("board2", "sensors/card1")] {
         run(dual_board_on(&["rumqttd"]), |world| {

@@ -2,10 +2,12 @@
 
 use std::net::SocketAddr;
 
-use crate::broker::BridgeSettings;
+use crate::broker::{BridgeSettings, Limits};
+use crate::conf::Engine;
 use crate::mqtt::packet::{Connect, Packet, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
 use crate::program::driver::{Socket, describe_io, describe_refusal, read_retained};
+use crate::system::Broker;
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
@@ -14,6 +16,8 @@ pub(super) struct End {
     pub way: Direction,
     pub address: SocketAddr,
     pub is_rumqttd: bool,
+    /// Its `max_inflight_messages`.
+    pub max_inflight: u16,
     /// Whether the other broker has begun a new session, and has not got this one's retained messages since.
     pub owes_retained: bool,
     /// Whether this broker's present session has had its SUBACK.
@@ -23,11 +27,16 @@ pub(super) struct End {
 }
 
 impl End {
-    pub(super) fn new(way: Direction, (address, is_rumqttd): (SocketAddr, bool)) -> Self {
+    /// `broker` is none if it is outside the system.
+    pub(super) fn new(way: Direction, address: SocketAddr, broker: Option<&Broker>) -> Self {
         Self {
             way,
             address,
-            is_rumqttd,
+            is_rumqttd: broker.is_some_and(|own| own.engine == Engine::Rumqttd),
+            max_inflight: broker.map_or_else(
+                || Limits::default().max_inflight_messages,
+                |own| own.settings.limits.max_inflight_messages,
+            ),
             owes_retained: false,
             is_subscribed: false,
             takes_flag: true,

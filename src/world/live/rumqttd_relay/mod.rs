@@ -25,7 +25,6 @@ use super::WorldContext;
 use super::cables::DialledCable;
 use crate::broker::status::{BridgeState, BridgeStatus, Status};
 use crate::broker::{BridgeCommand, BridgeNumber, Input};
-use crate::conf::Engine;
 use crate::mqtt::Direction;
 use crate::system::Broker;
 
@@ -57,12 +56,10 @@ impl Relays {
             else {
                 continue;
             };
+            let other = system.target_broker(&system.broker_at(&bridge.addresses[0]));
             let ends = [
-                End::new(Direction::Out, (local, broker.engine == Engine::Rumqttd)),
-                End::new(
-                    Direction::In,
-                    (remote, system.is_rumqttd(&system.broker_at(&bridge.addresses[0]))),
-                ),
+                End::new(Direction::Out, local, Some(broker)),
+                End::new(Direction::In, remote, other),
             ];
             let (sender, status) = watch::channel(BridgeStatus {
                 name: bridge.name.clone(),

@@ -3,7 +3,7 @@
 //! Each PUBLISH goes on with its packet id, and the other broker's answers come back. So a handshake reaches from one broker to
 //! the other, and the relay never acknowledges a message that only it has.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use crate::broker::BridgeSettings;
 use crate::engine::rumqttd::{AckOrder, PAYLOAD_BYTES};
@@ -22,6 +22,8 @@ struct Sender {
     released: AckOrder<Packet>,
     /// Its QoS 2 messages that were passed on in this connection, until their PUBREL.
     unreleased: BTreeSet<PacketId>,
+    /// Its messages for which the other broker has no room yet. They are not acknowledged, so the sender limits them.
+    waiting: VecDeque<Publish>,
     /// Set while the other broker lacks its retained messages. It has the topics that have crossed since.
     synced: Option<BTreeSet<Topic>>,
 }
@@ -31,18 +33,27 @@ struct Sender {
 pub(super) struct Splice<'a> {
     bridge: &'a BridgeSettings,
     is_rumqttd: [bool; 2],
+    max_inflight: [u16; 2],
     senders: [Sender; 2],
 }
 
 impl<'a> Splice<'a> {
-    pub(super) fn new(bridge: &'a BridgeSettings, is_rumqttd: [bool; 2]) -> Self {
-        Self { bridge, is_rumqttd, senders: Default::default() }
+    pub(super) fn new(
+        bridge: &'a BridgeSettings,
+        is_rumqttd: [bool; 2],
+        max_inflight: [u16; 2],
+    ) -> Self {
+        Self { bridge, is_rumqttd, max_inflight, senders: Default::default() }
     }
 
-    /// A packet of one broker, as the other one gets it.
+    /// A packet of one broker, as the other one gets it. It may make room for [`Self::next_waiting`].
     pub(super) fn pass(&mut self, way: Direction, packet: Packet) -> Option<Packet> {
         let (from, to) = (way as usize, way.opposite() as usize);
         match &packet {
+            Packet::Publish(publish) if publish.packet_id.is_some() && !self.has_room(way) => {
+                self.senders[from].waiting.push_back(publish.clone());
+                return None;
+            }
             Packet::Publish(publish) => return self.publish(way, publish).map(Packet::Publish),
             Packet::PubAck(ack) | Packet::PubRec(ack) => {
                 self.senders[to].published.answered(ack.id.get());
@@ -60,6 +71,24 @@ impl<'a> Splice<'a> {
             _ => return None,
         }
         Some(packet)
+    }
+
+    /// Mosquitto acknowledges and drops a message while it has `max_inflight_messages` unreleased ones of that client.
+    fn has_room(&self, way: Direction) -> bool {
+        let to = way.opposite() as usize;
+        let most = usize::from(self.max_inflight[to]);
+        self.is_rumqttd[to] || most == 0 || self.senders[way as usize].unreleased.len() < most
+    }
+
+    /// The next message of this broker that has waited for room. Take them all before the next [`Self::pass`].
+    pub(super) fn next_waiting(&mut self, way: Direction) -> Option<Packet> {
+        while self.has_room(way) {
+            let publish = self.senders[way as usize].waiting.pop_front()?;
+            if let Some(publish) = self.publish(way, &publish) {
+                return Some(Packet::Publish(publish));
+            }
+        }
+        None
     }
 
     fn publish(&mut self, way: Direction, publish: &Publish) -> Option<Publish> {
@@ -150,7 +179,7 @@ mod tests {
     #[test]
     fn what_cannot_cross_is_answered_after_the_messages_before_it() {
         let bridge = bridge();
-        let mut splice = Splice::new(&bridge, [true; 2]);
+        let mut splice = Splice::new(&bridge, [true; 2], [20; 2]);
         assert_eq!(splice.pass(Out, publish("here/a", 1, 1)), Some(publish("there/a", 1, 1)));
         assert_eq!(splice.pass(Out, publish("old", 2, 1)), None);
         assert_eq!(splice.pass(Out, publish("here/large", 3, 1 << 20)), None);
@@ -164,9 +193,25 @@ mod tests {
     }
 
     #[test]
+    fn a_message_waits_until_the_receiver_has_room() {
+        let bridge = bridge();
+        let mut splice = Splice::new(&bridge, [true, false], [20, 1]);
+        let passed = [("here/a", 1), ("old", 2), ("here/b", 3), ("here/c", 4)]
+            .map(|(topic, number)| splice.pass(Out, publish(topic, number, 1)));
+        assert_eq!(passed, [Some(publish("there/a", 1, 1)), None, None, None]);
+        splice.pass(In, Packet::PubRec(id(1).into()));
+        assert_eq!(splice.next_waiting(Out), None);
+        splice.pass(Out, Packet::PubRel(id(1).into()));
+        assert_eq!(
+            [(); 2].map(|()| splice.next_waiting(Out)),
+            [Some(publish("there/b", 3, 1)), None]
+        );
+    }
+
+    #[test]
     fn only_rumqttd_is_spared_the_pubrel_of_an_earlier_connection() {
         let (bridge, pubrel) = (bridge(), Packet::PubRel(id(7).into()));
-        let mut splice = Splice::new(&bridge, [false, true]);
+        let mut splice = Splice::new(&bridge, [false, true], [20; 2]);
         assert_eq!(
             (splice.pass(In, pubrel.clone()), splice.next_answer(In)),
             (Some(pubrel.clone()), None)

@@ -124,7 +124,11 @@ impl Task {
         is_new: [bool; 2],
     ) -> Result<Infallible, String> {
         let Self { bridge, ends, status, .. } = self;
-        let mut splice = Splice::new(bridge, ends.each_ref().map(|end| end.is_rumqttd));
+        let mut splice = Splice::new(
+            bridge,
+            ends.each_ref().map(|end| end.is_rumqttd),
+            ends.each_ref().map(|end| end.max_inflight),
+        );
         for ((end, socket), is_new) in ends.iter_mut().zip(&mut *sockets).zip(is_new) {
             end.notify(socket, bridge, true);
             if let Some(subscription) =
@@ -161,6 +165,9 @@ impl Task {
             is_silent[from] = false;
             ends[from].is_subscribed |= matches!(packet, Packet::SubAck(_));
             if let Some(packet) = splice.pass(ends[from].way, packet) {
+                send_on(sockets, ends[from].way, &packet, status);
+            }
+            while let Some(packet) = splice.next_waiting(ends[from].way) {
                 send_on(sockets, ends[from].way, &packet, status);
             }
             for end in &mut *ends {
