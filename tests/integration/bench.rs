@@ -138,6 +138,7 @@ fn all_brokers_are_optimized_alike() {
         assert_eq!(exceptions("release").get(name), None, "{name}");
     }
     // Packages take their settings from `dev`, and must undo each of its exceptions.
+    assert_eq!(manifest["profile"]["dist"]["opt-level"].as_integer(), Some(3));
     for (name, _) in exceptions("dev").iter().filter(|(_, own)| own.get("opt-level").is_some()) {
         assert_eq!(exceptions("dist")[name]["opt-level"].as_integer(), Some(3), "{name}");
     }
