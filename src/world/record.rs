@@ -47,7 +47,7 @@ pub(super) struct WorldRecord {
     is_final: bool,
     /// The last loop for which a bridge was cut, in words.
     pub(super) found_loop: Option<Arc<str>>,
-    /// The same for each such bridge, until it is mended.
+    /// The bridges that are cut because of a loop, each with the note that says so.
     pub(super) loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// Why the last command failed.
     pub(super) last_error: Option<String>,

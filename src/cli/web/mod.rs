@@ -121,9 +121,15 @@ fn page_folder() -> anyhow::Result<PathBuf> {
     let mut folders =
         program.ancestors().skip(1).take(2).chain([&*target]).map(|folder| folder.join("page"));
     folders.find(|folder| folder.is_dir()).with_context(|| match source.join("assets/web.sh") {
-script if script.is_file() => format!("the web version is not built yet: run {}", script.display()),
-_ => format!("the web version is not built yet: run assets/web.sh in the source code, and copy the folder target/page to {}", program.with_file_name("page").display()),
-})
+        script if script.is_file() => {
+            format!("the web version is not built yet: run {}", script.display())
+        }
+        _ => format!(
+            "the web version is not built yet: run assets/web.sh in the source code, \
+             and copy the folder target/page to {}",
+            program.with_file_name("page").display()
+        ),
+    })
 }
 
 /// The names and paths of the user's folders. A name is the folder's address, so it must be free.

@@ -88,8 +88,11 @@ impl Player {
                 format!("It speaks {protocol}, but the test has only plain MQTT over TCP")
             }
             _ if self.log.refusals > 0 => "The broker refused its CONNECT".to_owned(),
-_ if self.log.has_unknown_link && !self.plan.is_in_lab => {
-"It sent another packet before CONNECT. Publish and subscribe only when it is connected".to_owned() }
+            _ if self.log.has_unknown_link && !self.plan.is_in_lab => {
+                "It sent another packet before CONNECT. \
+                 Publish and subscribe only when it is connected"
+                    .to_owned()
+            }
             (None, 0) => format!(
                 "It did not connect within {} s. {HOST}; if it is only slow, use `--patience`",
                 limit.as_secs()
