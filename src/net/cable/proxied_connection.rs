@@ -72,10 +72,12 @@ impl ProxiedConnection {
         let (number, observer) = (self.number, self.connector.observer.clone());
         observer.report(number, CableEventKind::Opened { peer: near.client().address });
         let (mut status, cuts) = (self.status.clone(), self.cuts_at_accept);
+        // `wait_for` returns a read guard. It must be gone before `select!` drops the forwarders, which write the status.
+        let cut = async { drop(status.wait_for(|status| status.cuts != cuts).await) };
         let mut far = None;
         let result = tokio::select! {
             biased;
-            _ = status.wait_for(|status| status.cuts != cuts) => Err(ConnectionError::Cut),
+            () = cut => Err(ConnectionError::Cut),
             result = self.connect_and_forward((&near, early), &mut far) => result,
         };
 

@@ -7,7 +7,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::client::{Client, publish, soon};
 use crate::broker::Settings;
-use crate::cable::fault::{CutAfter, Fault};
+use crate::cable::fault::{CutAfter, Fault, Hold};
 use crate::cable::{CableCommand, CableState, Direction, PacketSelector};
 use crate::mqtt::packet::Notice;
 use crate::mqtt::{Packet, QoS};
@@ -192,6 +192,25 @@ async fn a_silent_cut_holds_all_bytes_until_it_is_repaired() {
     assert!(closes_without_reset(&mut setup.far).await);
     expect(&mut setup.near, &PONG).await;
     setup.listener.stop().await;
+}
+
+#[tokio::test]
+async fn a_cut_or_a_reset_discards_held_packets() {
+    for command in [CableCommand::cut(), CableCommand::Reset] {
+        let mut setup = Setup::new().await;
+        setup.cable.apply(CableCommand::Set(Fault::both(Hold::default())));
+        let mut status = setup.cable.watch();
+        send(&mut setup.near, &PUBLISH).await;
+        send(&mut setup.far, &PUBLISH).await;
+        while setup.cable.held().len() < 2 {
+            soon(status.changed()).await.expect("the cable exists");
+        }
+        setup.cable.apply(command);
+        assert!(!closes_without_reset(&mut setup.near).await);
+        assert!(!closes_without_reset(&mut setup.far).await);
+        assert!(setup.cable.held().is_empty());
+        setup.listener.stop().await;
+    }
 }
 
 #[tokio::test]
