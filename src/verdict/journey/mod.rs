@@ -164,7 +164,7 @@ pub(crate) enum Refusal {
     Code(Reason),
     /// A peer has sent a retained message that is not newer than the one there.
     Outdated,
-    /// It has QoS 2, and the broker had received it before the trace began.
+    /// It has QoS 2, and the broker had received an equal message with this packet id.
     Repeated,
 }
 

@@ -138,7 +138,7 @@ fn refusal_words(refusal: Refusal, broker: &str) -> Words {
             ("ignored", "It retains this message already, or a newer one.".to_owned())
         }
         Refusal::Repeated => {
-            ("ignored", "It had received this QoS 2 message before its start.".to_owned())
+            ("ignored", "It had received an equal QoS 2 message with this packet id.".to_owned())
         }
     };
     Words::new(format!("{what} by {broker}"), why)

@@ -287,6 +287,7 @@ impl Ledger {
 
     /// Ends a session and its open deliveries. If the broker has `forgotten` it, these are lost.
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
+        self.unread_subscriptions.remove(key);
         self.lost_sessions.remove(key);
         let session = self.session(key);
         let rules = session.rules.take();
@@ -440,6 +441,14 @@ impl Ledger {
             session.add_subscription(&filter, options, at);
             // Before SUBACK, the broker may deliver messages but need not.
             let known = session.subscriptions.get(&filter).copied();
+            if known.is_none()
+                && session.connection == Some(number)
+                && self.knows_all_subscriptions(&key.broker)
+                && self.reports(&key.broker)
+                && self.saw_all_packets()
+            {
+                self.unread_subscriptions.entry(key.clone()).or_default().insert(filter.clone());
+            }
             self.set_subscription(
                 key,
                 &filter,
@@ -469,6 +478,7 @@ impl Ledger {
         answers: &FilterAck,
         at: u64,
     ) {
+        self.unread_subscriptions.remove(key);
         let filters = self.filters_of(number, request);
         let is_diverged = self.is_diverged(&key.broker);
         for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {

@@ -12,9 +12,7 @@ use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger, Loop};
 use crate::broker::MessageId;
 use crate::broker::acl::Action;
-
 use crate::broker::event::{DropReason, IncomingPacket};
-
 use crate::broker::http::is_for_bridge;
 use crate::broker::peer::Version;
 use crate::mqtt::packet::Publish;
@@ -47,6 +45,9 @@ impl Ledger {
         let PublishPacket { publish, topic: sent_topic, entry, connection, .. } = *packet;
         if super::is_brokers_own(sent_topic) && !is_for_bridge(sent_topic) {
             return;
+        }
+        if let Some((parent, _)) = delivery {
+            self.note_reused_id(&end.session, packet, parent);
         }
         let session = self.session(&end.session);
         if let Some(id) = publish.packet_id
@@ -92,6 +93,30 @@ impl Ledger {
                     .insert(id, IncomingPublish { message: key, content: sent, connection });
             }
             None => session.unnumbered.push_back(key),
+        }
+    }
+
+    /// A broker that has lost its state sends `parent` with the open packet id of an equal message. The ledger counts it as
+    /// a new message, although a native broker takes it for a repeat if it has QoS 2.
+    fn note_reused_id(
+        &mut self,
+        from: &SessionKey,
+        packet: &PublishPacket<'_>,
+        parent: MessageKey,
+    ) {
+        let PublishPacket { publish, topic, connection, .. } = *packet;
+        if let Some(id) = publish.packet_id.filter(|_| !publish.dup)
+            && let Some(session) = self.find_session(from)
+            && let Some(known) = session.incoming.get(&id)
+            && session.is_repeat(known, publish, topic, connection)
+            && self
+                .messages
+                .get(known.message)
+                .is_some_and(|earlier| earlier.parent != Some(parent))
+            && let Some(opening) = self.openings.get_mut(&from.broker)
+        {
+            opening.received.insert((from.client.clone(), id));
+            self.session(from).incoming.remove(&id);
         }
     }
 
@@ -374,7 +399,7 @@ impl Ledger {
         }
     }
 
-    /// A broker acknowledges a QoS 2 message that it has forwarded before the trace, and does not forward it again.
+    /// A broker acknowledges a QoS 2 message that it takes for a repeat, and does not forward it again.
     fn reject_if_received_before(&mut self, key: MessageKey, entry: &Entry) {
         let Some(message) = self.messages.get(key) else { return };
         let opening =
@@ -472,6 +497,7 @@ impl Ledger {
         }?;
         self.messages.set_number(message, number);
         self.clear_doubts(message);
+        self.remove_unsubscribed(message);
         self.renew_deliveries(message);
         Some(message)
     }

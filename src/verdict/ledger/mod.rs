@@ -66,7 +66,7 @@ use self::subscribers::Subscribers;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::acl::{Acl, Action};
 use crate::broker::event::DropReason;
-use crate::mqtt::{Reason, Topic};
+use crate::mqtt::{Filter, Reason, Topic};
 use crate::program;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
@@ -97,6 +97,8 @@ pub struct Ledger {
     pairs: BTreeMap<Endpoint, Pair>,
     /// The sessions that a broker has lost, until their clients come back; each with the number of its lost messages.
     lost_sessions: BTreeMap<SessionKey, usize>,
+    /// The new subscriptions that a cable has shown, and that their native broker has not read yet.
+    unread_subscriptions: BTreeMap<SessionKey, BTreeSet<Filter>>,
     doubts: Arc<Doubts>,
     /// The retained messages that a split brain has cost, besides those with a lost delivery.
     pub(super) retained_set_aside: CappedList<Message>,
@@ -356,6 +358,9 @@ impl Ledger {
                 if let Some(key) = self.messages.key_by_number(board, *message) {
                     self.add_unforeseen_delivery(key, &session(client));
                 }
+            }
+            BrokerEvent::Subscribed { client, .. } => {
+                self.unread_subscriptions.remove(&session(client));
             }
             BrokerEvent::Connected { client, .. } => {
                 // The last PUBLISH of the connection before may not have been sent.

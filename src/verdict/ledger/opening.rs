@@ -25,7 +25,8 @@ pub(super) struct Opening {
     pub retained: BTreeSet<MessageId>,
     /// What it may publish by itself: its wills, and as a peer its retained messages.
     pub contents: BTreeSet<(Topic, PayloadDigest)>,
-    /// The QoS 2 messages that it has forwarded before the trace, and that their senders may repeat.
+    /// The QoS 2 messages that it has forwarded before the trace, or before their senders lost their state. It ignores a
+    /// repeat of these.
     pub received: BTreeSet<(ClientId, PacketId)>,
 }
 

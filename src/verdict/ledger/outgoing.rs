@@ -55,8 +55,15 @@ impl Ledger {
         if let Some(expected) = &expected {
             self.learn_payload(&to.broker, expected.number, sent);
         }
+        let report = expected.as_ref().map(|expected| {
+            let message = self.messages.key_by_number(&to.broker, expected.number);
+            ReportedPublish { cause: expected.cause, message }
+        });
+        // A broker that has lost its state may use an open packet id for an equal message.
         if let Some(id) = publish.packet_id
             && let Some(delivery) = self.session(to).outgoing.get(&id).copied()
+            && (publish.dup
+                || report.is_none_or(|report| report.message.is_none_or(|key| key == delivery.0)))
             && let Some(message) = self.messages.get(delivery.0)
             && message.deliveries[delivery.1].topic == *topic
             && message.payload == publish.payload
@@ -65,10 +72,7 @@ impl Ledger {
             self.add_delivery_packet(delivery, sent);
             return Some(delivery);
         }
-        let report = expected.as_ref().map(|expected| {
-            let message = self.messages.key_by_number(&to.broker, expected.number);
-            ReportedPublish { cause: expected.cause, message }
-        });
+
         let number = expected.as_ref().map(|expected| expected.number);
         let found = expected.and_then(|expected| self.match_by_event(to, &expected, sent));
         let exact = found.is_some();

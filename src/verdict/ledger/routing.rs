@@ -1,6 +1,7 @@
 //! Which sessions should get a message that has come to a broker.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::session::DeliveryKey;
@@ -9,7 +10,7 @@ use crate::broker::acl::Action;
 use crate::broker::cluster::all_retained;
 use crate::broker::http;
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
-use crate::verdict::journey::HopState;
+use crate::verdict::journey::{HopState, Loss};
 
 /// A broker that nothing holds up accepts a message within this time.
 const ACCEPT_TIME: Duration = Duration::from_millis(100);
@@ -111,22 +112,67 @@ impl Ledger {
         Some((key, index))
     }
 
-    /// A broker accepts a message. If it had to be repeated or had to wait, other sessions may subscribe to it by now.
+    /// Whether the broker has not read any of the subscriptions for which a delivery is expected.
+    fn is_unsubscribed(&self, Delivery { to, topic, .. }: &Delivery) -> bool {
+        let Some(unread) = self.unread_subscriptions.get(to) else { return false };
+        let subscriptions =
+            self.find_session(to).into_iter().flat_map(|session| &session.subscriptions);
+        let mut matching = subscriptions.filter(|(filter, _)| filter.matches(topic)).peekable();
+        matching.peek().is_some()
+            && matching.all(|(filter, own)| own.since.is_none() && unread.contains(filter))
+    }
+
+    /// A broker accepts a message for the first time. It may have read it before a SUBSCRIBE that is earlier in the trace.
+    pub(super) fn remove_unsubscribed(&mut self, key: MessageKey) {
+        let Some(message) =
+            self.messages.get(key).filter(|message| message.other_numbers.is_empty())
+        else {
+            return;
+        };
+        if !message.deliveries.iter().any(|delivery| self.is_unsubscribed(delivery))
+            || message.deliveries.iter().any(|delivery| !delivery.packets.is_empty())
+        {
+            return;
+        }
+        // The sessions know their deliveries by index, so all are queued anew.
+        let mut deliveries = message.deliveries.clone();
+        for (index, delivery) in deliveries.iter().enumerate() {
+            self.close_delivery(&delivery.to, (key, index));
+        }
+        deliveries.retain(|delivery| !self.is_unsubscribed(delivery));
+        if let Some(message) = self.messages.get_mut(key) {
+            message.deliveries = deliveries;
+        }
+        self.queue_deliveries(key, 0);
+    }
+
+    /// A broker accepts a message. If it had to be repeated or had to wait, other sessions may subscribe to it by now,
+    /// and the broker may have lost some.
     pub(super) fn renew_deliveries(&mut self, key: MessageKey) {
         let has_ended = |delivery: &Delivery| {
             matches!(delivery.progress, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
         };
         let is_late = |message: &&Message| !matches!(&message.incoming_packets[..], [first] if self.now < first.at + ACCEPT_TIME);
         let Some(message) = self.messages.get(key).filter(is_late) else { return };
-        let renewed = self.deliveries_for(
+        let mut renewed = self.deliveries_for(
             &message.publisher_key(),
             &message.topic,
             (message.qos, message.retain),
         );
-        for new in renewed.into_iter().filter(|new| !has_ended(new)) {
+        renewed.retain(|new| !self.is_unsubscribed(new));
+        for new in renewed {
             let Some(message) = self.messages.get_mut(key) else { return };
             let to = new.to.clone();
             let index = match message.deliveries.iter().position(|old| old.to == to) {
+                // It counts as lost when the broker acknowledges the message.
+                Some(index) if has_ended(&new) && message.deliveries[index].progress.is_open() => {
+                    message.deliveries[index].owed &= new.owed;
+                    Arc::make_mut(&mut self.doubts)
+                        .unsaved
+                        .insert((key, index), Some(Loss::SessionLost));
+                    continue;
+                }
+                _ if has_ended(&new) => continue,
                 Some(index) if has_ended(&message.deliveries[index]) => index,
                 Some(_) => continue,
                 None => {

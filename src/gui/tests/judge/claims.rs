@@ -26,7 +26,11 @@ pub(super) struct Falsehood {
     pub details: String,
 }
 
-fn ensure(holds: bool, kind: &'static str, details: impl std::fmt::Debug) -> Result<(), Falsehood> {
+pub(super) fn ensure(
+    holds: bool,
+    kind: &'static str,
+    details: impl std::fmt::Debug,
+) -> Result<(), Falsehood> {
     if holds { Ok(()) } else { Err(Falsehood { kind, details: format!("{details:?}") }) }
 }
 

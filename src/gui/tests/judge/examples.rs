@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::schedule::{Action, Lab, Step};
-use super::{Run, claims, play_steps};
+use super::{Run, claims, play_steps, print_trace};
 use crate::conf::scenario::BreachKind;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::widgets::context::ViewContext;
 use crate::system::Command;
 use crate::verdict::Cause;
-use crate::verdict::journey::{HopState, Loss, Origin};
+use crate::verdict::journey::{HopState, Loss, Origin, Refusal};
 use crate::verdict::ledger::Ledger;
 
 const CUT: &str = "cut = 'bridge_to_broker1'";
@@ -29,6 +29,7 @@ fn play(system: &str, texts: &[&str]) -> Run {
     let lab = Lab::builtin(system);
     let mut run = Run::first(&lab, 1);
     play_steps(&mut run, &lab, 1, &texts.iter().map(step).collect::<Vec<_>>())
+        .inspect_err(|_| print_trace(run.world.ledger().entries()))
         .expect("all is true");
     run
 }
@@ -86,6 +87,72 @@ fn a_message_in_a_restored_queue_is_still_owed() {
         (stops(&cx), cx.verdict.counts.waiting, cx.verdict.counts.unexplained),
         (vec![], 0, 0)
     );
+}
+
+const ERASE_AND_START_BOARD2: [&str; 3] =
+    ["kill = { broker = 'board2' }", "erase_disk = 'board2'", "start = { broker = 'board2' }"];
+
+/// The states of the hops of the newest message with the payload `m`, from its first broker on.
+fn hops_of_m(cx: &ViewContext) -> Vec<HopState> {
+    let journey = claims::journeys(cx).find(|journey| journey.payload == "m").expect("the message");
+    journey.hops.into_iter().skip(1).map(|hop| hop.state).collect()
+}
+
+/// With QoS 2, the remote broker must take it for the first one. [MQTT-4.3.3-2]
+#[test]
+fn an_erased_broker_may_use_an_open_packet_id_for_an_equal_message() {
+    for (qos, ack, at_board1) in
+        [(1, "PUBACK", HopState::Delivered), (2, "PUBREC", HopState::Refused(Refusal::Repeated))]
+    {
+        let drop =
+            format!("fault = {{ cable = 'bridge_to_broker1', drop = {{ packet = '{ack}' }} }}");
+        let publish = format!("console = 'mosquitto_pub -h board2 -t sensors/all -q {qos} -m m'");
+        let stop =
+            ["stop = { program = 'card2_monitor' }", "stop = { program = 'global_display' }"];
+        let steps = [
+            &stop[..],
+            &ERASE_AND_START_BOARD2,
+            &[&drop, &publish],
+            &ERASE_AND_START_BOARD2,
+            &[&publish, CUT],
+        ];
+        let mut hops = hops_of_m(&view("dual-board", &steps.concat()));
+        hops.retain(|state| *state != HopState::Lost(Loss::SessionLost));
+        assert_eq!(hops, [HopState::Delivered, at_board1]);
+    }
+}
+
+#[test]
+fn a_repeated_message_is_not_queued_for_a_session_that_was_erased_meanwhile() {
+    let drop = "fault = { cable = 'bridge_to_broker1', drop = { packet = 'PUBREC' } }";
+    for fault in ["freeze = { broker = 'board2' }", drop] {
+        let publish = "console = 'mosquitto_pub -h board1 -t sensors/card1 -q 2 -m m'";
+        let stop = ["stop = { program = 'card1_monitor' }", "stop = { program = 'card2_monitor' }"];
+        let steps = [&stop[..], &[fault, publish], &ERASE_AND_START_BOARD2];
+        let cx = view("dual-board", &steps.concat());
+        assert_eq!(hops_of_m(&cx).last(), Some(&HopState::Lost(Loss::SessionLost)), "{fault}");
+        // It waits for the card 1 monitor, whose broker has kept its state.
+        assert_eq!((cx.verdict.counts.waiting, cx.verdict.counts.lost), (1, 1), "{fault}");
+    }
+}
+
+#[test]
+fn nothing_is_queued_for_a_subscription_that_the_broker_has_not_read() {
+    let stop = "stop = { program = 'card2_monitor' }";
+    let subscribe = [
+        stop,
+        "end_session = { board = 'board2', client = 'card2_monitor' }",
+        "fault = { cable = 'card2_monitor', drop = { packet = 'SUBSCRIBE' } }",
+        "start = { program = 'card2_monitor' }",
+    ];
+    let publish = "console = 'mosquitto_pub -h board2 -t sensors/card1 -q 2 -m m'";
+    for (then, expected) in [
+        ([publish, stop], HopState::NoSubscriber),
+        ([stop, publish], HopState::Lost(Loss::NoSession { is_clean: false })),
+    ] {
+        let hops = hops_of_m(&view("dual-board", &[&subscribe[..], &then].concat()));
+        assert_eq!(hops.first(), Some(&expected), "{hops:?}");
+    }
 }
 
 /// Another engine reports neither events nor facts.

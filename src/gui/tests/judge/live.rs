@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use time::UtcOffset;
 
-use super::claims;
+use super::claims::{self, Falsehood, ensure};
 use super::schedule::{Action, Lab, Step};
 use super::truth::Truth;
+use super::{print_trace, seeds_or};
 use crate::gui::widgets::context::ViewContext;
-
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::live::data::Data;
@@ -39,28 +39,34 @@ fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapsho
     for (done, step) in (1..).zip(steps) {
         let Action::Script(text) = &step.action else { continue };
         let command = lab.command(text).expect("a valid step");
+
         truth.before(&command);
         world.commands.send(command).expect("the world runs");
-        snapshots.find(|snapshot| snapshot.commands_done >= done).expect("the step is done");
+        assert!(snapshots.any(|snapshot| snapshot.commands_done >= done), "no end of `{text}`");
     }
     world.end();
     receiver.try_iter().last().expect("a last snapshot")
 }
 
 /// Returns how many messages are called queued.
-fn compare(lab: &Lab, root: &Path, cx: &ViewContext, truth: &mut Truth) -> usize {
+fn compare(
+    lab: &Lab,
+    root: &Path,
+    cx: &ViewContext,
+    truth: &mut Truth,
+) -> Result<usize, Falsehood> {
     truth.held.clear();
     for (_, host, _) in lab.system.brokers() {
         let disk = data(root).stored_state(&host.name);
         truth.read_disk(&host.name, &disk);
     }
-    claims::check_breaches(&cx.verdict, truth).expect("no false breach");
+    claims::check_breaches(&cx.verdict, truth)?;
     let mut queued = 0;
     for journey in claims::journeys(cx) {
         let hops = || journey.hops.iter().filter_map(|hop| Some((hop.to.session()?, &hop.state)));
         for (client, _) in hops().filter(|(_, state)| **state == HopState::Queued) {
             let item = (client.clone(), journey.payload.clone());
-            assert!(truth.holds(&item), "called queued, but in no file: {item:?}");
+            ensure(truth.holds(&item), "called queued, but in no file", (journey.key, item))?;
             queued += 1;
         }
         // Only the messages of the console have payloads of their own.
@@ -70,24 +76,28 @@ fn compare(lab: &Lab, root: &Path, cx: &ViewContext, truth: &mut Truth) -> usize
             for held in truth.held.iter().filter(|held| held.item.1 == journey.payload) {
                 let is_said =
                     hops().any(|(client, state)| *client == held.item.0 && !state.is_loss());
-                assert!(is_said, "in a file, but not called queued: {held:?}");
+                ensure(is_said, "in a file, but not called queued", (journey.key, held))?;
             }
         }
     }
-    queued
+    Ok(queued)
 }
 
 #[test]
 fn what_is_called_queued_is_in_the_brokers_files() {
     let (lab, mut queued) = (Lab::builtin("dual-board"), 0);
-    for seed in 0..4 {
+    for seed in seeds_or(4) {
         let (root, mut truth) = (tempfile::tempdir().expect("a folder"), Truth::new(&lab.system));
         run(&lab, root.path(), &[], &mut truth);
         for steps in
             lab.schedule(seed).split(|step| matches!(step.action, Action::RestartLab { .. }))
         {
             let cx = ViewContext::new(run(&lab, root.path(), steps, &mut truth));
-            queued += compare(&lab, root.path(), &cx, &mut truth);
+            queued += compare(&lab, root.path(), &cx, &mut truth).unwrap_or_else(|found| {
+                // The seed does not repeat the timing, so the trace is the only evidence.
+                print_trace(&cx.entries);
+                panic!("seed {seed}: {}: {}", found.kind, found.details)
+            });
         }
     }
     assert!(queued > 0, "the schedules queue nothing");

@@ -129,18 +129,25 @@ fn shrink(lab: &Lab, seed: u64, (mut found, mut trace): (Falsehood, EntryLog)) -
         }
     }
     if seeds().count() == 1 {
-        for entry in trace.iter() {
-            println!("{:.4} {}", entry.at.as_secs_f64(), entry.event.describe());
-        }
+        print_trace(&trace);
     }
     let steps: String = steps.iter().map(|step| format!("\n    {step}")).collect();
     format!("{}: {}{steps}", found.kind, found.details)
 }
 
+fn print_trace(trace: &EntryLog) {
+    for entry in trace.iter() {
+        println!("{} {:.4} {}", entry.number, entry.at.as_secs_f64(), entry.event.describe());
+    }
+}
+
 fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("TWINBOARD_SCHEDULES") else {
-        return 0..u64::from(sample::count(30));
-    };
+    seeds_or(sample::count(30))
+}
+
+/// The seeds that `TWINBOARD_SCHEDULES` chooses, or else the first `count`.
+fn seeds_or(count: u32) -> Range<u64> {
+    let Ok(text) = std::env::var("TWINBOARD_SCHEDULES") else { return 0..u64::from(count) };
     let range = text.split_once("..").and_then(|(a, b)| Some(a.parse().ok()?..b.parse().ok()?));
     range.expect("TWINBOARD_SCHEDULES is a range, such as 0..2000")
 }
