@@ -75,11 +75,11 @@ fn is_dialled(ports: &[u16]) -> bool {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+    use crate::testing::free_address;
 
     #[tokio::test]
     async fn the_client_is_refused_and_its_attempt_is_counted() {
-        let address = SocketAddr::from(([127, 0, 0, 1], 0));
-        let address = crate::net::bind(address).expect("a port").local_addr().expect("an address");
+        let address = free_address();
         let cable = SharedCable::default();
         let _watch =
             ClosedPorts::watch([address].into_iter(), cable.clone()).expect("the port is free");

@@ -14,6 +14,7 @@ use crate::mqtt::{Filter, Packet, QoS, Reason};
 use crate::net::bind;
 use crate::net::transport::pipe::ClientInfo;
 use crate::net::{BrokerHandle, StartOptions};
+use crate::testing::free_address;
 
 fn any_port() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
@@ -229,7 +230,8 @@ async fn stop_reports_what_could_not_be_saved() {
 #[tokio::test]
 async fn a_killed_broker_resets_connections_and_frees_its_port() {
     let store = Store::default();
-    let (broker, address) = start(persistent(&store));
+    let listeners = vec![bind(free_address()).expect("a port")];
+    let (broker, address) = start(StartOptions { listeners, ..persistent(&store) });
     let (mut client, _) = Client::connect(address, "client").await;
     let mut newcomer = Client::dial(address).await;
     let mut changes = broker.changes();

@@ -11,7 +11,8 @@ use crate::cable::fault::{CutAfter, Fault, Hold};
 use crate::cable::{CableCommand, CableState, Direction, PacketSelector};
 use crate::mqtt::packet::Notice;
 use crate::mqtt::{Packet, QoS};
-use crate::net::{BrokerHandle, CableListener, Observer, SharedCable, StartOptions, Target};
+use crate::net::{BrokerHandle, CableListener, Observer, SharedCable, StartOptions, Target, bind};
+use crate::testing::free_address;
 
 const PING: [u8; 2] = [0xc0, 0x00];
 const PONG: [u8; 2] = [0xd0, 0x00];
@@ -293,7 +294,7 @@ async fn a_slow_reader_delays_the_sender_and_loses_no_bytes() {
 #[tokio::test]
 async fn the_target_can_change_and_be_unreachable() {
     let setup = Setup::new().await;
-    let new_target = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let new_target = TcpListener::bind(free_address()).await.expect("a port");
     let address = new_target.local_addr().expect("bound");
     setup.listener.set_target(Target::Addr(address));
     let mut near = dial(setup.listener.address()).await;
@@ -309,14 +310,19 @@ async fn the_target_can_change_and_be_unreachable() {
 
 #[tokio::test]
 async fn the_status_can_be_followed_and_stop_frees_the_port() {
-    let setup = Setup::new().await;
-    let mut status = setup.cable.watch();
-    setup.cable.apply(CableCommand::cut_silently());
+    let (cable, address) = (SharedCable::default(), free_address());
+    let socket = bind(address).expect("a port");
+    let listener =
+        CableListener::listen(socket, None, cable.clone(), Target::Nowhere, Observer::disabled())
+            .expect("a listener");
+    let mut status = cable.watch();
+    cable.apply(CableCommand::cut_silently());
     soon(status.changed()).await.expect("the cable exists");
     assert_eq!(status.borrow_and_update().state, CableState::Silent);
-    let address = setup.listener.address();
-    setup.listener.stop().await;
-    drop(setup.cable);
+    let _waiting = dial(address).await;
+    soon(status.changed()).await.expect("its attempt is counted");
+    listener.stop().await;
+    drop(cable);
     assert!(soon(status.changed()).await.is_err(), "the cable was dropped");
     assert!(TcpStream::connect(address).await.is_err());
 }

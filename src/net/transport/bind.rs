@@ -150,10 +150,11 @@ fn port_owner(port: u16) -> Option<PortOwner> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::free_address;
 
     #[test]
     fn error_names_the_taken_port_and_its_owner() {
-        let first = bind("127.0.0.1:0".parse().expect("an address")).expect("a free port");
+        let first = bind(free_address()).expect("a free port");
         let address = first.local_addr().expect("bound");
         let error = bind(address).expect_err("the port is taken").to_string();
         assert!(error.starts_with(&format!("port {} on 127.0.0.1 is in use", address.port())));

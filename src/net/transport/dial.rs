@@ -86,7 +86,7 @@ fn error_text(error: &io::Error, target: SocketAddr) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::bind;
+    use crate::testing::free_address;
 
     fn address(host: &str, port: u16) -> Address {
         Address { host: host.to_owned(), port }
@@ -94,9 +94,7 @@ mod tests {
 
     #[tokio::test]
     async fn errors_say_why() {
-        let free = bind("127.0.0.1:0".parse().expect("an address")).expect("a port");
-        let port = free.local_addr().expect("bound").port();
-        drop(free);
+        let port = free_address().port();
         let check = async |address: &Address, routed: Option<SocketAddr>, expected: &str| {
             let reason = dial(address, routed).await.expect_err("no listener there");
             assert!(reason.contains(expected), "{reason}");

@@ -2,9 +2,8 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
@@ -15,6 +14,7 @@ use super::{Command as Order, Handle, spawn};
 use crate::program::client::CLIENT;
 use crate::program::sensors::{CARD1, CARD2, DISPLAY};
 use crate::program::{Input, Kind, Link, ProgramState, SensorName, Setup};
+use crate::testing::free_address;
 
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -73,20 +73,6 @@ impl Drop for Mosquitto {
     fn drop(&mut self) {
         self.child.kill().expect("it is ours");
         self.child.wait().expect("it ends");
-    }
-}
-
-/// A free port below the range of ephemeral ports, so that no other test gets it before mosquitto
-/// uses it.
-fn free_address() -> SocketAddr {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let process = u16::try_from(std::process::id() % 600).expect("below 600");
-    loop {
-        let port = 20_000 + process * 20 + NEXT.fetch_add(1, Ordering::Relaxed) % 20;
-        let address = SocketAddr::from(([127, 0, 0, 1], port));
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
     }
 }
 
