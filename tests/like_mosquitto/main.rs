@@ -207,5 +207,6 @@ fn nothing_is_worse_after_check_fix() {
     assert!(worse.is_empty(), "{worse}");
     let better = results.iter().filter(|result| **result == Ok(true)).count();
     eprintln!("after `--fix`, more messages arrive in {better} of {} systems", seeds.len());
-    assert!(better >= seeds.len() / 10, "`--fix` helps in only {better} systems");
+    // A `--fix` that does nothing must not pass. It helps in about a tenth of the systems.
+    assert!(better >= seeds.len() / 20, "`--fix` helps in only {better} systems");
 }

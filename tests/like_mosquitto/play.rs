@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
+use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -45,6 +46,8 @@ struct Run<'a> {
     system: &'a System,
     brokers: Vec<Process>,
     is_up: Vec<bool>,
+    /// The brokers that wait for their turn to connect to a restarted one.
+    frozen: Vec<usize>,
     /// None while a client is away.
     clients: Vec<Option<Client>>,
     /// The clients that are away, with their sessions.
@@ -96,6 +99,7 @@ fn play_all(
         system,
         brokers: prepare(folder.path(), &ports, &texts),
         is_up: vec![true; ports.len()],
+        frozen: Vec::new(),
         clients: Vec::new(),
         away: Vec::new(),
         watchers: Vec::new(),
@@ -160,6 +164,12 @@ fn new_client(number: usize, plan: &ClientPlan) -> Client {
     client
 }
 
+/// `option` names the signal for `kill`.
+pub fn signal(broker: &Process, option: &str) {
+    let sent = Command::new("kill").args([option, &broker.id().to_string()]).status();
+    assert!(sent.expect("kill starts").success(), "the broker has ended by itself");
+}
+
 fn watcher(broker: &Process) -> (Client, BTreeMap<String, String>) {
     let mut client = Client::new("watcher", true);
     client.connect(broker.address()).expect("a connection");
@@ -201,9 +211,7 @@ impl Run<'_> {
             }
             Step::Start(broker) => {
                 if !std::mem::replace(&mut self.is_up[broker], true) {
-                    self.brokers[broker].start();
-                    self.watchers[broker] = watcher(&self.brokers[broker]);
-                    self.settle();
+                    self.restart(broker);
                     for client in 0..self.clients.len() {
                         if self.system.clients[client].broker == broker {
                             self.connect(client);
@@ -212,6 +220,31 @@ impl Run<'_> {
                 }
             }
         }
+    }
+
+    /// The bridges to this broker connect in a fixed order: each sends its retained messages again, and the last copy wins.
+    fn restart(&mut self, broker: usize) {
+        let dials = |other: &usize| {
+            self.is_up[*other] && self.bridges(*other).any(|(_, remote)| remote == broker)
+        };
+        self.frozen = (0..broker).filter(dials).collect();
+        for other in &self.frozen {
+            signal(&self.brokers[*other], "-STOP");
+        }
+        self.brokers[broker].start();
+        self.watchers[broker] = watcher(&self.brokers[broker]);
+        self.settle();
+        while let Some(other) = self.frozen.pop() {
+            signal(&self.brokers[other], "-CONT");
+            self.settle();
+        }
+    }
+
+    /// The names of a broker's bridges, with their remote brokers.
+    fn bridges(&self, broker: usize) -> impl Iterator<Item = (&str, usize)> {
+        let names =
+            self.system.confs[broker].iter().filter_map(|line| line.strip_prefix("connection "));
+        names.map(|name| (name, usize::from(name.as_bytes()[2] - b'0')))
     }
 
     fn disconnect(&mut self, client: usize, politely: bool) {
@@ -315,11 +348,10 @@ impl Run<'_> {
     fn waiting_bridges(&self) -> Vec<String> {
         let known = self.seen.get("bridges that do not connect");
         let mut waiting = Vec::new();
-        for (broker, lines) in
-            self.system.confs.iter().enumerate().filter(|(at, _)| self.is_up[*at])
+        for broker in
+            (0..self.brokers.len()).filter(|at| self.is_up[*at] && !self.frozen.contains(at))
         {
-            for bridge in lines.iter().filter_map(|line| line.strip_prefix("connection ")) {
-                let remote = usize::from(bridge.as_bytes()[2] - b'0');
+            for (bridge, remote) in self.bridges(broker) {
                 let end = format!(".{bridge}/state");
                 let mut states = self.watchers[broker].1.iter();
                 let state =

@@ -1,12 +1,11 @@
 //! `check --fix` does not change when a real mosquitto saves its state.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use twinboard::mqtt::QoS;
 
 use crate::client::Client;
-use crate::play::next_port;
+use crate::play::{next_port, signal};
 use crate::process::Process;
 
 const STATE_BYTES: usize = 500_000;
@@ -67,13 +66,7 @@ fn a_message_in_flight_on_a_silent_bridge_is_saved_before_and_after_check_fix() 
         );
         let (edge, mut client) = start(&here, &lines, is_fixed);
         assert!(wait_until(|| edge.log().contains("Received CONNACK")));
-        assert!(
-            Command::new("kill")
-                .args(["-STOP", &hub.id().to_string()])
-                .status()
-                .expect("kill")
-                .success()
-        );
+        signal(&hub, "-STOP");
         publish(&mut client, "meter", "the reading", false);
         let saved = || std::fs::read(here.path().join("broker.db")).unwrap_or_default();
         assert!(
