@@ -167,7 +167,7 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
             }
         }
     }
-    for message in &ledger.retained_set_aside.kept {
+    for message in &ledger.retained_set_aside().kept {
         verdict.add_breach(BreachKind::Lost, || breach::set_aside(ledger, message));
     }
     let diagnoses = ledger.diagnoses();
@@ -178,7 +178,7 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
         verdict.notes.push(format!("{} dropped: {reason}", count_with_verb(count, "delivery")));
     }
     verdict.add_notes(
-        ledger.sent_wills,
+        ledger.sent_wills(),
         diagnoses.iter().any(|own| own.cause == Cause::RetainedCommand),
     );
     verdict.breaches.sort_by_key(|breach| breach.kind);
@@ -197,7 +197,7 @@ fn count_with_verb(count: u64, noun: &str) -> String {
 fn initial_counts(ledger: &Ledger) -> Counts {
     let anomalies = ledger.anomalies();
     Counts {
-        lost: anomalies.lost.count + ledger.retained_set_aside.count,
+        lost: anomalies.lost.count + ledger.retained_set_aside().count,
         doubled: anomalies.duplicates.count,
         reordered: anomalies.out_of_order.count,
         forgot: anomalies.forgotten_sessions.count,

@@ -244,7 +244,7 @@ fn allowed(
     all: &[&Message],
 ) -> Option<Vec<Bytes>> {
     let state = ledger.broker(broker)?;
-    let willed = state.wills.keys().any(|(willed, _)| willed == topic);
+    let willed = state.has_will_on(topic);
     let now = ledger.now();
     // Among peers the newest message wins, which need not be the last that came.
     let from_peer = |message: &&Message| {
@@ -262,7 +262,7 @@ fn allowed(
         message.promised && !fresh
     });
     let newest = settled.map(|message| message.accepted_between().0).max()?;
-    if ledger.erased_after.get(broker).is_some_and(|&erased| newest <= erased) {
+    if ledger.is_erased_since(broker, newest) {
         return None;
     }
     let may_be = all.iter().filter(|message| {

@@ -55,6 +55,11 @@ impl BrokerState {
         self.publish_counts.get(content) == Some(&1) && !self.wills.contains_key(content)
     }
 
+    /// Whether a client has or had a will on this topic.
+    pub(in crate::verdict) fn has_will_on(&self, topic: &Topic) -> bool {
+        self.wills.keys().any(|(willed, _)| willed == topic)
+    }
+
     /// The broker does not forward so many messages with this content, or the ledger has forgotten them.
     pub(super) fn uncount(&mut self, content: &Content, messages: usize) {
         if let Some(count) = self.publish_counts.get_mut(content) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Ledger;
+use super::journey_log::Recorder;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
 use super::session::DeliveryKey;
@@ -116,18 +117,18 @@ impl Ledger {
     ) {
         let delivery = sender.and_then(|end| self.sent_publish(&end.session, packet));
         if sender.is_some() && packet.arrived {
-            self.await_forward(packet);
+            self.journeys.await_forward(packet);
         }
         if let Some((message, _)) = delivery {
-            self.tag_with_message(packet.entry, message);
+            Recorder::of(self).tag_with_message(packet.entry, message);
         }
         match (sender, receiver) {
             (_, Some(end)) if packet.arrived => self.publish_arrived(end, packet, delivery),
-            (None, Some(end)) => self.follow_attempt(&end.session, packet),
+            (None, Some(end)) => Recorder::of(self).follow_attempt(&end.session, packet),
             _ => {}
         }
         // A client that has just left does not miss what was on its way.
-        let has_left = self.unread_entry == Some(packet.entry.number)
+        let has_left = self.unread.is_unread_publish(packet.entry)
             && matches!(&packet.entry.event, Event::Packet(event) if event.received_at == packet.entry.at);
         if !packet.arrived && packet.publish.qos == QoS::AtMostOnce && !has_left {
             self.counts.lost_on_the_way += 1;
@@ -147,8 +148,7 @@ impl Ledger {
         let open = !connection.dropped && !self.protocol.may_be_delayed(&connection.ends);
         let ends = [Some(&connection.session), connection.bridge.as_ref()];
         for key in ends.into_iter().flatten() {
-            let broker = self.brokers.get_mut(&key.broker);
-            if let Some(session) = broker.and_then(|broker| broker.sessions.get_mut(&key.client))
+            if let Some(session) = self.brokers.find_session_mut(key)
                 && session.connection == Some(number)
             {
                 session.queue.update(open && session.is_online(), self.now);
@@ -165,11 +165,7 @@ impl Ledger {
 
     fn connect(&mut self, key: &SessionKey, connection: &Connection, connect: &Connect) {
         // The broker may have lost messages with its power before it numbered them.
-        if let Some(session) = self
-            .brokers
-            .get_mut(&key.broker)
-            .and_then(|broker| broker.sessions.get_mut(&key.client))
-        {
+        if let Some(session) = self.brokers.find_session_mut(key) {
             session.unnumbered.clear();
         }
         let old = self
@@ -193,26 +189,16 @@ impl Ledger {
             });
         }
         if let Some(will) = will_of(connect) {
-            let broker = self.brokers.entry(key.broker.clone()).or_default();
+            let broker = self.brokers.get_or_add(&key.broker);
             if broker.add_will(will, connection.number) {
                 self.messages.mark_incomplete();
             }
         }
     }
 
-    pub(super) fn find_session(&self, key: &SessionKey) -> Option<&Session> {
-        self.brokers.get(&key.broker)?.sessions.get(&key.client)
-    }
-
-    /// Returns a session, and adds it if it is not known.
-    pub(super) fn session(&mut self, key: &SessionKey) -> &mut Session {
-        let broker = self.brokers.entry(key.broker.clone()).or_default();
-        broker.sessions.entry(key.client.clone()).or_default()
-    }
-
     fn connack(&mut self, key: &SessionKey, number: u64, answer: &ConnAck, entry: &Arc<Entry>) {
         if answer.reason.is_error() {
-            if self.brokers.get(&key.broker).is_none_or(|broker| !broker.reports_refusals) {
+            if !self.brokers.reports(&key.broker) {
                 self.causes.refused(key, &answer.reason);
             }
             return;
@@ -223,7 +209,7 @@ impl Ledger {
         let (session_present, has_id) =
             (connection.may_be_resumed(), connection.ends.client.is_some());
         let requests = connection.requests.clone();
-        let lost = self.lost_sessions.remove(key);
+        let lost = self.restarts.take_lost_session(key);
         // The other machine may have the session. And one that the broker has lost is new, even if an unanswered CONNECT has begun it.
         let may_be_elsewhere = self.is_diverged(&key.broker) && !connect.clean_start;
         let session_present = (session_present || may_be_elsewhere) && lost.is_none();
@@ -287,13 +273,13 @@ impl Ledger {
 
     /// Ends a session and its open deliveries. If the broker has `forgotten` it, these are lost.
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
-        self.unread_subscriptions.remove(key);
-        self.lost_sessions.remove(key);
+        self.unread.clear_subscriptions(key);
+        self.restarts.take_lost_session(key);
         let session = self.session(key);
         let rules = session.rules.take();
         let ended = std::mem::replace(session, Session { rules, ..Session::default() });
         if ended.persistent {
-            self.lose_wills(
+            self.journeys.lose_wills(
                 key,
                 if forgotten { Loss::QueueGone } else { Loss::SessionEnded },
                 |_| false,
@@ -408,7 +394,7 @@ impl Ledger {
             self.cut_handshakes(key);
             if has_ended {
                 self.end_session(key, false);
-                self.brokers.entry(key.broker.clone()).or_default().sessions.remove(&key.client);
+                self.brokers.get_or_add(&key.broker).sessions.remove(&key.client);
             } else {
                 self.lose_unsaved(key);
             }
@@ -441,32 +427,22 @@ impl Ledger {
             session.add_subscription(&filter, options, at);
             // Before SUBACK, the broker may deliver messages but need not.
             let known = session.subscriptions.get(&filter).copied();
+            // A new subscription counts as unread only where that is certain: the broker reports each SUBSCRIBE that it
+            // reads, and the ledger has missed no earlier one. It must also have come after CONNACK. `connack` replays
+            // the earlier ones before it sets the connection, and the broker may have read those already.
             if known.is_none()
                 && session.connection == Some(number)
-                && self.knows_all_subscriptions(&key.broker)
-                && self.reports(&key.broker)
+                && self.restarts.knows_all_subscriptions(&key.broker)
+                && self.brokers.reports(&key.broker)
                 && self.saw_all_packets()
             {
-                self.unread_subscriptions.entry(key.clone()).or_default().insert(filter.clone());
+                self.unread.add_subscription(key, &filter);
             }
-            self.set_subscription(
+            self.brokers.set_subscription(
                 key,
                 &filter,
                 known.unwrap_or(Subscription { options, since: None }),
             );
-        }
-    }
-
-    pub(super) fn set_subscription(
-        &mut self,
-        key: &SessionKey,
-        filter: &Filter,
-        subscription: Subscription,
-    ) {
-        if self.session(key).subscriptions.insert(filter.clone(), subscription).is_none() {
-            let subscribers =
-                Arc::make_mut(self.subscribers.entry(key.broker.clone()).or_default());
-            subscribers.add(&key.client, filter, &self.brokers[&key.broker].sessions);
         }
     }
 
@@ -478,7 +454,7 @@ impl Ledger {
         answers: &FilterAck,
         at: u64,
     ) {
-        self.unread_subscriptions.remove(key);
+        self.unread.clear_subscriptions(key);
         let filters = self.filters_of(number, request);
         let is_diverged = self.is_diverged(&key.broker);
         for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
@@ -494,7 +470,7 @@ impl Ledger {
                         .get(&filter)
                         .and_then(|subscription| subscription.since)
                         .or(Some(at));
-                    self.set_subscription(key, &filter, Subscription { options, since });
+                    self.brokers.set_subscription(key, &filter, Subscription { options, since });
                 }
                 // The other machine still has what it has granted.
                 None if is_diverged

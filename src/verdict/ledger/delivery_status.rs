@@ -1,14 +1,11 @@
 //! Whether a broker delivered what it owes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::doubts::Doubts;
 use super::message::{Delivery, DeliveryProgress, Message};
-use super::session::DeliveryKey;
 use super::{Ledger, Session};
 use crate::broker::event::DropReason;
-use crate::trace::Endpoint;
-use crate::verdict::journey::Loss;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeliveryStatus {
@@ -24,16 +21,6 @@ pub enum DeliveryStatus {
     Dropped(DropReason),
     /// It should have arrived, but did not.
     Lost,
-}
-
-/// What is not certain about open deliveries. Snapshots share it.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Doubts {
-    /// The open deliveries that their broker may not have saved before it ended. Once it is known to lack one, that has
-    /// the reason.
-    pub unsaved: BTreeMap<DeliveryKey, Option<Loss>>,
-    /// The brokers whose two machines have different states.
-    pub diverged: BTreeSet<Endpoint>,
 }
 
 impl Ledger {
@@ -91,7 +78,7 @@ impl Doubts {
         let Some(session) = session else { return DeliveryStatus::Fulfilled };
         match session.connection {
             _ if session.is_late(message, delivery, now) => {
-                if self.diverged.contains(&delivery.to.broker) {
+                if self.is_diverged(&delivery.to.broker) {
                     DeliveryStatus::Waiting
                 } else {
                     missing(session, delivery)

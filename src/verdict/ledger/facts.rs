@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use super::{Ledger, SessionKey};
 use crate::broker::StateChange;
-use crate::cable::PacketOutcome;
+
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName};
 use crate::text::counted;
 use crate::trace::fact::{Attempts, Conclusion, Fact};
-use crate::trace::{Endpoint, Entry, Event};
+use crate::trace::{Endpoint, Entry};
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::{Breach, Verdict, judge};
 
@@ -38,7 +38,7 @@ impl Totals {
 impl Ledger {
     pub(super) fn record_fact(&mut self, fact: Fact, entry: &Arc<Entry>) {
         self.clients.record_fact(&fact, &mut self.causes);
-        self.has_facts = true;
+        self.journeys.expect_forwards();
         match fact {
             Fact::Broker { board, change } => match change {
                 StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
@@ -57,8 +57,10 @@ impl Ledger {
             Fact::Attempts { cable, attempts } => {
                 Arc::make_mut(&mut self.totals).attempts.insert(cable, attempts);
             }
-            Fact::ReceiverClosed => self.unread_entry = entry.number.checked_add(1),
-            Fact::Forwarded { client, payload } => self.follow_forward(client.as_ref(), payload),
+            Fact::ReceiverClosed => self.unread.receiver_closed(entry),
+            Fact::Forwarded { client, payload } => {
+                self.journeys.follow_forward(client.as_ref(), payload);
+            }
             Fact::Concluded(Conclusion { is_settled, breaches, notes }) => {
                 let mut verdict = judge(self, is_settled);
                 verdict.add(
@@ -78,13 +80,7 @@ impl Ledger {
 
     /// An entry as it counts: a PUBLISH has not arrived if its receiver had closed the connection.
     pub(crate) fn as_received(&self, entry: &Arc<Entry>) -> Arc<Entry> {
-        let mut entry = Arc::clone(entry);
-        if self.unread_entry == Some(entry.number)
-            && let Event::Packet(packet) = &mut Arc::make_mut(&mut entry).event
-        {
-            packet.outcome = PacketOutcome::Cut;
-        }
-        entry
+        self.unread.as_received(entry)
     }
 
     /// The verdict with which the run has ended, if the trace has one.

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::connections::ConnectionEnd;
-use super::message::{DeliveryProgress, Message, MessageKey, Publisher};
+use super::journey_log::Recorder;
+use super::message::{DeliveryProgress, Message, MessageKey, Publisher, RECENT};
 use super::outgoing::PublishPacket;
 use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger, Loop};
@@ -29,9 +30,6 @@ const LOOPS: usize = 1_000;
 /// An outgoing PUBLISH may have this many bytes more than the incoming one, in addition to its
 /// topic.
 const OVERHEAD: usize = 16;
-
-/// If a broker does not say which message it refused, this many of the newest ones are searched.
-const RECENT: usize = 1000;
 
 impl Ledger {
     /// Records a PUBLISH that arrives at a broker. `delivery` is set if a bridge delivered it from
@@ -65,7 +63,7 @@ impl Ledger {
                 self.count_forward(message);
             }
             self.add_packet(message, entry);
-            return self.follow_arrival(&end.session, packet, message);
+            return Recorder::of(self).follow_arrival(&end.session, packet, message);
         }
         let (topic, rule) = if end.is_bridge {
             let bridge = self.bridges.local(&end.session);
@@ -80,7 +78,7 @@ impl Ledger {
         };
         let publisher = Publisher { client: end.session.client.clone(), rule };
         let key = self.add_message(&end.session, publish, &topic, publisher, entry, delivery);
-        self.follow_arrival(&end.session, packet, key);
+        Recorder::of(self).follow_arrival(&end.session, packet, key);
         let session = self.session(&end.session);
         if publish.qos == QoS::ExactlyOnce {
             session.new_qos2_connection = Some(connection);
@@ -113,9 +111,9 @@ impl Ledger {
                 .messages
                 .get(known.message)
                 .is_some_and(|earlier| earlier.parent != Some(parent))
-            && let Some(opening) = self.openings.get_mut(&from.broker)
+            && self.restarts.opening(&from.broker).is_some()
         {
-            opening.received.insert((from.client.clone(), id));
+            self.brokers.add_used_id(from, id);
             self.session(from).incoming.remove(&id);
         }
     }
@@ -172,7 +170,7 @@ impl Ledger {
         }
         let is_allowed = self.may(from, Action::Write, topic);
         let deliveries =
-            if is_allowed { self.deliveries_for(from, topic, (qos, retain)) } else { Vec::new() };
+            if is_allowed { self.deliveries_for(from, topic, qos, retain) } else { Vec::new() };
         if is_allowed {
             self.clients.message(entry.at, &Accepted { publisher: from, topic, publish });
         }
@@ -234,7 +232,7 @@ impl Ledger {
     pub(super) fn count_forward(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get_mut(key) else { return };
         message.passed_on += 1;
-        let broker = self.brokers.entry(message.broker.clone()).or_default();
+        let broker = self.brokers.get_or_add(&message.broker);
         *broker.publish_counts.entry(message.content()).or_default() += 1;
     }
 
@@ -262,8 +260,8 @@ impl Ledger {
 
     /// Removes the state that sessions and brokers have of a message.
     fn forget(&mut self, message: &Message) {
-        self.journeys.forget(message.key);
-        self.clear_doubts(message.key);
+        self.journeys.forget_message(message.key);
+        self.doubts.clear(message.key);
         for (at, delivery) in message.deliveries.iter().enumerate() {
             match self.delivery_status(message, delivery) {
                 DeliveryStatus::Lost => self.anomalies.lost.push((message.clone(), at)),
@@ -306,7 +304,7 @@ impl Ledger {
             return;
         }
         let bridge = self.behind_bridge(from).is_some();
-        let broker = self.brokers.entry(from.broker.clone()).or_default();
+        let broker = self.brokers.get_or_add(&from.broker);
         let retained = broker.retained.entry(topic.clone()).or_default();
         retained.payload = publish.payload.clone();
         retained.writers.insert(bridge.then(|| from.client.clone()));
@@ -391,9 +389,9 @@ impl Ledger {
     /// An acknowledgement can arrive after its broker has lost the message for some sessions.
     fn lose_if_unsaved(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        let unsaved = self.doubts.unsaved.range((key, 0)..=(key, usize::MAX));
+        let unsaved = self.doubts.deliveries_of(key).into_iter();
         let sessions: Vec<_> =
-            unsaved.map(|((_, index), _)| message.deliveries[*index].to.clone()).collect();
+            unsaved.map(|(_, index)| message.deliveries[index].to.clone()).collect();
         for session in sessions {
             self.lose_unsaved(&session);
         }
@@ -402,27 +400,15 @@ impl Ledger {
     /// A broker acknowledges a QoS 2 message that it takes for a repeat, and does not forward it again.
     fn reject_if_received_before(&mut self, key: MessageKey, entry: &Entry) {
         let Some(message) = self.messages.get(key) else { return };
-        let opening =
-            self.openings.get_mut(&message.broker).filter(|opening| !opening.received.is_empty());
-        let was_received = opening.zip(message.packet_id).is_some_and(|(opening, id)| {
-            opening.received.remove(&(message.publisher.client.clone(), id))
-        });
-        if was_received
+        let Some(id) = message.packet_id else { return };
+        if self.brokers.take_used_id(message.publisher_key(), id)
             && message.number.is_none()
             && message.last_publish().is_some_and(|packet| {
                 packet.publish().is_some_and(|publish| publish.qos == QoS::ExactlyOnce)
             })
         {
-            self.note_refusal(key, Refusal::Repeated, entry);
+            Recorder::of(self).note_refusal(key, Refusal::Repeated, entry);
             self.reject_message(key, None);
-        }
-    }
-
-    /// No delivery of this message is in doubt any more.
-    fn clear_doubts(&mut self, key: MessageKey) {
-        let own = (key, 0)..=(key, usize::MAX);
-        if self.doubts.unsaved.range(own.clone()).next().is_some() {
-            Arc::make_mut(&mut self.doubts).unsaved.extract_if(own, |_, _| true).for_each(drop);
         }
     }
 
@@ -496,8 +482,8 @@ impl Ledger {
             None => session.unnumbered.pop_front(),
         }?;
         self.messages.set_number(message, number);
-        self.clear_doubts(message);
-        self.remove_unsubscribed(message);
+        self.doubts.clear(message);
+        self.remove_deliveries_for_unread_subscriptions(message);
         self.renew_deliveries(message);
         Some(message)
     }
@@ -528,31 +514,9 @@ impl Ledger {
         topic: &Topic,
         reason: Option<Reason>,
     ) {
-        if let Some(key) = self.next_unreported(broker, client, topic) {
+        if let Some(key) = self.messages.next_unreported(broker, client, topic) {
             self.reject_message(key, reason);
         }
-    }
-
-    /// The message that a broker means when it refuses one. It handles those of a connection in their order, so this is the
-    /// oldest one that it has said nothing about.
-    pub(super) fn next_unreported(
-        &self,
-        broker: &Endpoint,
-        client: &ClientId,
-        topic: &Topic,
-    ) -> Option<MessageKey> {
-        let unreported = self.messages.iter().rev().take(RECENT).filter(|message| {
-            message.number.is_none()
-                && message.passed_on > 0
-                && message.topic == *topic
-                && message.publisher.client == *client
-                && message.broker == *broker
-        });
-        // Of equal ones, `max_by_key` returns the last.
-        let oldest = unreported.max_by_key(|message| {
-            (!message.promised, message.last_publish().map(|packet| packet.connection.number))
-        });
-        Some(oldest?.key)
     }
 
     /// Records that a native broker refused a message for one session.
@@ -594,8 +558,8 @@ impl Ledger {
     /// Packets are missing in the trace. They may contain any open delivery, so those that are not
     /// late yet are not judged.
     pub(super) fn forget_pending(&mut self) {
-        let brokers = self.brokers.values_mut();
-        for session in brokers.flat_map(|broker| broker.sessions.values_mut()) {
+        let brokers = self.brokers.iter_mut();
+        for session in brokers.flat_map(|(_, broker)| broker.sessions.values_mut()) {
             session.forget_pending(&mut self.messages, self.now);
         }
     }

@@ -9,8 +9,10 @@ use bytes::Bytes;
 
 use super::DeliveryProgress;
 use super::bridges::Bridges;
-use super::message::{Delivery, Message, MessageKey};
+use super::brokers::Brokers;
+use super::message::{Delivery, Message, MessageKey, Messages, RECENT};
 use super::outgoing::PublishPacket;
+use super::restart_log::RestartLog;
 use super::{Ledger, SessionKey};
 use crate::broker::event::{DropReason, WaitReason};
 use crate::broker::inventory::PayloadDigest;
@@ -18,16 +20,15 @@ use crate::broker::{Event as BrokerEvent, MessageId};
 use crate::cable::Direction;
 use crate::mqtt::{ClientId, PacketId, QoS, Topic};
 use crate::trace::Connection;
-use crate::trace::{Endpoint, Entry, Event};
+use crate::trace::{Endpoint, Entry, EntryLog, Event};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
 use crate::verdict::shared_map::SharedMap;
+use crate::verdict::tracker::Tracker;
 
 /// The limit for each list in a record. A message in a loop would have no end.
 const MAX_PER_JOURNEY: usize = 500;
 /// The limit for each table of things that may never be looked up.
 const MAX_WAITING: usize = 1_000;
-/// What no broker has identified is searched among so many of the newest messages.
-const RECENT: usize = 1_000;
 
 /// The part of which each snapshot has a copy.
 #[derive(Debug, Clone, Default)]
@@ -45,7 +46,7 @@ pub(super) struct JourneyLog {
 
 /// The part that only the recording needs.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Pending {
+struct Pending {
     /// The numbers of will messages at native brokers.
     wills: BTreeMap<(MessageId, Endpoint), JourneyKey>,
     /// The messages with QoS 1 or 2 that have not reached their first broker.
@@ -124,20 +125,162 @@ impl JourneyLog {
     fn tag(&mut self, entry: &Entry, journey: JourneyKey, came: u64) {
         self.tags.insert(entry.number, Tag { journey, came });
     }
+}
+
+/// The part of the ledger that follows journeys.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RecordedJourneys {
+    log: JourneyLog,
+    pending: Pending,
+    /// Whether the trace says what balancers forward. That of an older version has no facts.
+    are_forwards_reported: bool,
+    sent_wills: u64,
+}
+
+impl RecordedJourneys {
+    pub(super) fn log(&self) -> &JourneyLog {
+        &self.log
+    }
+
+    /// Notes that the trace has facts, which say what balancers forward.
+    pub(super) fn expect_forwards(&mut self) {
+        self.are_forwards_reported = true;
+    }
+
+    /// Counts a delivery that matches no PUBLISH of a client, if it is known to be a will message.
+    pub(super) fn count_if_will(&mut self, entry: &Entry) {
+        self.sent_wills += u64::from(self.log.is_will(entry));
+    }
+
+    pub(super) fn sent_wills(&self) -> u64 {
+        self.sent_wills
+    }
 
     /// The ledger no longer has this message.
-    pub(super) fn forget(&mut self, message: MessageKey) {
-        let Some(key) = self.of_message.remove(message.0) else { return };
-        let Some(record) = self.record(key) else { return };
+    pub(super) fn forget_message(&mut self, message: MessageKey) {
+        let Some(key) = self.log.of_message.remove(message.0) else { return };
+        let Some(record) = self.log.record(key) else { return };
         record.messages.retain(|own| *own != message);
         record.is_complete = false;
         if record.messages.is_empty() {
-            self.records.remove(key.0);
+            self.log.records.remove(key.0);
+        }
+    }
+
+    /// Forgets what belongs to the entries before this one.
+    pub(super) fn forget_before(&mut self, first: u64) {
+        self.log.tags.forget_before(first);
+        self.log.at_balancer.forget_before(first);
+        while let Some(key) = self.pending.loose.pop_front_if(|key| key.0 < first) {
+            if self.log.records.get(key.0).is_some_and(|record| record.messages.is_empty()) {
+                self.log.records.remove(key.0);
+            }
+        }
+    }
+
+    /// The will messages that were queued for a session are lost, except those for which `is_kept` is true.
+    pub(super) fn lose_wills(
+        &mut self,
+        session: &SessionKey,
+        loss: Loss,
+        is_kept: impl Fn(MessageId) -> bool,
+    ) {
+        let wills =
+            || self.pending.wills.iter().filter(|((_, broker), _)| *broker == session.broker);
+        let kept: BTreeSet<_> = wills()
+            .filter(|((number, _), _)| is_kept(*number))
+            .map(|(_, journey)| *journey)
+            .collect();
+        let is_queued = |record: &Arc<Record>| {
+            let last = record
+                .delays
+                .iter()
+                .rfind(|(message, client, _)| message.is_none() && *client == session.client);
+            last.is_some_and(|(.., state)| *state == HopState::Queued)
+                && record.copies.iter().all(|copy| copy.to != *session)
+        };
+        for (_, journey) in wills() {
+            if !kept.contains(journey)
+                && self.log.records.get(journey.0).is_some_and(is_queued)
+                && let Some(record) = self.log.record(*journey)
+            {
+                record.delays.push((None, session.client.clone(), HopState::Lost(loss)));
+            }
+        }
+    }
+
+    /// Notes why a message does not reach a session.
+    pub(super) fn note_hop(&mut self, key: MessageKey, client: &ClientId, state: HopState) {
+        let journey = self.log.of_message.get(key.0).copied();
+        if let Some(record) = journey.and_then(|journey| self.log.record(journey)) {
+            record.delays.push((Some(key), client.clone(), state));
+        }
+    }
+
+    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not have it yet.
+    pub(super) fn await_forward(&mut self, sent: &PublishPacket<'_>) {
+        if let Event::Packet(event) = &sent.entry.event
+            && event.connection.balancer.is_some()
+            && event.direction == Direction::In
+            && self.are_forwards_reported
+        {
+            let waiting = &mut self.pending.to_forward;
+            // With so many on their way, the oldest is taken to have arrived.
+            if waiting.len() == MAX_WAITING
+                && let Some((oldest, ..)) = waiting.pop_front()
+            {
+                self.log.at_balancer.remove(oldest);
+            }
+            waiting.push_back((
+                sent.entry.number,
+                Arc::clone(&event.connection),
+                PayloadDigest::of(&sent.publish.payload),
+            ));
+            self.log.at_balancer.insert(sent.entry.number, ());
+        }
+    }
+
+    /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest connection.
+    pub(super) fn follow_forward(&mut self, client: Option<&ClientId>, payload: PayloadDigest) {
+        let waiting = self.pending.to_forward.iter().enumerate().rev();
+        let fitting = waiting.filter(|(_, (_, connection, digest))| {
+            *digest == payload && connection.client.as_ref() == client
+        });
+        if let Some((index, &(entry, ..))) =
+            fitting.max_by_key(|(_, (_, connection, _))| connection.number)
+        {
+            self.pending.to_forward.remove(index);
+            self.log.at_balancer.remove(entry);
         }
     }
 }
 
-impl Ledger {
+/// Adds to the journeys what depends on other parts of the ledger. It can only read those, so it changes no verdict.
+pub(super) struct Recorder<'a> {
+    journeys: &'a mut JourneyLog,
+    pending: &'a mut Pending,
+    brokers: &'a Brokers,
+    bridges: &'a Arc<Bridges>,
+    entries: &'a EntryLog,
+    messages: &'a Messages,
+    restarts: &'a RestartLog,
+    tracker: &'a Tracker,
+}
+
+impl<'a> Recorder<'a> {
+    pub(super) fn of(ledger: &'a mut Ledger) -> Self {
+        Self {
+            journeys: &mut ledger.journeys.log,
+            pending: &mut ledger.journeys.pending,
+            brokers: &ledger.brokers,
+            bridges: &ledger.bridges,
+            entries: &ledger.entries,
+            messages: &ledger.messages,
+            restarts: &ledger.restarts,
+            tracker: &ledger.protocol.tracker,
+        }
+    }
+
     fn begin_journey(&mut self, entry: &Entry, origin: Origin, topic: &Topic) -> JourneyKey {
         if matches!(origin, Origin::Will(_)) && self.journeys.will_topics.len() < MAX_WAITING {
             Arc::make_mut(&mut self.journeys.will_topics).insert(topic.clone());
@@ -146,7 +289,7 @@ impl Ledger {
             origin,
             at: entry.at,
             topic: topic.clone(),
-            bridges: Arc::clone(&self.bridges),
+            bridges: Arc::clone(self.bridges),
             messages: Vec::new(),
             will: None,
             attempts: (Vec::new(), false),
@@ -164,18 +307,6 @@ impl Ledger {
     fn begin_loose_journey(&mut self, entry: &Entry, origin: Origin, topic: &Topic) -> JourneyKey {
         self.pending.loose.push_back(JourneyKey(entry.number));
         self.begin_journey(entry, origin, topic)
-    }
-
-    /// Forgets what belongs to entries that are no longer kept.
-    pub(super) fn forget_old_journeys(&mut self) {
-        let first = self.entries.first_number();
-        self.journeys.tags.forget_before(first);
-        self.journeys.at_balancer.forget_before(first);
-        while let Some(key) = self.pending.loose.pop_front_if(|key| key.0 < first) {
-            if self.journeys.records.get(key.0).is_some_and(|record| record.messages.is_empty()) {
-                self.journeys.records.remove(key.0);
-            }
-        }
     }
 
     /// An entry is about a message at the broker that sends or reports it.
@@ -208,7 +339,8 @@ impl Ledger {
         let Some(message) = self.messages.get(key).filter(|_| known.is_none()) else { return };
         let delays: Vec<_> = self.delays(Some(key), &message.deliveries).collect();
         self.journeys.of_message.insert(key.0, journey);
-        let uncertain = (!self.knows_all_subscriptions(&from.broker)).then(|| from.broker.clone());
+        let uncertain =
+            (!self.restarts.knows_all_subscriptions(&from.broker)).then(|| from.broker.clone());
         let Some(record) = self.journeys.record(journey) else { return };
         if record.messages.len() < MAX_PER_JOURNEY {
             record.messages.push(key);
@@ -230,13 +362,13 @@ impl Ledger {
     }
 
     /// What becomes of those deliveries whose sessions have no connection.
-    fn delays<'a>(
-        &'a self,
+    fn delays(
+        &self,
         message: Option<MessageKey>,
-        deliveries: &'a [Delivery],
+        deliveries: &[Delivery],
     ) -> impl Iterator<Item = (Option<MessageKey>, ClientId, HopState)> {
         deliveries.iter().filter_map(move |delivery| {
-            let session = self.find_session(&delivery.to).filter(|own| !own.is_online())?;
+            let session = self.brokers.find_session(&delivery.to).filter(|own| !own.is_online())?;
             let state = match delivery.qos {
                 _ if delivery.progress == DeliveryProgress::Lost => {
                     HopState::Lost(Loss::SessionLost)
@@ -245,7 +377,7 @@ impl Ledger {
                     return None;
                 }
                 _ if !session.persistent => HopState::Lost(Loss::NoSession { is_clean: true }),
-                QoS::AtMostOnce if self.tracker().connecting().any(|key| **key == delivery.to) => {
+                QoS::AtMostOnce if self.tracker.connecting().any(|key| **key == delivery.to) => {
                     return None;
                 }
                 QoS::AtMostOnce => HopState::Dropped(DropReason::Away),
@@ -261,7 +393,7 @@ impl Ledger {
         if super::is_brokers_own(packet.topic) {
             return;
         }
-        let session = self.find_session(from);
+        let session = self.brokers.find_session(from);
         let is_resent = id.is_some() && session.is_some_and(|session| session.persistent);
         let earlier = id.filter(|_| packet.publish.dup).and_then(|id| session?.incoming.get(&id));
         let journey =
@@ -320,7 +452,7 @@ impl Ledger {
 
     /// The newest retained message of a broker that this PUBLISH may be a copy of.
     fn retained_like(&self, to: &SessionKey, packet: &PublishPacket<'_>) -> Option<MessageKey> {
-        let session = self.find_session(to).filter(|_| packet.publish.retain)?;
+        let session = self.brokers.find_session(to).filter(|_| packet.publish.retain)?;
         let is_sent_as = |topic: &Topic| {
             let routes = || session.routes(topic, QoS::ExactlyOnce, false);
             topic == packet.topic || routes().iter().any(|route| route.0 == *packet.topic)
@@ -342,8 +474,8 @@ impl Ledger {
         number: Option<MessageId>,
     ) -> JourneyKey {
         if number
-            .zip(self.openings.get(&to.broker))
-            .is_some_and(|(number, opening)| opening.retained.contains(&number))
+            .zip(self.restarts.opening(&to.broker))
+            .is_some_and(|(number, opening)| opening.has_retained(number))
         {
             return self.begin_loose_journey(packet.entry, Origin::Restored, packet.topic);
         }
@@ -375,13 +507,6 @@ impl Ledger {
         entry: &Entry,
     ) {
         match event {
-            BrokerEvent::Published { packet: None, client: Some(client), .. } => {
-                self.follow_will(
-                    &SessionKey { broker: broker.clone(), client: client.clone() },
-                    event,
-                    entry,
-                );
-            }
             BrokerEvent::TakenOut { message, becomes, .. } if !self.pending.wills.is_empty() => {
                 let journey = self.pending.wills.get(&(*message, broker.clone())).copied();
                 self.pending.wills.extend(journey.map(|key| ((*becomes, broker.clone()), key)));
@@ -404,12 +529,12 @@ impl Ledger {
                 }
             }
             BrokerEvent::Dropped { message: None, client, topic, reason, .. } => {
-                if let Some(key) = self.next_unreported(broker, client, topic) {
+                if let Some(key) = self.messages.next_unreported(broker, client, topic) {
                     self.note_refusal(key, Refusal::Reported(*reason), entry);
                 }
             }
             BrokerEvent::Outdated { client, topic, newest: None } => {
-                if let Some(key) = self.next_unreported(broker, client, topic) {
+                if let Some(key) = self.messages.next_unreported(broker, client, topic) {
                     self.note_refusal(key, Refusal::Outdated, entry);
                 }
             }
@@ -417,7 +542,14 @@ impl Ledger {
         }
     }
 
-    fn follow_will(&mut self, owner: &SessionKey, event: &BrokerEvent, entry: &Entry) {
+    /// A native broker reports that it publishes the will of `owner`, for which these deliveries are expected.
+    pub(super) fn follow_will(
+        &mut self,
+        owner: &SessionKey,
+        event: &BrokerEvent,
+        mut deliveries: Vec<Delivery>,
+        entry: &Entry,
+    ) {
         let BrokerEvent::Published { message, topic, qos, retain, size_bytes, .. } = event else {
             return;
         };
@@ -429,16 +561,18 @@ impl Ledger {
         let fitting =
             wills.filter(|((own, payload), _)| own == topic && payload.len() == *size_bytes);
         let Some(((_, payload), _)) = fitting.max_by_key(|(_, will)| will.is_due) else { return };
-        let mut deliveries = self.deliveries_for(owner, topic, (*qos, *retain));
+
         // The broker may report the will before the cable reports the end of that connection.
         let is_gone = |session: &super::Session| !session.persistent;
-        deliveries.retain(|own| own.to != *owner || !self.find_session(owner).is_some_and(is_gone));
+        deliveries.retain(|own| {
+            own.to != *owner || !self.brokers.find_session(owner).is_some_and(is_gone)
+        });
         let delays = self.delays(None, &deliveries).collect();
         let deliveries = deliveries
             .into_iter()
             .map(|delivery| {
                 let connection =
-                    self.find_session(&delivery.to).and_then(|session| session.connection);
+                    self.brokers.find_session(&delivery.to).and_then(|session| session.connection);
                 (delivery, connection)
             })
             .collect();
@@ -484,88 +618,12 @@ impl Ledger {
         }
     }
 
-    /// The will messages that were queued for a session are lost, except those for which `is_kept` is true.
-    pub(super) fn lose_wills(
-        &mut self,
-        session: &SessionKey,
-        loss: Loss,
-        is_kept: impl Fn(MessageId) -> bool,
-    ) {
-        let wills =
-            || self.pending.wills.iter().filter(|((_, broker), _)| *broker == session.broker);
-        let kept: BTreeSet<_> = wills()
-            .filter(|((number, _), _)| is_kept(*number))
-            .map(|(_, journey)| *journey)
-            .collect();
-        let is_queued = |record: &Arc<Record>| {
-            let last = record
-                .delays
-                .iter()
-                .rfind(|(message, client, _)| message.is_none() && *client == session.client);
-            last.is_some_and(|(.., state)| *state == HopState::Queued)
-                && record.copies.iter().all(|copy| copy.to != *session)
-        };
-        for (_, journey) in wills() {
-            if !kept.contains(journey)
-                && self.journeys.records.get(journey.0).is_some_and(is_queued)
-                && let Some(record) = self.journeys.record(*journey)
-            {
-                record.delays.push((None, session.client.clone(), HopState::Lost(loss)));
-            }
-        }
-    }
-
-    /// Notes why a message does not reach a session.
-    pub(super) fn note_hop(&mut self, key: MessageKey, client: &ClientId, state: HopState) {
-        let journey = self.journeys.of_message.get(key.0).copied();
-        if let Some(record) = journey.and_then(|journey| self.journeys.record(journey)) {
-            record.delays.push((Some(key), client.clone(), state));
-        }
-    }
-
     /// A message from before the trace gets its journey when it is first sent.
     pub(super) fn follow_restored(&mut self, key: MessageKey, sent: &PublishPacket<'_>) {
         let journey = self.begin_journey(sent.entry, Origin::Restored, sent.topic);
         self.journeys.of_message.insert(key.0, journey);
         if let Some(record) = self.journeys.record(journey) {
             record.messages.push(key);
-        }
-    }
-
-    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not have it yet.
-    pub(super) fn await_forward(&mut self, sent: &PublishPacket<'_>) {
-        if let Event::Packet(event) = &sent.entry.event
-            && event.connection.balancer.is_some()
-            && event.direction == Direction::In
-            && self.has_facts
-        {
-            let waiting = &mut self.pending.to_forward;
-            // With so many on their way, the oldest is taken to have arrived.
-            if waiting.len() == MAX_WAITING
-                && let Some((oldest, ..)) = waiting.pop_front()
-            {
-                self.journeys.at_balancer.remove(oldest);
-            }
-            waiting.push_back((
-                sent.entry.number,
-                Arc::clone(&event.connection),
-                PayloadDigest::of(&sent.publish.payload),
-            ));
-            self.journeys.at_balancer.insert(sent.entry.number, ());
-        }
-    }
-
-    /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest connection.
-    pub(super) fn follow_forward(&mut self, client: Option<&ClientId>, payload: PayloadDigest) {
-        let waiting = self.pending.to_forward.iter().enumerate().rev();
-        let fitting = waiting.filter(|(_, (_, connection, digest))| {
-            *digest == payload && connection.client.as_ref() == client
-        });
-        if let Some((index, &(entry, ..))) =
-            fitting.max_by_key(|(_, (_, connection, _))| connection.number)
-        {
-            self.pending.to_forward.remove(index);
-            self.journeys.at_balancer.remove(entry);
         }
     }
 

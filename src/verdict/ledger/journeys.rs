@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::delivery_status::Doubts;
+use super::doubts::Doubts;
 use super::journey_log::{Copy, JourneyLog, Record};
 use super::{
     Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, MessageKey, Session, SessionKey,
@@ -30,7 +30,7 @@ pub(crate) struct Journeys {
     sessions: Arc<BTreeMap<SessionKey, Session>>,
     /// The open connections on which a packet was dropped.
     stalled: BTreeMap<u64, CableName>,
-    doubts: Arc<Doubts>,
+    doubts: Doubts,
     /// The brokers that report each message that they accept.
     reporting: BTreeSet<Endpoint>,
     /// The brokers whose packets may wait for a standby that does not answer.
@@ -54,35 +54,10 @@ pub(crate) struct Publication<'a> {
     pub may_be_old: bool,
 }
 
-impl Ledger {
-    pub(crate) fn journeys(&self) -> Journeys {
-        let sessions = self.brokers.iter().flat_map(|(broker, state)| {
-            let open = state
-                .sessions
-                .iter()
-                .filter(|(_, own)| !own.pending.is_empty() || !own.outgoing.is_empty());
-            open.map(|(client, own)| {
-                (SessionKey { broker: broker.clone(), client: client.clone() }, own.outline())
-            })
-        });
-        Journeys {
-            messages: self.messages.shared(),
-            log: self.journeys.clone(),
-            entries: self.entries.clone(),
-            sessions: Arc::new(sessions.collect()),
-            stalled: self.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
-            doubts: Arc::clone(&self.doubts),
-            reporting: self.brokers.keys().filter(|broker| self.reports(broker)).cloned().collect(),
-            open_connections: self.tracker().connections().map(|open| open.ends.number).collect(),
-            connecting: self.tracker().connecting().cloned().collect(),
-            awaiting_standby: self.awaiting_standby().collect(),
-            now: self.now,
-        }
-    }
-
+impl JourneyLog {
     /// The message or the will that a client has published with this entry. Repetitions and copies are none.
-    pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
-        let record = self.journeys.records.get(entry.number)?;
+    pub(super) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
+        let record = self.records.get(entry.number)?;
         let carried = || {
             let packet = packet(entry)?;
             Some((packet, &packet.publish()?.payload))
@@ -115,14 +90,40 @@ impl Ledger {
             may_be_old: record.origin == Origin::Will(None),
         })
     }
-
-    /// The journey of a PUBLISH that the ledger has recorded.
-    pub(crate) fn journey_of(&self, entry: &Entry) -> Option<JourneyKey> {
-        self.journeys.key_of(entry)
-    }
 }
 
 impl Journeys {
+    pub(super) fn of(ledger: &Ledger) -> Self {
+        let sessions = ledger.brokers.iter().flat_map(|(broker, state)| {
+            let open = state
+                .sessions
+                .iter()
+                .filter(|(_, session)| !session.pending.is_empty() || !session.outgoing.is_empty());
+            open.map(|(client, session)| {
+                (SessionKey { broker: broker.clone(), client: client.clone() }, session.outline())
+            })
+        });
+        Self {
+            messages: ledger.messages.shared(),
+            log: ledger.journeys.log().clone(),
+            entries: ledger.entries.clone(),
+            sessions: Arc::new(sessions.collect()),
+            stalled: ledger.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
+            doubts: ledger.doubts.clone(),
+            reporting: ledger
+                .brokers
+                .iter()
+                .map(|(broker, _)| broker)
+                .filter(|broker| ledger.brokers.reports(broker))
+                .cloned()
+                .collect(),
+            open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
+            connecting: ledger.tracker().connecting().cloned().collect(),
+            awaiting_standby: ledger.awaiting_standby().collect(),
+            now: ledger.now,
+        }
+    }
+
     /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a message.
     pub(crate) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
         self.log.key_of(entry)
@@ -530,7 +531,7 @@ impl Builder<'_> {
         let came = self.journey.visits[self.visit()].at;
         let index = message.deliveries.iter().position(|one| one.to == delivery.to);
         let is_unsaved =
-            index.is_some_and(|index| self.all.doubts.unsaved.contains_key(&(message.key, index)));
+            index.is_some_and(|index| self.all.doubts.is_in_doubt((message.key, index)));
         let is_unread = self.is_unread(message);
         match connections.find_map(|number| self.all.stalled.get(&number)) {
             _ if is_sent && !is_kept => HopState::Lost(Loss::OnCable),
@@ -545,7 +546,7 @@ impl Builder<'_> {
             {
                 HopState::Unacknowledged
             }
-            _ if self.all.doubts.diverged.contains(&message.broker) => HopState::Diverged,
+            _ if self.all.doubts.is_diverged(&message.broker) => HopState::Diverged,
             // Only a cable has it any more.
             _ if is_unsaved && session.connection.is_some() => HopState::InFlight,
             _ if !session.is_online() && (is_kept || was_queued) => HopState::Queued,

@@ -24,6 +24,8 @@ const MAX_MESSAGES: usize = 20_000;
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
 /// With fewer messages than this, it is not worth to look for those of which nothing is owed.
 const MIN_UNFULFILLED: usize = 64;
+/// If a broker does not say which message it means, this many of the newest ones are searched.
+pub(super) const RECENT: usize = 1_000;
 
 /// Identifies a message at one broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -308,6 +310,28 @@ impl Messages {
     /// Finds a message by the number that the native broker gave to it.
     pub(crate) fn key_by_number(&self, at: &Endpoint, number: MessageId) -> Option<MessageKey> {
         self.numbers.get(&(number, at.clone())).copied()
+    }
+
+    /// The message that a broker means when it refuses one. It handles those of a connection in their order, so this is the
+    /// oldest one that it has said nothing about.
+    pub(super) fn next_unreported(
+        &self,
+        broker: &Endpoint,
+        client: &ClientId,
+        topic: &Topic,
+    ) -> Option<MessageKey> {
+        let unreported = self.iter().rev().take(RECENT).filter(|message| {
+            message.number.is_none()
+                && message.passed_on > 0
+                && message.topic == *topic
+                && message.publisher.client == *client
+                && message.broker == *broker
+        });
+        // Of equal ones, `max_by_key` returns the last.
+        let oldest = unreported.max_by_key(|message| {
+            (!message.promised, message.last_publish().map(|packet| packet.connection.number))
+        });
+        Some(oldest?.key)
     }
 
     /// Oldest first.

@@ -13,12 +13,17 @@
 //!
 //! The PUBLISH of a bridge is both, so the path of a message through many brokers is known. The
 //! ledger does not decide what is a breach.
+//!
+//! Its state is in parts that keep their fields private: `Brokers`, `Messages`, `RecordedJourneys`, `RestartLog`, `PairLog`,
+//! `UnreadPackets` and `Doubts`. A method of `Ledger` is for what needs several of them.
 
 mod anomalies;
 mod bridges;
 mod broker_state;
+mod brokers;
 mod connections;
 mod delivery_status;
+mod doubts;
 mod duplicates;
 mod facts;
 mod handshakes;
@@ -28,15 +33,18 @@ pub(super) mod journeys;
 mod message;
 mod opening;
 mod outgoing;
+mod pair_log;
 mod pairs;
 mod queue;
+mod restart_log;
 mod restarts;
 mod routing;
 mod session;
 mod subscribers;
+mod unread;
 mod wrong_delivery;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,73 +60,52 @@ pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
 
 use self::anomalies::CappedList;
-use self::delivery_status::Doubts;
-use self::opening::Opening;
-use self::pairs::Pair;
-use self::session::{ExpectedPublish, OutgoingRules};
-use crate::system::{self, HostName};
-use crate::verdict::Verdict;
-
 use self::bridges::Bridges;
-use self::journey_log::{JourneyLog, Pending};
+use self::brokers::Brokers;
+use self::doubts::Doubts;
+use self::journey_log::{RecordedJourneys, Recorder};
+use self::journeys::Journeys;
 use self::message::Messages;
-use self::subscribers::Subscribers;
+use self::pair_log::PairLog;
+use self::restart_log::RestartLog;
+use self::session::{ExpectedPublish, OutgoingRules};
+use self::unread::UnreadPackets;
 use crate::broker::Event as BrokerEvent;
-use crate::broker::acl::{Acl, Action};
+use crate::broker::acl::Action;
 use crate::broker::event::DropReason;
-use crate::mqtt::{Filter, Reason, Topic};
+use crate::mqtt::{Reason, Topic};
 use crate::program;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
 use crate::verdict::Counts;
+use crate::verdict::Verdict;
 use crate::verdict::causes::{Cause, Causes, Diagnosis};
 use crate::verdict::clients::Clients;
+use crate::verdict::journey::JourneyKey;
 use crate::verdict::protocol::ProtocolChecker;
 use crate::verdict::tracker::{Tracker, Transition};
 
 /// The state of all brokers, sessions and messages. See the module.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
-    brokers: BTreeMap<Endpoint, BrokerState>,
-    /// For each broker. Copies of the ledger share it until a client subscribes.
-    subscribers: BTreeMap<Endpoint, Arc<Subscribers>>,
-    messages: Messages,
-    journeys: JourneyLog,
-    pending: Pending,
-    bridges: Arc<Bridges>,
-    access_lists: BTreeMap<Endpoint, Acl>,
     entries: EntryLog,
-    /// Of the brokers that have reported what they had at their first start.
-    openings: BTreeMap<Endpoint, Opening>,
-    /// The machines that have reported a start, and serve clients now.
-    running: BTreeSet<HostName>,
-    /// The node that the last command restarts.
-    restarting: Option<NodeName>,
-    pairs: BTreeMap<Endpoint, Pair>,
-    /// The sessions that a broker has lost, until their clients come back; each with the number of its lost messages.
-    lost_sessions: BTreeMap<SessionKey, usize>,
-    /// The new subscriptions that a cable has shown, and that their native broker has not read yet.
-    unread_subscriptions: BTreeMap<SessionKey, BTreeSet<Filter>>,
-    doubts: Arc<Doubts>,
-    /// The retained messages that a split brain has cost, besides those with a lost delivery.
-    pub(super) retained_set_aside: CappedList<Message>,
-    pub(crate) totals: Arc<Totals>,
-    /// False for the trace of an older version.
-    has_facts: bool,
-    /// The last PUBLISH whose receiver had closed its connection.
-    unread_entry: Option<u64>,
-    /// The final verdict with the number of its entry, until a command follows.
-    conclusion: Option<(u64, Arc<Verdict>)>,
-    /// The number of the last entry before a broker's disk was erased, or its state was replaced.
-    pub(super) erased_after: BTreeMap<Endpoint, u64>,
+    now: Duration,
+    protocol: ProtocolChecker,
+    brokers: Brokers,
+    bridges: Arc<Bridges>,
+    messages: Messages,
+    journeys: RecordedJourneys,
+    restarts: RestartLog,
+    pairs: PairLog,
+    unread: UnreadPackets,
+    doubts: Doubts,
+    pub(crate) clients: Clients,
     anomalies: Anomalies,
     causes: Causes,
-    pub(crate) clients: Clients,
     counts: Counts,
-    /// How many of the deliveries without a PUBLISH of a client are known to be will messages.
-    pub(super) sent_wills: u64,
-    protocol: ProtocolChecker,
-    now: Duration,
+    pub(crate) totals: Arc<Totals>,
+    /// The final verdict with the number of its entry, until a command follows.
+    conclusion: Option<(u64, Arc<Verdict>)>,
     /// The newest message that came back to its broker, and how often it was there.
     last_return: Option<(MessageKey, u32)>,
 }
@@ -127,7 +114,7 @@ impl Ledger {
     pub fn record(&mut self, entry: &Arc<Entry>) {
         let entry = &self.as_received(entry);
         self.entries.push(entry);
-        self.forget_old_journeys();
+        self.journeys.forget_before(self.entries.first_number());
         self.advance_time(entry.at);
         if let Some(fact) = entry.event.fact() {
             return self.record_fact(fact, entry);
@@ -144,7 +131,7 @@ impl Ledger {
             Event::Broker { board, event } => {
                 let broker = self.broker_of(&Endpoint::Board(board.clone()));
                 self.follow_presence(board, event);
-                self.follow_broker_event(&broker, event, entry);
+                Recorder::of(self).follow_broker_event(&broker, event, entry);
                 self.record_broker_event(&broker, event, entry);
             }
             Event::Program { program, event: program::Event::Ignored { topic, reason } } => {
@@ -164,21 +151,22 @@ impl Ledger {
             | Event::Disk { .. }
             | Event::Power { .. } => {
                 self.update_all_queues();
-                (self.conclusion, self.restarting) = (None, None);
+                self.conclusion = None;
+                self.restarts.follow_command(&entry.event);
                 if let Event::Node { node, action } = &entry.event {
-                    self.restarting = (*action == system::Action::Restart).then(|| node.clone());
                     self.follow_freezing(node, *action);
                 }
             }
             Event::Fresh => {
-                let Self { bridges, access_lists, protocol, clients, .. } = std::mem::take(self);
-                *self = Self { access_lists, clients, protocol, ..Self::default() };
+                let Self { bridges, brokers, protocol, clients, .. } = std::mem::take(self);
+                *self =
+                    Self { brokers: brokers.into_fresh(), clients, protocol, ..Self::default() };
                 self.set_bridges(&bridges.all);
             }
             Event::Bridges(bridges) => {
                 // A broker that goes on running has no reason to forget anything.
                 let is_running = |name: &Endpoint| {
-                    name.as_board().is_some_and(|board| self.running.contains(board))
+                    name.as_board().is_some_and(|board| self.restarts.is_running(board))
                 };
                 for (_, broker) in self.brokers.iter_mut().filter(|(name, _)| !is_running(name)) {
                     broker
@@ -188,11 +176,7 @@ impl Ledger {
                 }
                 self.set_bridges(bridges);
             }
-            Event::AccessLists(lists) => {
-                let lists = lists.iter().cloned();
-                self.access_lists =
-                    lists.map(|(board, acl)| (Endpoint::Board(board), acl)).collect();
-            }
+            Event::AccessLists(lists) => self.brokers.set_access_lists(lists),
             _ => {}
         }
     }
@@ -229,9 +213,13 @@ impl Ledger {
         });
     }
 
-    /// Whether a broker's events say what it does with each message.
-    fn reports(&self, broker: &Endpoint) -> bool {
-        self.brokers.get(broker).is_some_and(|state| state.reports_refusals)
+    fn find_session(&self, key: &SessionKey) -> Option<&Session> {
+        self.brokers.find_session(key)
+    }
+
+    /// Returns a session, and adds it if it is not known.
+    fn session(&mut self, key: &SessionKey) -> &mut Session {
+        self.brokers.session(key)
     }
 
     fn is_rumqttd(&self, broker: &Endpoint) -> bool {
@@ -271,15 +259,12 @@ impl Ledger {
             if before.is_some() && before != session.rules {
                 // The bridge sends all retained messages again. What waits may get another topic, or none.
                 session.may_resend_retained = true;
-                let broker = self.brokers.get_mut(&key.broker);
-                if let Some(session) = broker.and_then(|one| one.sessions.get_mut(&key.client)) {
+                if let Some(session) = self.brokers.find_session_mut(&key) {
                     session.forget_pending(&mut self.messages, self.now);
                 }
             }
         }
-        for (name, broker) in &self.brokers {
-            self.subscribers.insert(name.clone(), Arc::new(Subscribers::of(&broker.sessions)));
-        }
+        self.brokers.index_subscribers();
     }
 
     /// The broker that an endpoint counts as: see [`SameBrokers`].
@@ -294,9 +279,7 @@ impl Ledger {
     /// Whether the access list of its broker lets a client do this, if the list is known. Bridges have no limits at
     /// their own broker.
     fn may(&self, client: &SessionKey, action: Action, topic: &Topic) -> bool {
-        let Some(acl) = self.access_lists.get(&client.broker) else { return true };
-        let user = self.find_session(client).and_then(|session| session.user.as_deref());
-        acl.allows(action, topic, &client.client, user) || self.bridges.local(client).is_some()
+        self.brokers.allows(client, action, topic) || self.bridges.local(client).is_some()
     }
 
     /// Sets the time, if no entry did.
@@ -316,7 +299,7 @@ impl Ledger {
 
     /// The events of a native broker say exactly which message a packet contains.
     fn record_broker_event(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
-        let broker = self.brokers.entry(board.clone()).or_default();
+        let broker = self.brokers.get_or_add(board);
         broker.reports_refusals = true;
         let session = |client: &crate::mqtt::ClientId| SessionKey {
             broker: board.clone(),
@@ -360,7 +343,7 @@ impl Ledger {
                 }
             }
             BrokerEvent::Subscribed { client, .. } => {
-                self.unread_subscriptions.remove(&session(client));
+                self.unread.clear_subscriptions(&session(client));
             }
             BrokerEvent::Connected { client, .. } => {
                 // The last PUBLISH of the connection before may not have been sent.
@@ -368,12 +351,18 @@ impl Ledger {
                     session.expected.clear();
                 }
             }
-            BrokerEvent::Published { message, packet, client, topic, .. } => {
+            BrokerEvent::Published { message, packet, client, topic, qos, retain, .. } => {
                 broker.first_number.get_or_insert(*message);
+                // A message of a client that has come without a packet is its will.
+                if let (None, Some(client)) = (packet, client) {
+                    let owner = session(client);
+                    let deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
+                    Recorder::of(self).follow_will(&owner, event, deliveries, entry);
+                }
                 if let Some(key) =
                     self.numbered(board, (*message, topic), packet.as_deref(), client.as_ref())
                 {
-                    self.tag_with_message(entry, key);
+                    Recorder::of(self).tag_with_message(entry, key);
                 }
             }
             BrokerEvent::Dropped { reason: DropReason::Away, client, topic, .. } => {
@@ -397,7 +386,7 @@ impl Ledger {
                 }
                 self.refused(board, *message, client, topic, *reason, entry);
                 if message.is_none()
-                    && let Some(key) = self.next_unreported(board, client, topic)
+                    && let Some(key) = self.messages.next_unreported(board, client, topic)
                 {
                     self.count_no_forward(key);
                 }
@@ -415,7 +404,7 @@ impl Ledger {
     fn is_wanted(&self, session: &SessionKey, topic: &Topic) -> bool {
         let is_peer = self.find_session(session).is_some_and(|session| session.peer);
         match self.behind_bridge(session) {
-            Some((peer, _)) if is_peer && self.knows_all_subscriptions(peer) => {
+            Some((peer, _)) if is_peer && self.restarts.knows_all_subscriptions(peer) => {
                 let mut sessions =
                     self.brokers.get(peer).into_iter().flat_map(|state| state.sessions.values());
                 sessions.any(|client| !client.peer && client.count_matching(topic) > 0)
@@ -465,6 +454,35 @@ impl Ledger {
     /// unfinished deliveries are not in it.
     pub fn counts(&self) -> Counts {
         self.counts
+    }
+
+    /// How many of the deliveries without a PUBLISH of a client are known to be will messages.
+    pub(super) fn sent_wills(&self) -> u64 {
+        self.journeys.sent_wills()
+    }
+
+    /// The retained messages that a split brain has cost, besides those with a lost delivery.
+    pub(super) fn retained_set_aside(&self) -> &CappedList<Message> {
+        self.pairs.retained_set_aside()
+    }
+
+    /// Whether what a broker got with the entry of this number has been erased or replaced since.
+    pub(super) fn is_erased_since(&self, broker: &Endpoint, entry: u64) -> bool {
+        self.restarts.is_erased_since(broker, entry)
+    }
+
+    pub(crate) fn journeys(&self) -> Journeys {
+        Journeys::of(self)
+    }
+
+    /// The journey of a PUBLISH that the ledger has recorded.
+    pub(crate) fn journey_of(&self, entry: &Entry) -> Option<JourneyKey> {
+        self.journeys.log().key_of(entry)
+    }
+
+    /// The message or the will that a client has published with this entry. Repetitions and copies are none.
+    pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
+        self.journeys.log().publication(entry)
     }
 
     /// The last trace entries.

@@ -3,14 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::Ledger;
+use super::duplicates::{Repeat, RepeatedPublish};
+use super::journey_log::Recorder;
 use super::message::{DeliveryProgress, Message, MessageKey};
 use super::session::{Content, DeliveryKey, ExpectedPublish, Session};
 use super::wrong_delivery::ReportedPublish;
+use crate::broker::MessageId;
 use crate::broker::event::Cause;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{ClientId, QoS, Topic};
-use crate::trace::Entry;
+use crate::trace::{Endpoint, Entry};
 use crate::verdict::tracker::SessionKey;
 
 /// The number of deliveries that are searched if the broker may not know the first one.
@@ -115,19 +120,43 @@ impl Ledger {
                     self.add_duplicate(message, to, entry);
                 }
                 self.counts.sent_as_retained += 1;
-                self.follow_copy(to, sent, number);
+                Recorder::of(self).follow_copy(to, sent, number);
                 None
             }
             PublishMatch::Unknown => {
                 self.counts.unexplained += 1;
-                self.follow_copy(to, sent, number);
-                self.sent_wills += u64::from(self.journeys.is_will(entry));
+                Recorder::of(self).follow_copy(to, sent, number);
+                self.journeys.count_if_will(entry);
                 if publish.packet_id.is_some() {
                     self.session(to).queue.send_unknown();
                 }
                 None
             }
         }
+    }
+
+    /// A broker sends the message with this number. If that is a restored one, its payload is known from now on.
+    fn learn_payload(&mut self, broker: &Endpoint, number: MessageId, sent: &PublishPacket<'_>) {
+        let Some(opening) = self.restarts.opening_mut(broker) else { return };
+        if !opening.awaits_payloads() {
+            return;
+        }
+        let Some(key) = self.messages.key_by_number(broker, number) else { return };
+        let payload = &sent.publish.payload;
+        if !opening.confirm_payload(key, payload) {
+            return;
+        }
+        let deliveries = self.messages.get(key).map(|message| message.deliveries.clone());
+        for (index, delivery) in deliveries.into_iter().flatten().enumerate() {
+            let session = self.session(&delivery.to);
+            if session.pending.contains(&(key, index)) {
+                session.remove_pending((key, index), &(delivery.topic.clone(), Bytes::new()));
+                session.add_pending((key, index), (delivery.topic, payload.clone()));
+            }
+        }
+        self.messages.set_payload(key, payload.clone());
+        self.count_forward(key);
+        Recorder::of(self).follow_restored(key, sent);
     }
 
     /// A session from before the trace may get a new message by a subscription that the ledger does not know.
@@ -140,7 +169,7 @@ impl Ledger {
         let session = self.find_session(to)?;
         if session.seen_from_start
             || session.count_matching(sent.topic) > 0
-            || self.knows_all_subscriptions(&to.broker)
+            || self.restarts.knows_all_subscriptions(&to.broker)
         {
             return None;
         }
@@ -184,6 +213,51 @@ impl Ledger {
         self.add_delivery_packet(delivery, sent);
         if sent.arrived {
             self.count_arrival(to, delivery);
+        }
+    }
+
+    /// Records a message that was sent to a session before.
+    fn record_repeat(
+        &mut self,
+        to: &SessionKey,
+        key: DeliveryKey,
+        sent: &PublishPacket<'_>,
+        is_exact: bool,
+    ) {
+        if let Some(id) = sent.publish.packet_id {
+            self.session(to).outgoing.insert(id, key);
+        }
+        if !sent.arrived {
+            return;
+        }
+        let Some(message) = self.messages.get(key.0) else { return };
+        let Some(broker) = self.brokers.get(&to.broker) else { return };
+        let Some(session) = broker.sessions.get(&to.client) else { return };
+        let qos = sent.publish.qos;
+        let repeat =
+            RepeatedPublish { broker, session, message, index: key.1, qos, is_exact }.judge();
+        self.count_arrival(to, key);
+        match repeat {
+            Repeat::Copy => {}
+            Repeat::Allowed => self.counts.repeats += 1,
+            Repeat::Duplicate => self.add_duplicate(key.0, to, sent.entry),
+        }
+    }
+
+    /// Records that a session got a message more than once.
+    fn add_duplicate(&mut self, message: MessageKey, to: &SessionKey, entry: &Arc<Entry>) {
+        if self.saw_all_packets() {
+            self.anomalies.duplicates.add(message, to, entry);
+        }
+    }
+
+    /// Counts a PUBLISH that arrived and is not a repetition with the same packet id.
+    fn count_arrival(&mut self, to: &SessionKey, key: DeliveryKey) {
+        let Some(message) = self.messages.get_mut(key.0) else { return };
+        message.deliveries[key.1].arrivals += 1;
+        let content = message.sent_content(key.1);
+        if let Some(copies) = self.session(to).copies.get_mut(&content) {
+            copies.arrivals += 1;
         }
     }
 

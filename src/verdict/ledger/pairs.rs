@@ -3,47 +3,24 @@
 //! one machine has replaced its state with that of the other.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::Duration;
 
+use super::pair_log::Pair;
 use super::{DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::{ClientId, QoS};
 use crate::system::{Action, HostName, NodeName};
-use crate::text::{counted, joined};
+
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::journey::Loss;
 
-/// A primary that is thawed after a takeover steps down within this time. That is worth no word if it has cost nothing.
-const BRIEF_SPLIT: Duration = Duration::from_secs(2);
-
-#[derive(Debug, Clone, Default)]
-pub(super) struct Pair {
-    frozen: BTreeSet<HostName>,
-    /// The machines whose disks were erased, until they have a state again.
-    empty: BTreeSet<HostName>,
-    /// The number of the entry after which they last had the same state.
-    copied_at: u64,
-    split_since: Option<Duration>,
-    /// How long the splits before that have lasted.
-    split_for: Option<Duration>,
-    /// The acknowledged messages that only the machine had that has given up its state.
-    set_aside: u64,
-}
-
 impl Ledger {
     pub(in crate::verdict) fn is_diverged(&self, broker: &Endpoint) -> bool {
-        self.doubts.diverged.contains(broker)
+        self.doubts.is_diverged(broker)
     }
 
     fn set_diverged(&mut self, broker: &Endpoint, is_diverged: bool) {
-        let diverged = &mut Arc::make_mut(&mut self.doubts).diverged;
-        if is_diverged {
-            diverged.insert(broker.clone())
-        } else {
-            diverged.remove(broker)
-        };
+        self.doubts.set_diverged(broker, is_diverged);
         self.protocol.tracker.set_checked(broker, !is_diverged);
         self.clients.forget_retained(broker);
     }
@@ -60,10 +37,9 @@ impl Ledger {
         else {
             return;
         };
-        let pair = self.pairs.entry(broker.clone()).or_default();
-        pair.frozen.remove(board);
-        pair.empty.remove(board);
-        if pair.empty.contains(&other) {
+        let pair = self.pairs.get_or_add(&broker);
+        pair.serves(board);
+        if pair.is_empty(&other) {
             if self.is_diverged(&broker) {
                 self.reunite(&broker, board, inventory, Loss::QueueGone);
             }
@@ -78,7 +54,7 @@ impl Ledger {
             let mut missing = difference.missing.iter().filter_map(|key| self.messages.get(key.0));
             let is_expected =
                 self.find_session(&difference.session).is_some_and(|one| one.persistent)
-                    && !self.lost_sessions.contains_key(&difference.session);
+                    && !self.restarts.is_session_lost(&difference.session);
             is_expected && (difference.listed.is_none() || missing.any(|message| message.promised))
         });
         lacks_session
@@ -93,7 +69,7 @@ impl Ledger {
         board: &HostName,
         inventory: &Inventory,
     ) -> Vec<&Message> {
-        let since = self.pairs.get(broker).map_or(0, |pair| pair.copied_at);
+        let since = self.pairs.get(broker).map_or(0, Pair::copied_at);
         let recent = self.messages.iter().filter(|message| message.accepted_between().0 > since);
         let retained = recent.filter(|message| {
             message.broker == *broker && message.retain && !message.topic.is_dollar()
@@ -106,7 +82,10 @@ impl Ledger {
             Some(here) => {
                 Some(here.number) != message.number
                     && here.payload != PayloadDigest::of(&message.payload)
-                    && self.brokers[broker].wills.keys().all(|(topic, _)| *topic != message.topic)
+                    && !self
+                        .brokers
+                        .get(broker)
+                        .is_some_and(|state| state.has_will_on(&message.topic))
             }
             None => {
                 !message.payload.is_empty()
@@ -129,7 +108,7 @@ impl Ledger {
                     && self.protocol.may_be_delayed(&link.ends)
             })
         };
-        self.pairs.keys().filter(is_delayed).cloned()
+        self.pairs.iter().map(|(broker, _)| broker).filter(is_delayed).cloned()
     }
 
     /// A frozen machine serves nobody.
@@ -138,10 +117,10 @@ impl Ledger {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let Some(pair) = self.pairs.get_mut(&broker) else { return };
         match action {
-            Action::Freeze => pair.frozen.insert(board),
-            Action::Thaw => pair.frozen.remove(&board),
+            Action::Freeze => pair.freeze(board),
+            Action::Thaw => pair.thaw(&board),
             Action::Start | Action::Stop | Action::Restart | Action::Kill => return,
-        };
+        }
         self.update_split(&broker);
     }
 
@@ -149,11 +128,12 @@ impl Ledger {
     pub(super) fn update_split(&mut self, broker: &Endpoint) {
         let machines = self.machines(broker);
         let Some(pair) = self.pairs.get_mut(broker) else { return };
-        if machines.iter().all(|one| self.running.contains(one) && !pair.frozen.contains(one)) {
-            pair.split_since.get_or_insert(self.now);
+        let is_split = machines
+            .iter()
+            .all(|machine| self.restarts.is_running(machine) && !pair.is_frozen(machine));
+        pair.set_split(is_split, self.now);
+        if is_split {
             self.set_diverged(broker, true);
-        } else if let Some(since) = pair.split_since.take() {
-            *pair.split_for.get_or_insert_default() += self.now.saturating_sub(since);
         }
     }
 
@@ -162,10 +142,10 @@ impl Ledger {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let machines = self.machines(&broker);
         let Some(pair) = self.pairs.get_mut(&broker) else { return machines.len() == 1 };
-        pair.empty.insert(board.clone());
-        let is_gone = pair.empty.len() == machines.len();
+        pair.erase(board);
+        let is_gone = pair.count_empty() == machines.len();
         // The other machine may have an older state.
-        if !machines.iter().any(|machine| self.running.contains(machine)) {
+        if !machines.iter().any(|machine| self.restarts.is_running(machine)) {
             self.set_diverged(&broker, !is_gone);
         }
         is_gone
@@ -175,15 +155,13 @@ impl Ledger {
     pub(super) fn state_copied(&mut self, board: &HostName, inventory: &Inventory, entry: &Entry) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let Some(pair) = self.pairs.get(&broker) else { return };
-        let loss = if pair.empty.is_empty() { Loss::SetAside } else { Loss::QueueGone };
+        let loss = if pair.count_empty() == 0 { Loss::SetAside } else { Loss::QueueGone };
         let cost = if self.is_diverged(&broker) {
             self.reunite(&broker, board, inventory, loss)
         } else {
             0
         };
-        let pair = self.pairs.entry(broker).or_default();
-        (pair.empty, pair.copied_at) = (BTreeSet::new(), entry.number);
-        pair.set_aside += cost;
+        self.pairs.get_or_add(&broker).copied(entry.number, cost);
     }
 
     /// Returns the number of messages that this has cost.
@@ -206,8 +184,8 @@ impl Ledger {
         };
         let before = lost_messages(self);
         self.set_diverged(broker, false);
-        self.lost_sessions.retain(|session, _| session.broker != *broker);
-        for key in self.sessions_at(broker) {
+        self.restarts.forget_lost_sessions(broker);
+        for key in self.brokers.sessions_at(broker) {
             let session = self.session(&key);
             (session.seen_from_start, session.may_resend_retained) = (false, true);
             if !session.is_online() {
@@ -233,38 +211,20 @@ impl Ledger {
         retained.retain(|message| loss == Loss::SetAside && !after.contains(&message.key));
         let count = after.difference(&before).count() + retained.len();
         for message in retained {
-            self.retained_set_aside.push(message);
+            self.pairs.set_retained_aside(message);
         }
-        self.erased_after.insert(broker.clone(), self.entries.last_number());
+        self.restarts.erased(broker, self.entries.last_number());
         count as u64
     }
 
     pub(super) fn add_split_causes(&self, causes: &mut Causes) {
-        for (broker, pair) in &self.pairs {
-            let both =
-                joined(self.machines(broker).iter().map(|machine| format!("`{machine}`")), "and");
-            let cost = match pair.set_aside {
-                0 if self.is_diverged(broker) => {
-                    "what only one of them has is set aside when they meet again".to_owned()
-                }
-                0 => "no acknowledged message was set aside".to_owned(),
-                count => format!(
-                    "the one that stepped down has set aside {}",
-                    counted(count, "acknowledged message")
-                ),
-            };
-            let what = match (pair.split_since, pair.split_for) {
-                (Some(_), _) => format!("split brain: {both} both serve clients; {cost}"),
-                (None, Some(time)) if time >= BRIEF_SPLIT || pair.set_aside > 0 => {
-                    format!(
-                        "split brain: {both} both served clients for {:.1} s; {cost}",
-                        time.as_secs_f64()
-                    )
-                }
-                _ => continue,
-            };
-            let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
-            causes.add(Cause::SplitBrain, &session, || what);
+        for (broker, pair) in self.pairs.iter() {
+            if let Some(split) =
+                pair.describe_split(&self.machines(broker), self.is_diverged(broker))
+            {
+                let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
+                causes.add(Cause::SplitBrain, &session, || split);
+            }
         }
     }
 }

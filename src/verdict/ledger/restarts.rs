@@ -4,11 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::session::DeliveryKey;
+use super::opening::{Opening, queued_messages};
+use super::session::{DeliveryKey, Subscription};
 use super::{DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
 use crate::mqtt::ClientId;
 use crate::mqtt::QoS;
+use crate::mqtt::packet::SubscribeOptions;
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::Cause;
@@ -31,11 +33,11 @@ impl Ledger {
         entry: &Arc<Entry>,
     ) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        self.running.insert(board.clone());
+        self.restarts.started(board);
         if let Some(next) = inventory.next_message {
             self.messages.forget_numbers_from(&broker, next);
         }
-        if !self.openings.contains_key(&broker) {
+        if self.restarts.opening(&broker).is_none() {
             self.open(&broker, inventory, entry);
         }
         self.machine_serves(board, inventory);
@@ -47,30 +49,55 @@ impl Ledger {
         }
     }
 
+    /// Takes over what a broker has at its first start.
+    fn open(&mut self, broker: &Endpoint, inventory: &Inventory, entry: &Arc<Entry>) {
+        for listed in &inventory.sessions.items {
+            let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
+            self.adopt_session(&key, listed, entry.number);
+            // An older subscription may have queued a message.
+            self.session(&key).seen_from_start = listed.subscriptions.is_complete()
+                && listed.queue.is_complete()
+                && listed.queue.items.is_empty();
+            for id in &listed.received {
+                self.brokers.add_used_id(&key, *id);
+            }
+            self.counts.unjudged =
+                self.counts.unjudged.saturating_add(listed.queue.left_out as u64);
+        }
+        let mut opening = Opening::of(inventory);
+        for (listed, message) in queued_messages(broker, inventory, entry) {
+            let key = self.messages.add(message);
+            self.messages.set_number(key, listed.number);
+            self.queue_deliveries(key, 0);
+            opening.await_payload(key, listed.payload);
+        }
+        self.restarts.set_opening(broker, opening);
+    }
+
     pub(super) fn broker_stopped(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        if !self.running.remove(board) {
+        if !self.restarts.stopped(board) {
             return;
         }
         self.update_split(&broker);
-        for session in self.sessions_at(&broker) {
+        for session in self.brokers.sessions_at(&broker) {
             self.hang_up(board, &session);
             let unacknowledged = self
                 .open_deliveries(&session)
                 .filter(|(_, message)| !message.promised && message.machine() == Some(board));
-            let unacknowledged: Vec<_> = unacknowledged.map(|(key, _)| (key, None)).collect();
-            Arc::make_mut(&mut self.doubts).unsaved.extend(unacknowledged);
+            for delivery in unacknowledged.map(|(key, _)| key).collect::<Vec<_>>() {
+                self.doubts.may_be_unsaved(delivery);
+            }
         }
         // A restart is judged at its start: the system may be changed in between.
-        let is_restart =
-            self.restarting.as_ref().is_some_and(|node| node.as_str() == board.as_str());
+        let is_restart = self.restarts.is_restarting(board);
         let is_rumqttd = self.is_rumqttd(&broker);
         if is_rumqttd {
             let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
             self.causes.add(Cause::NoDisk, &session, || format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk"));
         }
         let is_in_memory =
-            self.clients.lab.without_persistence.contains(board) && self.reports(&broker);
+            self.clients.lab.without_persistence.contains(board) && self.brokers.reports(&broker);
         if (is_rumqttd || is_in_memory) && !is_restart {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
         }
@@ -79,18 +106,11 @@ impl Ledger {
     /// A board's disk is erased. The other machines of its broker may still have the state.
     pub(super) fn erase_state(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        self.erased_after.insert(broker.clone(), self.entries.last_number());
+        self.restarts.erased(&broker, self.entries.last_number());
         if self.erase_machine(board) {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
-            self.openings.entry(broker).or_default().is_complete = true;
+            self.restarts.emptied(&broker);
         }
-    }
-
-    pub(super) fn sessions_at(&self, broker: &Endpoint) -> Vec<SessionKey> {
-        let clients = self.brokers.get(broker).into_iter().flat_map(|state| state.sessions.keys());
-        clients
-            .map(|client| SessionKey { broker: broker.clone(), client: client.clone() })
-            .collect()
     }
 
     /// The deliveries with QoS 1 or 2 that have not reached a session.
@@ -119,7 +139,7 @@ impl Ledger {
     ) -> Vec<Difference<'a>> {
         let listed: BTreeMap<_, _> =
             inventory.sessions.items.iter().map(|one| (&one.client, one)).collect();
-        let differences = self.sessions_at(broker).into_iter().filter_map(|session| {
+        let differences = self.brokers.sessions_at(broker).into_iter().filter_map(|session| {
             let (known, listed) =
                 (self.find_session(&session)?, listed.get(&session.client).copied());
             let lasts = known.persistent || known.rules.is_some();
@@ -166,14 +186,15 @@ impl Ledger {
     pub(super) fn reconcile(&mut self, broker: &Endpoint, inventory: &Inventory, loss: Loss) {
         for Difference { session: key, listed, missing } in self.differences(broker, inventory) {
             let open: Vec<_> = self.open_deliveries(&key).map(|(delivery, _)| delivery).collect();
-            let unsaved = &mut Arc::make_mut(&mut self.doubts).unsaved;
-            for delivery in &open {
-                unsaved.remove(delivery);
+            for delivery in open {
+                self.doubts.set_saved(delivery);
             }
-            unsaved.extend(missing.iter().map(|delivery| (*delivery, Some(loss))));
+            for delivery in &missing {
+                self.doubts.set_unsaved(*delivery, loss);
+            }
             self.lose_unsaved(&key);
             let queue = listed.map(|listed| &listed.queue);
-            self.lose_wills(&key, loss, |number| {
+            self.journeys.lose_wills(&key, loss, |number| {
                 queue.is_some_and(|queue| {
                     !queue.is_complete()
                         || queue.items.iter().any(|(message, _)| message.number == number)
@@ -188,7 +209,7 @@ impl Ledger {
                 }
                 None if session.rules.is_some() => session.may_resend_retained = true,
                 None if may_end => self.end_session(&key, false),
-                None => *self.lost_sessions.entry(key).or_default() += missing.len(),
+                None => self.restarts.lose_session(key, missing.len()),
             }
         }
         self.adopt_sessions(broker, inventory);
@@ -198,6 +219,33 @@ impl Ledger {
         for listed in &inventory.sessions.items {
             let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
             self.adopt_session(&key, listed, self.entries.last_number());
+        }
+    }
+
+    /// Takes over a session and those of its subscriptions that no SUBACK has shown, from the entry `since` on.
+    fn adopt_session(&mut self, key: &SessionKey, listed: &SessionInventory, since: u64) {
+        let now = self.now;
+        let session = self.session(key);
+        if !session.persistent {
+            (session.persistent, session.expires_s) = (true, listed.expires_in_s);
+            session.away_since = session.connection.is_none().then_some(now);
+        }
+        session.peer |= listed.is_peer;
+        for subscription in &listed.subscriptions.items {
+            let (session, filter) = (self.session(key), &subscription.filter);
+            if session.subscriptions.get(filter).is_none_or(|known| known.since.is_none()) {
+                let options = SubscribeOptions {
+                    no_local: subscription.no_local,
+                    retain_as_published: subscription.retain_as_published,
+                    ..subscription.qos.into()
+                };
+                session.add_subscription(filter, options, since);
+                self.brokers.set_subscription(
+                    key,
+                    filter,
+                    Subscription { options, since: Some(since) },
+                );
+            }
         }
     }
 
@@ -228,13 +276,13 @@ impl Ledger {
 
     /// Ends the deliveries that the broker has promised and no longer has, unless they are still in a cable.
     pub(super) fn lose_unsaved(&mut self, key: &SessionKey) {
-        let Some(session) = self.find_session(key).filter(|_| !self.doubts.unsaved.is_empty())
-        else {
+        if !self.doubts.has_unsaved() {
             return;
-        };
+        }
+        let Some(session) = self.find_session(key) else { return };
         let in_cable: BTreeSet<_> = session.expected.iter().map(|sent| sent.number).collect();
         let gone = self.open_deliveries(key).filter_map(|(delivery, message)| {
-            let loss = (*self.doubts.unsaved.get(&delivery)?)?;
+            let loss = self.doubts.reason_of_loss(delivery)?;
             let is_forwarded =
                 message.number.is_some() || message.deliveries[delivery.1].due.is_some();
             let may_arrive = session.connection.is_some()
@@ -267,6 +315,6 @@ impl Ledger {
         if let Some(message) = self.messages.get_mut(key.0) {
             message.deliveries[key.1].progress = end;
         }
-        self.note_hop(key.0, &to.client, HopState::Lost(loss));
+        self.journeys.note_hop(key.0, &to.client, HopState::Lost(loss));
     }
 }

@@ -1,14 +1,14 @@
 //! Which sessions should get a message that has come to a broker.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+
 use std::time::Duration;
 
 use super::session::DeliveryKey;
 use super::{Delivery, DeliveryProgress, Ledger, Message, MessageKey, SessionKey};
 use crate::broker::acl::Action;
 use crate::broker::cluster::all_retained;
-use crate::broker::http;
+
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::verdict::journey::{HopState, Loss};
 
@@ -21,17 +21,14 @@ impl Ledger {
         &self,
         from: &SessionKey,
         topic: &Topic,
-        (qos, retain): (QoS, bool),
+        qos: QoS,
+        retain: bool,
     ) -> Vec<Delivery> {
         let Some(broker) = self.brokers.get(&from.broker) else { return Vec::new() };
         let mut deliveries = Vec::new();
         let mut groups: BTreeMap<&Filter, QoS> = BTreeMap::new();
         let from_peer = broker.sessions.get(&from.client).is_some_and(|session| session.peer);
-        // A topic that names a bridge needs no rule.
-        let mut clients = match self.subscribers.get(&from.broker) {
-            Some(subscribers) if !http::is_for_bridge(topic) => subscribers.candidates(topic),
-            _ => broker.sessions.keys().collect(),
-        };
+        let mut clients = self.brokers.possible_subscribers(&from.broker, topic);
         let is_for_all_nodes = retain && !topic.is_dollar();
         if is_for_all_nodes {
             clients.extend(self.bridges.remotes.get(&from.broker).into_iter().flatten());
@@ -61,7 +58,7 @@ impl Ledger {
                 // Peers must retain the same, so they queue a retained message whatever its QoS is.
                 let qos = if session.peer && retain { qos.max(QoS::AtLeastOnce) } else { qos };
                 let mut delivery = Delivery { rule, owed, ..Delivery::new(to, sent_topic, qos) };
-                if self.lost_sessions.contains_key(&delivery.to) {
+                if self.restarts.is_session_lost(&delivery.to) {
                     // A retained message still comes with the next subscription.
                     (delivery.progress, delivery.owed) = (DeliveryProgress::Lost, owed && !retain);
                 }
@@ -112,24 +109,22 @@ impl Ledger {
         Some((key, index))
     }
 
-    /// Whether the broker has not read any of the subscriptions for which a delivery is expected.
-    fn is_unsubscribed(&self, Delivery { to, topic, .. }: &Delivery) -> bool {
-        let Some(unread) = self.unread_subscriptions.get(to) else { return false };
-        let subscriptions =
-            self.find_session(to).into_iter().flat_map(|session| &session.subscriptions);
-        let mut matching = subscriptions.filter(|(filter, _)| filter.matches(topic)).peekable();
-        matching.peek().is_some()
-            && matching.all(|(filter, own)| own.since.is_none() && unread.contains(filter))
+    /// Whether the broker has not read any of the SUBSCRIBE packets for which a delivery is expected.
+    fn is_for_unread_subscription(&self, delivery: &Delivery) -> bool {
+        self.find_session(&delivery.to).is_some_and(|session| {
+            self.unread.has_only_unread_subscriptions(&delivery.to, session, &delivery.topic)
+        })
     }
 
-    /// A broker accepts a message for the first time. It may have read it before a SUBSCRIBE that is earlier in the trace.
-    pub(super) fn remove_unsubscribed(&mut self, key: MessageKey) {
+    /// A broker accepts a message for the first time. It may have read it before a SUBSCRIBE that is earlier in the trace,
+    /// and then that subscriber does not get it.
+    pub(super) fn remove_deliveries_for_unread_subscriptions(&mut self, key: MessageKey) {
         let Some(message) =
             self.messages.get(key).filter(|message| message.other_numbers.is_empty())
         else {
             return;
         };
-        if !message.deliveries.iter().any(|delivery| self.is_unsubscribed(delivery))
+        if !message.deliveries.iter().any(|delivery| self.is_for_unread_subscription(delivery))
             || message.deliveries.iter().any(|delivery| !delivery.packets.is_empty())
         {
             return;
@@ -139,7 +134,7 @@ impl Ledger {
         for (index, delivery) in deliveries.iter().enumerate() {
             self.close_delivery(&delivery.to, (key, index));
         }
-        deliveries.retain(|delivery| !self.is_unsubscribed(delivery));
+        deliveries.retain(|delivery| !self.is_for_unread_subscription(delivery));
         if let Some(message) = self.messages.get_mut(key) {
             message.deliveries = deliveries;
         }
@@ -157,9 +152,10 @@ impl Ledger {
         let mut renewed = self.deliveries_for(
             &message.publisher_key(),
             &message.topic,
-            (message.qos, message.retain),
+            message.qos,
+            message.retain,
         );
-        renewed.retain(|new| !self.is_unsubscribed(new));
+        renewed.retain(|new| !self.is_for_unread_subscription(new));
         for new in renewed {
             let Some(message) = self.messages.get_mut(key) else { return };
             let to = new.to.clone();
@@ -167,9 +163,7 @@ impl Ledger {
                 // It counts as lost when the broker acknowledges the message.
                 Some(index) if has_ended(&new) && message.deliveries[index].progress.is_open() => {
                     message.deliveries[index].owed &= new.owed;
-                    Arc::make_mut(&mut self.doubts)
-                        .unsaved
-                        .insert((key, index), Some(Loss::SessionLost));
+                    self.doubts.set_unsaved((key, index), Loss::SessionLost);
                     continue;
                 }
                 _ if has_ended(&new) => continue,
@@ -183,7 +177,7 @@ impl Ledger {
             message.deliveries[index].progress = DeliveryProgress::NotSent;
             let content = message.sent_content(index);
             self.session(&to).add_pending((key, index), content);
-            self.note_hop(key, &to.client, HopState::InFlight);
+            self.journeys.note_hop(key, &to.client, HopState::InFlight);
         }
     }
 
@@ -192,7 +186,7 @@ impl Ledger {
         let Some(message) = self.messages.get_mut(key) else { return };
         let deliveries = message.deliveries.iter_mut().enumerate().skip(first);
         for (at, delivery) in deliveries.filter(|(_, delivery)| delivery.progress.is_open()) {
-            let broker = self.brokers.entry(delivery.to.broker.clone()).or_default();
+            let broker = self.brokers.get_or_add(&delivery.to.broker);
             let session = broker.sessions.entry(delivery.to.client.clone()).or_default();
             session.add_pending((key, at), (delivery.topic.clone(), message.payload.clone()));
             if delivery.qos == QoS::AtMostOnce || broker.reports_refusals {

@@ -10,7 +10,7 @@ use super::outgoing::{PublishMatch, PublishPacket};
 use super::session::{Session, SubscriptionPeriod};
 use crate::broker::cluster::all_retained;
 use crate::broker::event::Cause;
-use crate::broker::inventory::PayloadDigest;
+
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::verdict::tracker::SessionKey;
@@ -200,10 +200,10 @@ impl Ledger {
             .map_or(0, |connection| connection.connect_entry);
         let wills = &self.brokers.get(&to.broker)?.wills;
         let will = wills.get(&(sent.topic.clone(), payload.clone()));
-        let is_restored = self.openings.get(&to.broker).is_some_and(|opening| {
-            !opening.is_complete
-                || opening.contents.contains(&(sent.topic.clone(), PayloadDigest::of(payload)))
-        });
+        let is_restored = self
+            .restarts
+            .opening(&to.broker)
+            .is_some_and(|opening| opening.may_explain(sent.topic, payload));
         if is_restored || will.is_some_and(|will| will.may_be_sent(began)) {
             return None;
         }
@@ -214,7 +214,7 @@ impl Ledger {
         let was_subscribed = |message: &Message| {
             let (first, last) = message.accepted_between();
             // Other brokers choose the subscribers of a QoS 2 message when they read its PUBREL.
-            let is_open = !self.reports(&to.broker)
+            let is_open = !self.brokers.reports(&to.broker)
                 && self.find_session(&message.publisher_key()).is_some_and(|publisher| {
                     publisher.released.values().any(|key| *key == message.key)
                 });

@@ -1,0 +1,136 @@
+//! What the starts and ends of brokers have left: who runs, what each broker had at first, and what it has lost since.
+//! It knows no messages; `restarts.rs` compares those with what a broker has restored.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::SessionKey;
+use super::opening::Opening;
+use crate::system::{Action, HostName, NodeName};
+use crate::trace::{Endpoint, Event};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct RestartLog {
+    /// The brokers that have reported what they had at their first start.
+    openings: BTreeMap<Endpoint, Opening>,
+    /// The machines that have reported a start, and serve clients now.
+    running: BTreeSet<HostName>,
+    /// The node that the last command restarts.
+    restarting: Option<NodeName>,
+    /// The sessions that a broker has lost, until their clients come back; each with the number of its lost messages.
+    lost_sessions: BTreeMap<SessionKey, usize>,
+    /// The number of the last entry before a broker's disk was erased, or its state was replaced.
+    erased_after: BTreeMap<Endpoint, u64>,
+}
+
+impl RestartLog {
+    pub(super) fn opening(&self, broker: &Endpoint) -> Option<&Opening> {
+        self.openings.get(broker)
+    }
+
+    pub(super) fn opening_mut(&mut self, broker: &Endpoint) -> Option<&mut Opening> {
+        self.openings.get_mut(broker)
+    }
+
+    pub(super) fn set_opening(&mut self, broker: &Endpoint, opening: Opening) {
+        self.openings.insert(broker.clone(), opening);
+    }
+
+    /// Whether a client that the ledger does not know as a subscriber at this broker is none.
+    pub(super) fn knows_all_subscriptions(&self, broker: &Endpoint) -> bool {
+        self.opening(broker).is_some_and(Opening::is_complete)
+    }
+
+    /// Notes that a broker has no state at all, so the ledger knows every subscription that follows.
+    pub(super) fn emptied(&mut self, broker: &Endpoint) {
+        self.openings.entry(broker.clone()).or_default().set_complete();
+    }
+
+    pub(super) fn started(&mut self, machine: &HostName) {
+        self.running.insert(machine.clone());
+    }
+
+    /// Notes the end of a machine. Returns whether it was running.
+    pub(super) fn stopped(&mut self, machine: &HostName) -> bool {
+        self.running.remove(machine)
+    }
+
+    pub(super) fn is_running(&self, machine: &HostName) -> bool {
+        self.running.contains(machine)
+    }
+
+    /// Follows a command of the user or of a script.
+    pub(super) fn follow_command(&mut self, command: &Event) {
+        self.restarting = match command {
+            Event::Node { node, action: Action::Restart } => Some(node.clone()),
+            _ => None,
+        };
+    }
+
+    /// Whether the last command restarts the broker of this machine.
+    pub(super) fn is_restarting(&self, machine: &HostName) -> bool {
+        self.restarting.as_ref().is_some_and(|node| node.as_str() == machine.as_str())
+    }
+
+    /// Notes that a broker has lost a session with this number of further messages.
+    pub(super) fn lose_session(&mut self, session: SessionKey, messages: usize) {
+        *self.lost_sessions.entry(session).or_default() += messages;
+    }
+
+    pub(super) fn is_session_lost(&self, session: &SessionKey) -> bool {
+        self.lost_sessions.contains_key(session)
+    }
+
+    /// Forgets that a session was lost. If it was, returns the number of messages that were lost with it.
+    pub(super) fn take_lost_session(&mut self, session: &SessionKey) -> Option<usize> {
+        self.lost_sessions.remove(session)
+    }
+
+    pub(super) fn forget_lost_sessions(&mut self, broker: &Endpoint) {
+        self.lost_sessions.retain(|session, _| session.broker != *broker);
+    }
+
+    /// Notes that a broker's disk was erased, or its state was replaced, after the entry with this number.
+    pub(super) fn erased(&mut self, broker: &Endpoint, after: u64) {
+        self.erased_after.insert(broker.clone(), after);
+    }
+
+    /// Whether what a broker got with the entry of this number has been erased or replaced since.
+    pub(super) fn is_erased_since(&self, broker: &Endpoint, entry: u64) -> bool {
+        self.erased_after.get(broker).is_some_and(|after| entry <= *after)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::brokers::tests::{board, session};
+    use super::*;
+
+    #[test]
+    fn a_machine_restarts_only_until_the_next_command() {
+        let mut log = RestartLog::default();
+        log.follow_command(&Event::Node { node: NodeName::new("a"), action: Action::Restart });
+        assert!(log.is_restarting(&HostName::new("a")));
+        assert!(!log.is_restarting(&HostName::new("b")));
+        log.follow_command(&Event::Node { node: NodeName::new("a"), action: Action::Kill });
+        assert!(!log.is_restarting(&HostName::new("a")));
+    }
+
+    #[test]
+    fn the_messages_of_a_lost_session_add_up_until_its_client_returns() {
+        let mut log = RestartLog::default();
+        log.lose_session(session("a", "lamp"), 2);
+        log.lose_session(session("a", "lamp"), 3);
+        log.forget_lost_sessions(&board("b"));
+        assert_eq!(log.take_lost_session(&session("a", "lamp")), Some(5));
+        assert!(!log.is_session_lost(&session("a", "lamp")));
+    }
+
+    #[test]
+    fn only_what_came_before_is_erased() {
+        let mut log = RestartLog::default();
+        log.erased(&board("a"), 10);
+        assert!(log.is_erased_since(&board("a"), 10));
+        assert!(!log.is_erased_since(&board("a"), 11));
+        assert!(!log.is_erased_since(&board("b"), 10));
+    }
+}

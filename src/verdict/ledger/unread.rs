@@ -1,0 +1,95 @@
+//! The packets that a cable has shown, but that their receivers have not read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::{Session, SessionKey};
+use crate::cable::PacketOutcome;
+use crate::mqtt::{Filter, Topic};
+use crate::trace::{Entry, Event};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct UnreadPackets {
+    /// The filters of the new subscriptions that a native broker has not reported yet.
+    subscriptions: BTreeMap<SessionKey, BTreeSet<Filter>>,
+    /// The entry of the last PUBLISH whose receiver had closed its connection.
+    publish: Option<u64>,
+}
+
+impl UnreadPackets {
+    pub(super) fn add_subscription(&mut self, session: &SessionKey, filter: &Filter) {
+        self.subscriptions.entry(session.clone()).or_default().insert(filter.clone());
+    }
+
+    /// The broker has read the subscriptions of a session, or the session has ended.
+    pub(super) fn clear_subscriptions(&mut self, session: &SessionKey) {
+        self.subscriptions.remove(session);
+    }
+
+    /// Whether a session subscribes to a topic only by SUBSCRIBE packets that its broker has not read.
+    pub(super) fn has_only_unread_subscriptions(
+        &self,
+        key: &SessionKey,
+        session: &Session,
+        topic: &Topic,
+    ) -> bool {
+        let Some(unread) = self.subscriptions.get(key) else { return false };
+        let mut matching =
+            session.subscriptions.iter().filter(|(filter, _)| filter.matches(topic)).peekable();
+        matching.peek().is_some()
+            && matching.all(|(filter, subscription)| {
+                subscription.since.is_none() && unread.contains(filter)
+            })
+    }
+
+    /// Notes that the entry after this one is a PUBLISH whose receiver has closed the connection.
+    pub(super) fn receiver_closed(&mut self, fact: &Entry) {
+        self.publish = fact.number.checked_add(1);
+    }
+
+    /// Whether this entry is such a PUBLISH.
+    pub(super) fn is_unread_publish(&self, entry: &Entry) -> bool {
+        self.publish == Some(entry.number)
+    }
+
+    /// An entry as it counts: a PUBLISH has not arrived if its receiver had closed the connection.
+    pub(super) fn as_received(&self, entry: &Arc<Entry>) -> Arc<Entry> {
+        let mut entry = Arc::clone(entry);
+        if self.is_unread_publish(&entry)
+            && let Event::Packet(packet) = &mut Arc::make_mut(&mut entry).event
+        {
+            packet.outcome = PacketOutcome::Cut;
+        }
+        entry
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::brokers::tests::session;
+    use super::super::session::Subscription;
+    use super::*;
+    use crate::mqtt::packet::SubscribeOptions;
+
+    #[test]
+    fn one_subscription_that_the_broker_has_read_is_enough() {
+        let key = session("a", "lamp");
+        let mut session = Session::default();
+        let mut unread = UnreadPackets::default();
+        let [old, new] = ["x/1", "x/#"].map(|text| Filter::parse(text).expect("a filter"));
+        let options = SubscribeOptions::default();
+        session.subscriptions.insert(old, Subscription { options, since: Some(1) });
+        session.subscriptions.insert(new.clone(), Subscription { options, since: None });
+        unread.add_subscription(&key, &new);
+
+        let topics = ["x/1", "x/2", "y"].map(|text| Topic::parse(text).expect("a topic"));
+        let answers = |unread: &UnreadPackets| {
+            topics
+                .each_ref()
+                .map(|topic| unread.has_only_unread_subscriptions(&key, &session, topic))
+        };
+        assert_eq!(answers(&unread), [false, true, false]);
+        unread.clear_subscriptions(&key);
+        assert_eq!(answers(&unread), [false; 3]);
+    }
+}
