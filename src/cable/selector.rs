@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::cable::effect::PacketContext;
-use crate::mqtt::{Filter, PacketKind};
+use crate::mqtt::{Filter, PacketKind, Topic};
 
 /// For example "the 2nd PUBREC of card1_monitor". A field that is left out matches every packet,
 /// but pings are selected only if `packet` names them.
@@ -44,7 +44,7 @@ impl PacketSelector {
     /// Whether the fault applies to this packet. Must be called once for each packet, because it
     /// counts them.
     pub fn selects(&mut self, packet: &PacketContext<'_>) -> bool {
-        if self.is_exhausted() || !self.matches(packet) {
+        if self.is_exhausted() || !self.matches(packet.frame.kind(), packet.client, packet.topic) {
             return false;
         }
         self.matched += 1;
@@ -56,12 +56,16 @@ impl PacketSelector {
         self.times > 0 && self.matched >= self.nth.max(1) - 1 + self.times
     }
 
-    fn matches(&self, packet: &PacketContext<'_>) -> bool {
-        let kind = packet.frame.kind();
+    /// Whether a packet is one of those that the selector counts.
+    pub(crate) fn matches(
+        &self,
+        kind: PacketKind,
+        client: Option<&str>,
+        topic: Option<&Topic>,
+    ) -> bool {
         let kind_matches = self.packet.map_or(!kind.is_ping(), |wanted| wanted == kind);
-        let client_matches = self.client.as_deref().is_none_or(|id| packet.client == Some(id));
-        let topic_matches =
-            |filter: &Filter| packet.topic.is_some_and(|topic| filter.matches(topic));
+        let client_matches = self.client.as_deref().is_none_or(|id| client == Some(id));
+        let topic_matches = |filter: &Filter| topic.is_some_and(|topic| filter.matches(topic));
         kind_matches && client_matches && self.topic.as_ref().is_none_or(topic_matches)
     }
 }
@@ -106,7 +110,6 @@ mod tests {
     use super::*;
     use crate::cable::effect::Direction;
     use crate::cable::frame;
-    use crate::mqtt::Topic;
 
     const PUBREC: &[u8] = &[0x50, 2, 0, 1];
     const PING: &[u8] = &[0xc0, 0];

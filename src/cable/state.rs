@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fault::{Cut, Fault, FaultKind, Silent};
 use super::frame::Frame;
+use super::selector::PacketSelector;
 use crate::cable::effect::{Direction, PacketAction, PacketContext};
 use crate::text::counted;
 
@@ -186,6 +187,26 @@ impl Cable {
         }
         self.faults.retain(|fault| !fault.kind.effect().is_exhausted());
         decision
+    }
+
+    /// For a copy of a cable that decides nothing: counts a packet that the fault with this name has selected at the
+    /// real cable. `is_match` tells apart two faults of one kind, and the older one counts if both match.
+    pub(crate) fn count_selected(
+        &mut self,
+        name: &str,
+        direction: Direction,
+        is_match: impl Fn(&PacketSelector) -> bool,
+    ) {
+        let selector = self
+            .faults
+            .iter_mut()
+            .filter(|fault| fault.kind.name() == name && fault.applies_to(direction))
+            .filter_map(|fault| fault.kind.selector_mut())
+            .find(|selector| is_match(selector));
+        if let Some(selector) = selector {
+            selector.matched = (selector.matched + 1).max(selector.nth);
+        }
+        self.faults.retain(|fault| !fault.kind.effect().is_exhausted());
     }
 
     /// Tells the faults that a packet has left its queue.

@@ -1,7 +1,7 @@
 //! Why the states of sensors come back: plays a restart again in a copy of the system, and looks for the fewest supports
 //! without which a state is lost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,13 +16,10 @@ use crate::program::{Origin, SensorName};
 use crate::system::command::to_step_action;
 use crate::system::{Action, Command};
 use crate::system::{NodeName, Role, System};
-use crate::trace::Entry;
-use crate::trace::Event;
 use crate::trace::action_text::MarkEffect;
-use crate::trace::names;
+use crate::trace::{CableFaults, Entry, Event, names};
 use crate::world::Snapshot;
 use crate::world::history::What;
-use std::collections::BTreeSet;
 
 /// A bridge may wait 30 seconds before it dials.
 const RECONNECT_TIME: Duration = Duration::from_secs(40);
@@ -266,13 +263,19 @@ pub(crate) fn is_start(event: &Event) -> bool {
 
 /// The index of the last command before which no part was broken.
 fn last_whole(system: &System, commands: &[&Arc<Entry>]) -> usize {
-    let (mut broken, mut last) = (BTreeSet::new(), 0);
+    let mut cables = CableFaults::default();
+    // The names of the other parts that are broken.
+    let mut broken = BTreeSet::new();
+    let mut last = 0;
     for (index, entry) in commands.iter().enumerate() {
         let Some(action) = entry.event.action_text() else { continue };
-        last = if broken.is_empty() { index } else { last };
-        // A program and its cable have one name.
-        let part = (action.mark.0, matches!(entry.event, Event::Cable { .. }));
-        if action.effect == MarkEffect::Breaks {
+        if broken.is_empty() && !cables.has_lasting_fault() {
+            last = index;
+        }
+        let (part, _) = action.mark;
+        if matches!(entry.event, Event::Cable { .. }) {
+            cables.record(&entry.event);
+        } else if action.effect == MarkEffect::Breaks {
             broken.insert(part);
         } else if action.effect == MarkEffect::Heals || is_start(&entry.event) {
             broken.remove(&part);
@@ -281,7 +284,7 @@ fn last_whole(system: &System, commands: &[&Arc<Entry>]) -> usize {
             for node in
                 system.hosts.iter().filter(|host| host.name == *board).flat_map(|host| &host.nodes)
             {
-                broken.remove(&(node.name.to_string(), false));
+                broken.remove(node.name.as_str());
             }
         }
     }
@@ -361,4 +364,23 @@ pub(crate) fn origins(story: &Story) -> Vec<String> {
         })
     });
     lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::system::CableName;
+    use crate::world::fixtures::SimLab;
+
+    #[test]
+    fn a_restart_during_a_cut_is_played_with_the_cut_although_another_fault_has_ended() {
+        let bridge = "bridge_to_broker1";
+        let command = CableCommand::Clear("delay".to_owned());
+        let mut lab = SimLab::builtin("dual-board");
+        lab.cut(bridge).execute(Command::Cable { cable: CableName::new(bridge), command });
+        let snapshot = lab.power("board2", false).power("board2", true).snapshot();
+        let power_on = snapshot.lab.history.last_command.as_ref().expect("a command");
+        let cut = StepAction::Cable { cable: bridge.to_owned(), command: CableCommand::cut() };
+        assert_eq!(Restart::of(&snapshot, power_on.number).steps.first(), Some(&cut));
+    }
 }

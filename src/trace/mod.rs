@@ -4,6 +4,7 @@
 pub(crate) mod action_text;
 mod bridge;
 mod builder;
+mod cable_faults;
 mod connection;
 mod entry;
 mod entry_log;
@@ -15,6 +16,7 @@ mod packet;
 pub use crate::cable::PacketOutcome;
 pub use bridge::BridgeFacts;
 pub use builder::{CableEnds, ObservedPacket, TraceBuilder};
+pub(crate) use cable_faults::CableFaults;
 pub use connection::{Connection, Endpoint};
 pub use entry::{Entry, EntryHandler};
 pub use entry_log::EntryLog;

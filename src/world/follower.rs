@@ -3,10 +3,10 @@
 
 use super::history::What;
 use super::snapshot::Snapshot;
-use crate::cable::{Cable, CableState};
+use crate::cable::CableState;
 use crate::mqtt::{ClientId, Filter, QoS};
 use crate::system::{CableName, HostName};
-use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
+use crate::trace::{BridgeFacts, CableFaults, Endpoint, Entry};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Receiver, Visit};
 
 pub(crate) struct Follower<'a> {
@@ -191,15 +191,15 @@ impl Follower<'_> {
 
     /// Whether a cable was cut silently before the entry with this number, whatever other faults it had.
     pub(crate) fn is_cut_silently(&self, cable: &str, before: u64) -> bool {
-        let mut state = Cable::default();
+        let mut faults = CableFaults::default();
         for change in
             self.snapshot.lab.history.part(cable).iter().take_while(|change| change.number < before)
         {
-            if let Some(Event::Cable { command, .. }) = change.command() {
-                state.apply(command.clone());
+            if let Some(command) = change.command() {
+                faults.record(command);
             }
         }
-        state.state() == CableState::Silent
+        faults.state(cable) == CableState::Silent
     }
 
     /// Adds the hops to the readers of which the broker had no subscription for the message.

@@ -6,6 +6,8 @@
 mod backend;
 #[cfg(feature = "live")]
 mod cable_events;
+#[cfg(test)]
+mod cable_faults_tests;
 mod commands;
 pub mod condition;
 pub(crate) mod conduct;

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 pub use kinds::*;
 
 use crate::cable::effect::{Direction, FaultEffect};
+use crate::cable::selector::PacketSelector;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fault {
@@ -105,6 +106,19 @@ kinds! {
         "packets are split into TCP segments of this many bytes"
     "slow_close" SlowClose true "{ ms = 500 }"
         "when one end closes the connection, the other end learns of it with this delay"
+}
+
+impl FaultKind {
+    /// The selector of a fault that affects only some packets.
+    pub(super) fn selector_mut(&mut self) -> Option<&mut PacketSelector> {
+        match self {
+            Self::Drop(Drop(selector))
+            | Self::CutBefore(CutBefore(selector))
+            | Self::CutAfter(CutAfter(selector))
+            | Self::Repeat(Repeat { after: selector, .. }) => Some(selector),
+            _ => None,
+        }
+    }
 }
 
 impl Fault {

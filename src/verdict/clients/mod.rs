@@ -38,12 +38,12 @@ use super::causes::{Cause, Causes};
 use super::tracker::{SameBrokers, SessionKey};
 use crate::broker::reasons::Ending;
 use crate::broker::{self, http};
-use crate::cable::{self, CableCommand, Direction};
+use crate::cable::{self, Direction};
 use crate::mqtt::packet::{ConnAck, Connect, Publish};
 use crate::mqtt::{Packet, Topic};
 use crate::system::{Action, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
-use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
+use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
 /// So many clients are followed. The one that was disconnected first makes room for a new one.
 const MAX_CLIENTS: usize = 200;
@@ -65,8 +65,9 @@ pub(crate) struct Clients {
     takeovers: Takeovers,
     /// When each broker was last stopped or started.
     restarts: BTreeMap<Endpoint, Duration>,
-    /// The names of the cables with a fault, and of the nodes that are frozen.
-    disturbed: BTreeSet<String>,
+    cables: CableFaults,
+    /// The names of the nodes that are frozen.
+    frozen: BTreeSet<String>,
     last_command: Option<Duration>,
     /// When the last packet came that may have begun a wait.
     last_packet: Option<Duration>,
@@ -179,7 +180,7 @@ impl Clients {
         let takeover = Takeover { session: session.clone(), clients: both, may_be_one };
         if !self.follows(old) {
             takeover.report(true, causes);
-        } else if !self.disturbed.contains(old.cable.as_str()) {
+        } else if !self.is_part_disturbed(old.cable.as_str()) {
             self.takeovers.begin(old.number, takeover);
         }
     }
@@ -202,6 +203,7 @@ impl Clients {
     }
 
     pub(super) fn record(&mut self, entry: &Entry, same: &SameBrokers, causes: &mut Causes) {
+        self.cables.record(&entry.event);
         if entry.event.is_command() {
             self.last_command = Some(entry.at);
         }
@@ -227,12 +229,6 @@ impl Clients {
                     own.dismissal = Some(reason.clone());
                 }
             }
-            Event::Cable { cable, command: CableCommand::Set(_) } => {
-                self.disturbed.insert(cable.to_string());
-            }
-            Event::Cable { cable, command: CableCommand::Mend | CableCommand::Clear(_) } => {
-                self.disturbed.remove(cable.as_str());
-            }
             Event::Node { node, action } => self.act(entry.at, node, *action),
             Event::Power { board, on: false } => {
                 self.restart(entry.at, Endpoint::Board(board.clone()));
@@ -250,7 +246,8 @@ impl Clients {
                 }
                 let mut accepted = std::mem::take(&mut self.accepted);
                 accepted.retain(|_, key| all.contains_key(key));
-                *self = Self { lab, all, accepted, addresses, ..Self::default() };
+                let cables = std::mem::take(&mut self.cables);
+                *self = Self { lab, all, accepted, addresses, cables, ..Self::default() };
             }
             _ => {}
         }
@@ -258,10 +255,10 @@ impl Clients {
 
     fn act(&mut self, at: Duration, node: &NodeName, action: Action) {
         if action == Action::Freeze {
-            self.disturbed.insert(node.to_string());
+            self.frozen.insert(node.to_string());
             return;
         }
-        self.disturbed.remove(node.as_str());
+        self.frozen.remove(node.as_str());
         let broker = Endpoint::Board(crate::system::HostName::new(node.as_str()));
         match action {
             Action::Stop | Action::Kill | Action::Restart => self.restart(at, broker),
@@ -438,9 +435,13 @@ impl Clients {
 
     /// Whether its packets may be missing because of a fault.
     fn is_disturbed(&self, client: &Client) -> bool {
-        [client.cable.as_str(), client.session.broker.name()]
-            .iter()
-            .any(|name| self.disturbed.contains(*name))
+        self.is_part_disturbed(client.cable.as_str())
+            || self.is_part_disturbed(client.session.broker.name())
+    }
+
+    /// Whether the node with this name is frozen, or the cable with this name has a fault.
+    fn is_part_disturbed(&self, name: &str) -> bool {
+        self.frozen.contains(name) || self.cables.is_disturbed(name)
     }
 
     /// Adds the mistakes that a later packet may still take back.

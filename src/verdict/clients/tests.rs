@@ -163,6 +163,22 @@ fn qos_2_needs_pubrel() {
 }
 
 #[test]
+fn a_client_is_not_blamed_while_its_cable_has_another_fault() {
+    let mut trace = TestTrace::outside();
+    let first = trace.clean_subscriber("lamp", "lamp/#");
+    trace.disconnect(first);
+    trace.clean_client("lamp");
+    let cable = trace.ledger.clients.iter().next().expect("the lamp").cable.clone();
+    let on_cable = |command| Event::Cable { cable: cable.clone(), command };
+    trace.add_event(on_cable(CableCommand::cut_silently()));
+    trace.add_event(on_cable(CableCommand::Clear("delay".to_owned())));
+    trace.expect(None);
+
+    trace.add_event(on_cable(CableCommand::Clear("silent".to_owned())));
+    trace.expect(Some((Cause::NoSubscribe, "did not subscribe to `lamp/#` again")));
+}
+
+#[test]
 fn two_clients_with_one_id_are_named_with_their_addresses() {
     for (connections, leaves, is_mistake) in [(2, false, false), (5, false, true), (5, true, false)]
     {

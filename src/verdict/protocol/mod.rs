@@ -20,11 +20,11 @@ use std::time::Duration;
 use super::breach::Breach;
 use super::tracker::{TrackedConnection, Tracker, Transition};
 use crate::broker;
-use crate::cable::{CableCommand, Direction};
+use crate::cable::Direction;
 use crate::conf::scenario::BreachKind;
 use crate::system::command::Action;
 use crate::system::name::CableName;
-use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
+use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
 pub use super::tracker::{ProtocolRule, UnfinishedMessage};
 
@@ -51,8 +51,7 @@ enum PauseCause {
 pub struct ProtocolChecker {
     /// The ledger reads it, too.
     pub(super) tracker: Tracker,
-    /// Cables with faults that may delay packets.
-    disturbed_cables: BTreeSet<CableName>,
+    cables: CableFaults,
     /// The names of boards, programs and balancers that cannot answer, each with a cause.
     paused: BTreeSet<(String, PauseCause)>,
     violations: Vec<ProtocolViolation>,
@@ -70,6 +69,7 @@ impl ProtocolChecker {
     pub(super) fn follow(&mut self, entry: &Arc<Entry>) -> Option<Transition> {
         let mut violations = Vec::new();
         let transition = self.tracker.follow(entry, &mut violations);
+        self.cables.record(&entry.event);
         match &entry.event {
             Event::Packet(event) => {
                 for (rule, before) in violations {
@@ -78,10 +78,6 @@ impl ProtocolChecker {
                     }
                 }
             }
-            Event::Cable { cable, command: CableCommand::Mend } => {
-                self.disturbed_cables.remove(cable);
-            }
-            Event::Cable { cable, .. } => drop(self.disturbed_cables.insert(cable.clone())),
             Event::Node { node, action } => {
                 self.set_paused(node.as_str(), PauseCause::Frozen, *action == Action::Freeze);
             }
@@ -129,11 +125,19 @@ impl ProtocolChecker {
     /// Whether a fault, a frozen process or a disk may delay the packets of a connection.
     pub fn may_be_delayed(&self, connection: &Connection) -> bool {
         let is_paused = |name: &str| self.paused.iter().any(|(paused, _)| paused == name);
-        let behind_balancer = connection.balancer.as_ref().is_some_and(|(balancer, cable)| {
-            self.disturbed_cables.contains(cable) || is_paused(balancer.as_str())
-        });
+        // A fault that has used itself up still matters to a connection on which it has dropped a packet.
+        let is_stalled =
+            self.tracker.connection(connection.number).is_some_and(|tracked| tracked.dropped);
+        let is_faulty = |cable: &CableName| {
+            let cable = cable.as_str();
+            !self.cables.of(cable).is_empty() || (is_stalled && self.cables.is_disturbed(cable))
+        };
+        let behind_balancer = connection
+            .balancer
+            .as_ref()
+            .is_some_and(|(balancer, cable)| is_faulty(cable) || is_paused(balancer.as_str()));
         behind_balancer
-            || self.disturbed_cables.contains(&connection.cable)
+            || is_faulty(&connection.cable)
             || is_paused(connection.dialer.name())
             || is_paused(connection.target.name())
     }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::lanes::{Span, SpanKind};
 use crate::broker;
-use crate::cable::{CableCommand, FaultKind};
+use crate::cable::{Fault, FaultKind};
 use crate::gui::parts;
 use crate::system::{Action, HostName, NodeName};
-use crate::trace::Event;
+use crate::trace::{CableFaults, Event};
 use crate::world::Snapshot;
 use crate::world::history::{Change, MAX_CHANGES, Problem, What};
 
@@ -33,8 +33,9 @@ pub(super) fn changes<'a>(
 struct Condition {
     is_spare: bool,
     down: Option<(SpanKind, &'static str)>,
-    /// The fault of its cable, and whether that lets nothing pass.
-    fault: Option<(String, bool)>,
+    cables: CableFaults,
+    /// How the worst fault of its cable looks.
+    fault: Option<(SpanKind, String)>,
     /// None for a part that makes no connection.
     is_connected: Option<bool>,
     /// The index of the board to which a program that can move is connected, and its words.
@@ -49,6 +50,15 @@ pub(super) fn role_report(change: &Change) -> Option<&str> {
     match &entry.event {
         Event::Broker { event: broker::Event::Standby { text }, .. } => Some(text),
         _ => None,
+    }
+}
+
+fn look_of(fault: &Fault) -> (SpanKind, String) {
+    match fault.kind {
+        FaultKind::Cut(_) => (SpanKind::Down, "cut".to_owned()),
+        FaultKind::Silent(_) => (SpanKind::Down, "cut silently".to_owned()),
+        FaultKind::Hold(_) => (SpanKind::Impaired, "holds packets".to_owned()),
+        _ => (SpanKind::Impaired, fault.to_string()),
     }
 }
 
@@ -77,20 +87,10 @@ impl Condition {
                 };
                 return matches!(action, Action::Start | Action::Restart);
             }
-            (_, Some(Event::Cable { command: CableCommand::Set(fault), .. }))
-                if fault.kind.lasts() =>
-            {
-                self.fault = Some(match fault.kind {
-                    FaultKind::Cut(_) => ("cut".to_owned(), true),
-                    FaultKind::Silent(_) => ("cut silently".to_owned(), true),
-                    FaultKind::Hold(_) => ("holds packets".to_owned(), false),
-                    _ => (fault.to_string(), false),
-                });
+            (_, Some(command @ Event::Cable { cable, .. })) => {
+                self.cables.record(command);
+                self.fault = self.cables.worst(cable.as_str()).map(look_of);
             }
-            (
-                _,
-                Some(Event::Cable { command: CableCommand::Mend | CableCommand::Clear(_), .. }),
-            ) => self.fault = None,
             _ => {}
         }
         false
@@ -101,9 +101,7 @@ impl Condition {
             (Some(look), ..) => look,
             // The cable with the name of a broker is that of its other clients.
             (None, _, None) => (SpanKind::Runs, self.role.as_deref().unwrap_or("running")),
-            (None, Some((words, is_cut)), _) => {
-                (if *is_cut { SpanKind::Down } else { SpanKind::Impaired }, words)
-            }
+            (None, Some((kind, words)), _) => (*kind, words),
             (None, None, Some(false)) => (SpanKind::Impaired, "not connected"),
             (None, None, Some(true)) => match &self.place {
                 Some((board, words)) => (SpanKind::Machine(*board), words),
@@ -158,4 +156,29 @@ pub(super) fn conditions(
         }
     }
     spans
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cable::CableCommand;
+    use crate::system::{CableName, Command};
+    use crate::world::fixtures::SimLab;
+
+    #[test]
+    fn a_cut_lasts_while_another_fault_comes_and_goes() {
+        let bridge = "bridge_to_broker1";
+        let delay = || CableCommand::Set(toml::from_str("delay = { ms = 20 }").expect("a fault"));
+        let clear = |name: &str| CableCommand::Clear(name.to_owned());
+        let mut lab = SimLab::builtin("dual-board");
+        for command in [CableCommand::cut(), delay(), clear("delay"), delay(), clear("cut")] {
+            lab.execute(Command::Cable { cable: CableName::new(bridge), command });
+        }
+        let snapshot = lab.snapshot();
+        let spans = conditions(&snapshot, bridge, None, snapshot.now);
+        let [.., cut, delayed] = &spans[..] else { panic!("too few spans") };
+        // The lab runs for 8 seconds after each command.
+        assert_eq!((&*cut.text, cut.from.abs_diff(cut.to)), ("cut", Duration::from_secs(32)));
+        assert_eq!(delayed.text, "delay packets by 20 ms");
+    }
 }

@@ -20,7 +20,7 @@ use crate::program::fence::is_internal;
 use crate::program::{Event as ProgramEvent, Setup};
 use crate::system::command::to_command;
 use crate::system::{Command, NodeName, System};
-use crate::trace::{Entry, Event, names};
+use crate::trace::{CableFaults, Entry, Event, names};
 use crate::verdict::journey::{Journey, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::follower::Follower;
@@ -113,7 +113,7 @@ struct Known<'a> {
     /// When each client gets its last retained message, in the whole trace.
     retained_at: BTreeMap<&'a ClientId, Duration>,
     bursts: BTreeMap<JourneyKey, Burst>,
-    faulty_cables: BTreeSet<&'a str>,
+    cables: CableFaults,
     /// The cables on which CONNACK was the last packet of a scene.
     reconnected: BTreeSet<&'a str>,
     bridges_up: BTreeSet<&'a str>,
@@ -187,7 +187,7 @@ impl<'a> Teller<'a> {
             action => match to_command(action) {
                 Command::Message { .. } | Command::Publish { .. } => return,
                 Command::Cable { cable, command: CableCommand::Mend }
-                    if !self.known.faulty_cables.contains(cable.as_str()) =>
+                    if !self.known.cables.is_disturbed(cable.as_str()) =>
                 {
                     return;
                 }
@@ -208,13 +208,10 @@ impl<'a> Teller<'a> {
     }
 
     fn entry(&mut self, entry: &'a Entry) {
+        self.known.cables.record(&entry.event);
         match &entry.event {
             Event::Packet(packet) => self.packet(entry, packet),
             Event::Broker { board, event } => self.broker(entry, board, event),
-            Event::Cable { cable, command: CableCommand::Mend } => {
-                self.known.faulty_cables.remove(cable.as_str());
-            }
-            Event::Cable { cable, .. } => self.known.faulty_cables.extend([cable.as_str()]),
             Event::Program { program, event: ProgramEvent::Ignored { topic, reason } } => {
                 let caption = Caption::at(
                     program,
