@@ -18,7 +18,7 @@ pub struct Detail {
     pub topology: Topology,
     /// Commands and effects of faults, in order of time.
     pub timeline: Vec<Mark>,
-    /// The number of later marks that are not in `timeline`.
+    /// The number of later effects of faults that are not in `timeline`. It has all commands.
     pub left_out: u64,
     /// The time between the first and the last trace entry, in seconds.
     pub seconds: f64,
@@ -101,8 +101,8 @@ impl Detail {
             title: title.to_owned(),
             began_s: began.as_secs(),
             topology,
-            timeline: history.marks.clone(),
-            left_out: history.left_out,
+            timeline: history.marks.all.clone(),
+            left_out: history.marks.left_out,
             seconds: ended.saturating_sub(began).as_secs_f64(),
             ways,
             numbers: history.numbers(),

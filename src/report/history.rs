@@ -1,5 +1,6 @@
 //! What a report shows of a run besides its verdict: commands and faults with their times, and how
-//! long deliveries took. [`RunHistory`] is given every entry of the trace; its memory is bounded.
+//! long deliveries took. [`RunHistory`] is given every entry of the trace; its memory grows
+//! only with the number of commands.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,19 +8,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::mqtt::Packet;
-use crate::program::count::{CountMessage, longest_gap};
-use crate::system::NodeName;
-use crate::trace::{Endpoint, Entry, Event, PacketOutcome, remark};
+use super::marks::Marks;
+use crate::trace::{Entry, Event};
 use crate::verdict::ledger::{Delivery, Ledger, Message};
+use crate::world::history::NumbersByProgram;
 
 pub use crate::trace::action_text::MarkEffect;
-
-/// The maximum number of marks. Later marks are only counted.
-const MAX_MARKS: usize = 2_000;
-/// How many numbers of each program are kept, and the shortest time between two of them.
-const MAX_POINTS: usize = 2_000;
-const POINT_EVERY: Duration = Duration::from_millis(50);
 
 /// Collects what a report shows of a run. See the module.
 #[derive(Debug, Clone, Default)]
@@ -27,18 +21,15 @@ pub struct RunHistory {
     pub ledger: Ledger,
     /// The times of the first and the last entry.
     pub(super) between: Option<(Duration, Duration)>,
-    pub(super) marks: Vec<Mark>,
-    /// The number of marks that are not in `marks`.
-    pub(super) left_out: u64,
-    /// For each program, the numbers of counters that came, with their times.
-    numbers: BTreeMap<NodeName, Vec<(Duration, u64)>>,
+    pub(super) marks: Marks,
+    numbers: NumbersByProgram,
 }
 
 /// The numbers that a program got, for a chart.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct NumbersReport {
     pub program: String,
-    /// Seconds since the start of the run, and the number. Not all if there are many.
+    /// Seconds since the start of the run, and the number. Of many numbers, this is a sample from the whole run.
     pub points: Vec<(f64, u64)>,
     /// The longest time without a number, if it is a second or more: its beginning and its end.
     pub gap: Option<(f64, f64)>,
@@ -78,32 +69,9 @@ impl RunHistory {
         self.ledger.record(entry);
         let (first, _) = self.between.unwrap_or((entry.at, entry.at));
         self.between = Some((first, entry.at));
-        self.record_number(entry);
-        let Some((who, what, turn)) = mark(&entry.event) else { return };
-        if self.marks.len() == MAX_MARKS {
-            self.left_out += 1;
-        } else {
-            let at_seconds = entry.at.saturating_sub(first).as_secs_f64();
-            self.marks.push(Mark { at_seconds, who, what, turn });
-        }
-    }
-
-    /// Records a number that came to a program.
-    fn record_number(&mut self, entry: &Entry) {
-        let Event::Packet(packet) = &entry.event else { return };
-        let (Some(Packet::Publish(publish)), Endpoint::Program(program)) =
-            (packet.packet(), packet.receiver())
-        else {
-            return;
-        };
-        if let Ok(CountMessage { n, .. }) = CountMessage::parse(&publish.payload)
-            && packet.outcome.arrived()
-        {
-            let numbers = self.numbers.entry(program.clone()).or_default();
-            let is_due = numbers.last().is_none_or(|(last, _)| entry.at >= *last + POINT_EVERY);
-            if is_due && numbers.len() < MAX_POINTS {
-                numbers.push((entry.at, n));
-            }
+        self.marks.record(entry.at.saturating_sub(first).as_secs_f64(), &entry.event);
+        if let Event::Packet(packet) = &entry.event {
+            self.numbers.record(entry.at, packet);
         }
     }
 
@@ -112,9 +80,8 @@ impl RunHistory {
         let seconds = |at: Duration| at.saturating_sub(start).as_secs_f64();
         let numbers = self.numbers.iter().map(|(program, numbers)| NumbersReport {
             program: program.to_string(),
-            points: numbers.iter().map(|(at, n)| (seconds(*at), *n)).collect(),
-            gap: longest_gap(numbers.iter().map(|(at, _)| *at))
-                .map(|(from, to)| (seconds(from), seconds(to))),
+            points: numbers.course.points().into_iter().map(|(at, n)| (seconds(at), n)).collect(),
+            gap: numbers.course.longest_gap().map(|(from, to)| (seconds(from), seconds(to))),
         });
         numbers.collect()
     }
@@ -175,25 +142,4 @@ pub fn percentile(times: &[Duration], of_100: usize) -> Duration {
 
 pub(super) fn ms(time: Duration) -> f64 {
     time.as_secs_f64() * 1_000.0
-}
-
-fn mark(event: &Event) -> Option<(String, String, MarkEffect)> {
-    let (who, what, turn) = match event {
-        // The cable dropped, cut or repeated the packet.
-        Event::Packet(packet) if packet.outcome != PacketOutcome::Arrived || packet.repeated => {
-            let what = format!("{}: {}", packet.describe(), remark(packet));
-            (packet.connection.cable.to_string(), what, MarkEffect::Moment)
-        }
-        Event::Missed { packets } => {
-            ("lab".to_owned(), format!("{packets} packets not seen"), MarkEffect::Moment)
-        }
-        Event::Fresh => {
-            ("lab".to_owned(), "everything begins again".to_owned(), MarkEffect::Moment)
-        }
-        _ => {
-            let action = event.action_text()?;
-            (action.mark.0, action.mark.1, action.effect)
-        }
-    };
-    Some((who, what, turn))
 }

@@ -14,6 +14,7 @@ pub mod junit;
 pub mod ladder;
 #[cfg(feature = "live")]
 pub(crate) mod losses;
+mod marks;
 pub mod matrix;
 pub mod message_path;
 pub mod pcapng;

@@ -84,7 +84,7 @@ pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
         })
     };
     let mut parts: Vec<StripPart> = Vec::new();
-    for batch in numbers.0.iter().filter(|own| start.is_none_or(|start| own.to >= start)) {
+    for batch in numbers.batches.iter().filter(|own| start.is_none_or(|start| own.to >= start)) {
         let gap = numbers.gap_before(batch).map(|(count, _)| (count, StripKind::Missing));
         let kind = if batch.is_repeat { StripKind::Repeated } else { board(batch.broker.as_ref()) };
         for (count, kind) in gap.into_iter().chain([(batch.last - batch.first + 1, kind)]) {

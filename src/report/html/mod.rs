@@ -174,6 +174,9 @@ impl Page {
     fn time_line(&mut self, report: &Report, detail: &Detail) {
         self.section("What happened when");
         self.figure(&timeline::svg(report, detail));
+        if let Some(omissions) = timeline::omissions(detail) {
+            self.text += &format!("<p class=\"quiet\">{omissions}</p>\n");
+        }
         if detail.timeline.is_empty() {
             self.text += "<p class=\"quiet\">No faults were caused.</p>\n";
             return;
@@ -209,7 +212,8 @@ impl Page {
         }
         self.section("How long deliveries took");
         self.text += "<p class=\"quiet\">From the publisher's PUBLISH at its broker to the PUBLISH that reached the \
-             subscriber. This includes the time in a queue during a cut.</p>\n<div \
+             subscriber. This includes the time in a queue during a cut. Of a very long run, only the last messages are \
+             measured.</p>\n<div \
              class=\"wide\">\n<table>\n<thead><tr><th>entered at</th><th>delivered by</th><th>to</th><th \
              class=\"number\">messages</th><th class=\"number\">median</th><th class=\"number\">99 %</th><th \
              class=\"number\">longest</th></tr></thead>\n<tbody>\n";

@@ -1,10 +1,16 @@
 //! Checks the content of a page, that its tags match, and that it needs no other file.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use super::*;
+use crate::cable::CableCommand;
 use crate::conf::scenario::BreachKind;
 use crate::report::detail::{BoardReport, BridgeReport, Topology};
 use crate::report::fixtures;
 use crate::report::history::RunHistory;
+use crate::system::{Action, CableName, NodeName};
+use crate::trace::{Entry, Event};
 
 fn report() -> Report {
     let mut history = RunHistory::default();
@@ -87,4 +93,62 @@ fn times_have_a_fitting_unit() {
     check(12.34, "12 ms");
     check(999.6, "1.0 s");
     check(123_456.0, "123 s");
+}
+
+/// The page of a run in which one of these events happens each second.
+fn page_of(events: impl IntoIterator<Item = Event>) -> String {
+    let mut history = RunHistory::default();
+    for (number, event) in (0..).zip(events) {
+        history.record(&Arc::new(Entry { number, at: Duration::from_secs(number), event }));
+    }
+    let topology = Topology { boards: Vec::new(), bridges: Vec::new() };
+    let detail = Some(Detail::new("test", topology, &history));
+    page(&Report { detail, seconds: 0.0, ..fixtures::report(true) }, UtcOffset::UTC)
+}
+
+/// The tips of the timeline's bars.
+fn bars(page: &str) -> Vec<&str> {
+    let bars = page.lines().filter(|line| line.starts_with("<rect class=\"fault\""));
+    bars.filter_map(|line| line.split_once("<title>")?.1.strip_suffix("</title></rect>")).collect()
+}
+
+fn on_cable(cable: &str, command: CableCommand) -> Event {
+    Event::Cable { cable: CableName::new(cable), command }
+}
+
+#[test]
+fn a_bar_lasts_as_long_as_its_disturbance() {
+    let set = |fault| on_cable("lamp", CableCommand::Set(toml::from_str(fault).expect(fault)));
+    let clear = |name: &str| on_cable("lamp", CableCommand::Clear(name.to_owned()));
+    let act = |action| Event::Node { node: NodeName::new("lamp"), action };
+    let cut = || set("cut = {}");
+    let delay = || set("delay = { ms = 5 }");
+    let mend = || on_cable("lamp", CableCommand::Mend);
+    let release = on_cable("lamp", CableCommand::Release { direction: None, packets: 1 });
+    let check = |events: &[Event], expected: &[&str]| {
+        let end = Event::Note("the end".to_owned());
+        assert_eq!(bars(&page_of(events.iter().cloned().chain([end]))), expected);
+    };
+    check(&[cut(), delay(), clear("delay"), mend()], &["cut from 0.00 s to 3.00 s"]);
+    check(
+        &[delay(), cut(), clear("cut"), mend()],
+        &[
+            "delay packets by 5 ms from 0.00 s to 1.00 s",
+            "cut from 1.00 s to 2.00 s",
+            "still set: delay packets by 5 ms from 2.00 s to 3.00 s",
+        ],
+    );
+    check(&[set("hold = {}"), release, mend()], &["hold every packet from 0.00 s to 2.00 s"]);
+    check(&[act(Action::Kill), mend(), act(Action::Restart)], &["kill from 0.00 s to 2.00 s"]);
+    check(&[cut(), act(Action::Start), Event::Fresh], &["cut from 0.00 s to 2.00 s"]);
+}
+
+#[test]
+fn a_late_cut_is_drawn_and_the_page_says_what_it_leaves_out() {
+    let missed = std::iter::repeat_n(Event::Missed { packets: 1 }, 2_003);
+    let cut = [CableCommand::cut(), CableCommand::Mend].map(|command| on_cable("lamp", command));
+    let others = (0..24).map(|number| on_cable(&number.to_string(), CableCommand::Reset));
+    let page = page_of(missed.chain(cut).chain(others));
+    assert_eq!(bars(&page), ["cut from 2003.00 s to 2004.00 s"]);
+    assert!(page.contains("leaves out 2 more rows and the last 3 effects of faults on packets."));
 }

@@ -1,10 +1,13 @@
 //! Draws a run on a time axis: the script's steps, and a lane for each cable, board or program that
 //! was disturbed. A bar shows how long a disturbance lasted.
 
+use std::collections::BTreeSet;
+
 use super::svg::{Svg, to_f64, truncate, width};
 use crate::report::Report;
 use crate::report::detail::Detail;
 use crate::report::history::{Mark, MarkEffect};
+use crate::text::{counted, joined};
 
 /// At most this many marks are listed below the picture.
 pub(crate) const LISTED: usize = 200;
@@ -15,13 +18,32 @@ const LANE: f64 = 26.0;
 const WIDTH: f64 = 1_000.0;
 const NAMES: f64 = 250.0;
 
-pub(crate) fn svg(report: &Report, detail: &Detail) -> String {
-    let mut lanes: Vec<&str> = Vec::new();
-    for mark in &detail.timeline {
-        if !lanes.contains(&mark.who.as_str()) && lanes.len() < LANES {
-            lanes.push(&mark.who);
-        }
+/// The names of all lanes, in the order of their first marks.
+fn lanes(detail: &Detail) -> Vec<&str> {
+    let mut seen = BTreeSet::new();
+    detail.timeline.iter().map(|mark| mark.who.as_str()).filter(|name| seen.insert(*name)).collect()
+}
+
+/// A sentence about what the picture does not show, if there is anything.
+pub(crate) fn omissions(detail: &Detail) -> Option<String> {
+    let mut omitted = Vec::new();
+    let more_lanes = lanes(detail).len().saturating_sub(LANES);
+    if more_lanes > 0 {
+        omitted.push(counted(more_lanes, "more row"));
     }
+    if detail.left_out > 0 {
+        omitted
+            .push(format!("the last {} of faults on packets", counted(detail.left_out, "effect")));
+    }
+    if omitted.is_empty() {
+        return None;
+    }
+    Some(format!("The picture leaves out {}.", joined(omitted, "and")))
+}
+
+pub(crate) fn svg(report: &Report, detail: &Detail) -> String {
+    let mut lanes = lanes(detail);
+    lanes.truncate(LANES);
     let names =
         lanes.iter().map(|name| width(name)).fold(width("steps"), f64::max).min(NAMES) + 24.0;
     let longest = report.steps.last().map_or(0.0, |step| step.at_seconds).max(detail.seconds);
@@ -64,8 +86,11 @@ fn draw_lane(svg: &mut Svg, axis: &Axis, y: f64, marks: &[&Mark]) {
     };
     for mark in marks {
         match mark.turn {
-            MarkEffect::Breaks if broken.is_none() => broken = Some(mark),
-            MarkEffect::Breaks => {}
+            MarkEffect::Breaks => {
+                if let Some(from) = broken.replace(mark) {
+                    bar(svg, from, mark.at_seconds);
+                }
+            }
             MarkEffect::Heals => {
                 if let Some(from) = broken.take() {
                     bar(svg, from, mark.at_seconds);

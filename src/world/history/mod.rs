@@ -1,6 +1,7 @@
 //! How each sensor and each part of a system changed over time, for the timeline. It lasts longer than the entries of the
 //! trace, because it has no single messages. Each lane forgets its oldest changes, so its memory is bounded.
 
+mod course;
 mod numbers;
 pub(crate) mod readings;
 pub(crate) mod requests;
@@ -9,14 +10,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use self::numbers::Numbers;
+pub(crate) use self::numbers::{Numbers, NumbersByProgram};
 use self::readings::Readings;
 use self::requests::Requests;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
 use crate::cable::CableCommand;
-use crate::mqtt::{ClientId, Packet, QoS};
-use crate::program::count::CountMessage;
+use crate::mqtt::{ClientId, Packet};
 use crate::program::fence::{is_fence, is_internal};
 use crate::program::{Event as ProgramEvent, SensorName, SensorState};
 use crate::standby;
@@ -95,7 +95,7 @@ pub(crate) struct History {
     parts: Arc<BTreeMap<Arc<str>, Arc<Lane>>>,
     /// The client ids and the numbers of the open connections of each program and bridge.
     connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
-    numbers: Arc<BTreeMap<NodeName, Arc<Numbers>>>,
+    numbers: NumbersByProgram,
     pub requests: Arc<Requests>,
     pub readings: Arc<Readings>,
     /// When a primary last answered the alive check of its standby, by the cable between them.
@@ -114,7 +114,7 @@ impl History {
 
     /// The counted messages that have arrived at a program.
     pub(crate) fn numbers(&self, program: &NodeName) -> Option<&Numbers> {
-        self.numbers.get(program).map(Arc::as_ref)
+        self.numbers.get(program)
     }
 
     pub(crate) fn last_alive_check(&self, cable: &str) -> Option<Duration> {
@@ -221,22 +221,7 @@ impl History {
                     && packet.topic().is_some_and(|topic| is_fence(topic.as_str()));
                 self.fences += u64::from(is_own);
                 self.has_messages |= packet.message().is_some();
-                if let (Endpoint::Program(program), Some(topic)) =
-                    (packet.receiver(), packet.topic())
-                    && publish.payload.starts_with(b"{\"n\"")
-                    && !publish.retain
-                    && let Ok(message) = CountMessage::parse(&publish.payload)
-                {
-                    let numbers =
-                        Arc::make_mut(&mut self.numbers).entry(program.clone()).or_default();
-                    let is_resent = publish.dup && publish.qos == QoS::ExactlyOnce;
-                    Arc::make_mut(numbers).add(
-                        entry.at,
-                        (topic, message),
-                        target.as_board(),
-                        is_resent,
-                    );
-                }
+                self.numbers.record(entry.at, packet);
             }
             Some(Packet::PingResp)
                 if packet.outcome.arrived() && client.as_ref().is_some_and(standby::is_link) =>

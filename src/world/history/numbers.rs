@@ -1,11 +1,14 @@
 //! The counted messages that have arrived at a program: which numbers came from which broker, with the gaps and repeats.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::mqtt::Topic;
+use super::course::Course;
+use crate::mqtt::{QoS, Topic};
 use crate::program::count::{CountMessage, CounterRun};
-use crate::system::HostName;
+use crate::system::{HostName, NodeName};
+use crate::trace::{Endpoint, PacketEvent};
 
 /// How many batches are kept for a program.
 const MAX_BATCHES: usize = 200;
@@ -28,13 +31,45 @@ pub(crate) struct Batch {
     pub is_repeat: bool,
 }
 
-/// The oldest batch first.
+/// The numbers of all programs, for the windows and for reports. A copy shares all that has not changed since.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Numbers(pub VecDeque<Batch>);
+pub(crate) struct NumbersByProgram(Arc<BTreeMap<NodeName, Arc<Numbers>>>);
+
+impl NumbersByProgram {
+    /// Records a packet, if it brings a counted message to a program.
+    pub(crate) fn record(&mut self, at: Duration, packet: &PacketEvent) {
+        let Endpoint::Program(program) = packet.receiver() else { return };
+        let (Some(publish), Some(topic)) = (packet.publish(), packet.topic()) else { return };
+        if !packet.outcome.arrived() || publish.retain || !publish.payload.starts_with(b"{\"n\"") {
+            return;
+        }
+        let Ok(message) = CountMessage::parse(&publish.payload) else { return };
+        let numbers = Arc::make_mut(&mut self.0).entry(program.clone()).or_default();
+        let is_resent = publish.dup && publish.qos == QoS::ExactlyOnce;
+        let broker = packet.connection.target.as_board();
+        Arc::make_mut(numbers).add(at, (topic, message), broker, is_resent);
+    }
+
+    pub(super) fn get(&self, program: &NodeName) -> Option<&Numbers> {
+        self.0.get(program).map(Arc::as_ref)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeName, &Numbers)> {
+        self.0.iter().map(|(program, numbers)| (program, numbers.as_ref()))
+    }
+}
+
+/// The numbers of one program.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Numbers {
+    /// The last batches, oldest first.
+    pub batches: VecDeque<Batch>,
+    pub course: Course,
+}
 
 impl Numbers {
     /// `is_resent` says that this is a QoS 2 PUBLISH with the DUP flag, which the receiver does not count twice.
-    pub(super) fn add(
+    fn add(
         &mut self,
         at: Duration,
         (topic, message): (&Topic, CountMessage),
@@ -46,7 +81,8 @@ impl Numbers {
         if is_repeat && is_resent {
             return;
         }
-        let last = self.0.iter_mut().rfind(|batch| batch.series == series);
+        self.course.add(at, number);
+        let last = self.batches.iter_mut().rfind(|batch| batch.series == series);
         let continues = |batch: &&mut Batch| {
             (batch.last + 1, batch.broker.as_ref(), batch.is_repeat) == (number, broker, is_repeat)
                 && at <= batch.to + PAUSE
@@ -55,21 +91,23 @@ impl Numbers {
             (batch.last, batch.to) = (number, at);
             return;
         }
-        if self.0.len() == MAX_BATCHES {
-            self.0.pop_front();
+        if self.batches.len() == MAX_BATCHES {
+            self.batches.pop_front();
         }
         let (first, last, broker) = (number, number, broker.cloned());
-        self.0.push_back(Batch { series, first, last, from: at, to: at, broker, is_repeat });
+        self.batches.push_back(Batch { series, first, last, from: at, to: at, broker, is_repeat });
     }
 
     fn has(&self, series: &(Topic, CounterRun), number: u64) -> bool {
-        self.0.iter().any(|own| (own.first..=own.last).contains(&number) && own.series == *series)
+        self.batches
+            .iter()
+            .any(|own| (own.first..=own.last).contains(&number) && own.series == *series)
     }
 
     /// If numbers just below this batch are missing: how many, and the batch with the number below them.
     pub(crate) fn gap_before(&self, batch: &Batch) -> Option<(u64, &Batch)> {
         let lower =
-            self.0.iter().filter(|own| own.first < batch.first && own.series == batch.series);
+            self.batches.iter().filter(|own| own.first < batch.first && own.series == batch.series);
         let below = lower.max_by_key(|own| own.last).filter(|_| !batch.is_repeat)?;
         (below.last + 1 < batch.first).then(|| (batch.first - below.last - 1, below))
     }
@@ -96,8 +134,11 @@ mod tests {
             numbers.add(Duration::ZERO, (&topic, message), Some(&HostName::new(broker)), is_resent);
         }
         let gap = |own| numbers.gap_before(own).map_or(0, |(missing, _)| missing);
-        let found: Vec<_> =
-            numbers.0.iter().map(|own| (own.first, own.last, own.is_repeat, gap(own))).collect();
+        let found: Vec<_> = numbers
+            .batches
+            .iter()
+            .map(|own| (own.first, own.last, own.is_repeat, gap(own)))
+            .collect();
         let expected = [
             (1, 2, false, 0),
             (3, 3, false, 0),

@@ -16,7 +16,7 @@ const BURST: Duration = Duration::from_secs(1);
 pub(super) fn numbers(snapshot: &Snapshot, program: &NodeName) -> Vec<Span> {
     let Some(numbers) = snapshot.lab.history.numbers(program) else { return Vec::new() };
     let mut spans = Vec::new();
-    for batch in &numbers.0 {
+    for batch in &numbers.batches {
         if let Some((count, below)) = numbers.gap_before(batch) {
             let (from, text) = (below.to.min(batch.from), format!("{count} missing"));
             spans.push(Span { from, to: batch.from, kind: SpanKind::Failed, text });
