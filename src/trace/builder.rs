@@ -8,14 +8,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
 use super::event::Event;
 use super::fact::Fact;
+use super::secrets;
 use crate::broker::inventory::PayloadDigest;
 use crate::cable::connection::DecodedPacket;
 use crate::cable::{ConnectionTracker, Direction, PacketOutcome, frame};
-use crate::mqtt::{Packet, codec};
+use crate::mqtt::Packet;
 use crate::system::name::CableName;
 use crate::text::visible;
 use crate::trace::connection::{Connection, Endpoint};
@@ -169,7 +170,7 @@ impl TraceBuilder {
         let ObservedPacket { direction, received_at, outcome, faults, repeated, bytes } = observed;
         let level = tracked.decoder.level();
         let mut decoded = tracked.decoder.decode(direction, &bytes);
-        let bytes = hide_password(&mut decoded).unwrap_or(bytes);
+        let bytes = secrets::hide(bytes, &mut decoded.packet, level);
         tracked.update_client(&decoded);
         let mut connection = Arc::clone(&tracked.connection);
         if matches!(connection.dialer, Endpoint::Balancer(_)) {
@@ -245,17 +246,6 @@ impl TraceBuilder {
     }
 }
 
-/// Replaces the password in a CONNECT. Returns its new bytes; none if it has no password.
-fn hide_password(decoded: &mut DecodedPacket) -> Option<Bytes> {
-    let Ok(packet) = &mut decoded.packet else { return None };
-    let Packet::Connect(connect) = packet else { return None };
-    let level = connect.level;
-    *connect.password.as_mut()? = Bytes::from_static(b"***");
-    let mut bytes = BytesMut::new();
-    codec::write(packet, level, &mut bytes);
-    Some(bytes.freeze())
-}
-
 impl TrackedConnection {
     #[cfg(feature = "live")]
     fn is_of_client(&self) -> bool {
@@ -290,9 +280,11 @@ impl TrackedConnection {
 
 #[cfg(test)]
 mod tests {
+    use bytes::BytesMut;
+
     use super::*;
-    use crate::mqtt::ClientId;
     use crate::mqtt::packet::{Connect, ProtocolLevel};
+    use crate::mqtt::{ClientId, codec};
     use crate::system::name::{HostName, NodeName};
 
     fn encode(packet: &Packet) -> Bytes {

@@ -12,6 +12,7 @@ mod event;
 pub(crate) mod fact;
 pub(crate) mod names;
 mod packet;
+mod secrets;
 
 pub use crate::cable::PacketOutcome;
 pub use bridge::BridgeFacts;

@@ -1,26 +1,31 @@
 //! A packet in the trace: decoded, with its connection and how it ended at its cable; and as short
 //! text, for ladders and lists.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::secrets;
 use crate::cable::connection::DecodedPacket;
 use crate::cable::{Direction, PacketOutcome};
+use crate::mqtt::codec::DecodeError;
 use crate::mqtt::packet::{Ack, Connect, FilterAck, ProtocolLevel, Publish};
-use crate::mqtt::{Packet, QoS, Reason, Topic, codec};
+use crate::mqtt::{Packet, PacketKind, QoS, Reason, Topic, codec};
 use crate::program::fence::is_internal;
-use crate::text::{hex, shortened, visible};
+use crate::text::{counted, hex, shortened, visible};
 use crate::trace::connection::{Connection, Endpoint};
 
 /// The number of characters of a payload that are shown.
 const MAX_PAYLOAD_CHARS: usize = 24;
 /// What trace files call a persistent session. Saved runs have a digest of their trace, so this word cannot change.
 const STORED_PERSISTENT: &str = "kept";
+/// The words before the error of a malformed packet. A trace file has the error only after these words.
+const BEFORE_ERROR: &str = " cannot be decoded: ";
 
 /// A packet that came to a cable.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +41,7 @@ pub struct PacketEvent {
     pub repeated: bool,
     /// The protocol level that decodes `bytes`.
     pub level: ProtocolLevel,
-    /// The encoded packet.
+    /// The encoded packet, without passwords. The body of a malformed packet is overwritten.
     pub bytes: Bytes,
     /// The decoded packet, or the error.
     pub decoded: DecodedPacket,
@@ -81,7 +86,7 @@ impl PacketEvent {
     }
 }
 
-/// The file format of a packet. `text` is only for people; all else is read back.
+/// The file format of a packet.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct PacketRecord {
@@ -99,7 +104,7 @@ struct PacketRecord {
     bytes: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     topic: Option<Topic>,
-    /// `bytes` as text; not read back.
+    /// `bytes` as text for people. Only the error of a malformed packet is read back, because its bytes no longer show it.
     #[serde(default)]
     text: String,
 }
@@ -129,6 +134,15 @@ impl<'de> Deserialize<'de> for PacketEvent {
         let bytes = unhex(&written.bytes)
             .ok_or_else(|| D::Error::custom("`bytes` must be pairs of hexadecimal digits"))?;
         let level = ProtocolLevel::of_number(written.level);
+        let mut packet = codec::decode(&bytes, level);
+        if let Err(error) = &mut packet
+            && let Some((_, stored)) = written.text.split_once(BEFORE_ERROR)
+            && stored != error.to_string()
+        {
+            *error = stored_error(stored);
+        }
+        // An older version may have recorded secrets.
+        let bytes = secrets::hide(bytes, &mut packet, level);
         Ok(Self {
             connection: written.connection,
             direction: written.direction,
@@ -137,10 +151,30 @@ impl<'de> Deserialize<'de> for PacketEvent {
             faults: written.faults,
             repeated: written.repeated,
             level,
-            decoded: DecodedPacket { packet: codec::decode(&bytes, level), topic: written.topic },
+            decoded: DecodedPacket { packet, topic: written.topic },
             bytes,
         })
     }
+}
+
+/// An error with the words that a trace file has. [`DecodeError`] takes only static text, so each distinct text stays in
+/// memory. The decoder has few, but a file could have any number, and so they are limited.
+fn stored_error(words: &str) -> DecodeError {
+    const MAX_TEXTS: usize = 2_000;
+    const MAX_CHARS: usize = 200;
+    static TEXTS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+
+    let words = shortened(&visible(words), MAX_CHARS);
+    let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = texts.get(words.as_str()) {
+        return DecodeError::Value(known);
+    }
+    if texts.len() == MAX_TEXTS {
+        return DecodeError::Value("the trace file has the reason");
+    }
+    let words: &'static str = words.leak();
+    texts.insert(words);
+    DecodeError::Value(words)
 }
 
 fn unhex(text: &str) -> Option<Bytes> {
@@ -161,7 +195,11 @@ impl PacketEvent {
     fn describe_with(&self, persistent: &str) -> String {
         let packet = match &self.decoded.packet {
             Ok(packet) => packet,
-            Err(error) => return format!("no packet: {error}"),
+            Err(error) => {
+                let kind = secrets::apparent_kind(&self.bytes).map_or("data", PacketKind::name);
+                let size = counted(self.bytes.len(), "byte");
+                return format!("{kind} of {size}{BEFORE_ERROR}{error}");
+            }
         };
         let mut words = packet.name().to_owned();
         match packet {

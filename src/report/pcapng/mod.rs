@@ -74,6 +74,12 @@ impl PcapNg {
             self.begin_stream(at, connection);
         }
         self.remarks.extend(remark(at, packet));
+        if packet.packet().is_none() {
+            self.remarks.push(format!(
+                "{}; bytes that may hold a password are overwritten",
+                packet.describe()
+            ));
+        }
         let mut chunks = packet.bytes.chunks(SEGMENT_BYTES).peekable();
         while let Some(bytes) = chunks.next() {
             let flags = if chunks.peek().is_none() { Flags::Psh } else { Flags::Ack };
