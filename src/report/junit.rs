@@ -8,6 +8,7 @@ use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use super::Report;
 use super::ladder;
 use crate::conf::scenario::BreachKind;
+use crate::text::is_control;
 
 /// The promises that hold for every scenario.
 const PROMISES: [(BreachKind, &str); 9] = [
@@ -32,7 +33,7 @@ pub fn xml(report: &Report) -> String {
     document.add_test_suite(suite(report, "steps", steps(report)));
     document.add_test_suite(suite(report, "expectations", expectations(report)));
     let mut promises = suite(report, "promises", promises(report));
-    promises.set_system_out(clean(&system_out(report)));
+    promises.set_system_out(system_out(report));
     document.add_test_suite(promises);
     document.to_string().expect("memory can be written")
 }
@@ -54,22 +55,27 @@ pub(super) fn case(name: &str, duration: Duration, status: TestCaseStatus) -> Te
     case
 }
 
-pub(super) fn failure(message: &str, text: &str) -> TestCaseStatus {
+pub(super) fn failure(message: &str) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-    status.set_message(clean(message)).set_type("failure").set_description(clean(text));
+    status.set_message(clean(message)).set_type("failure").set_description(clean(message));
     status
 }
 
-/// Replaces characters that XML 1.0 does not allow. `quick_junit` would remove them, and also tabs
-/// and what looks like a command to a terminal. [XML 1.0, section 2.2]
+/// Makes one line of a text, and replaces characters that XML 1.0 does not allow. `quick_junit` would remove them, and
+/// also tabs and what looks like a command to a terminal. [XML 1.0, section 2.2]
 pub(super) fn clean(text: &str) -> String {
     let allowed = |letter| match letter {
         '\t' => ' ',
         '\u{fffe}' | '\u{ffff}' => '\u{fffd}',
-        control if control.is_control() && control != '\n' => '\u{fffd}',
+        control if is_control(control) => '\u{fffd}',
         other => other,
     };
-    text.chars().map(allowed).collect()
+    text.replace('\n', "\\n").chars().map(allowed).collect()
+}
+
+/// A text with exactly these lines, whatever each of them contains.
+pub(super) fn clean_lines(lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().map(|line| clean(&line) + "\n").collect()
 }
 
 /// A step's duration counts from the step before.
@@ -78,7 +84,7 @@ fn steps(report: &Report) -> Vec<TestCase> {
     let step_case = |step: &super::StepReport| {
         let seconds = (step.at_seconds - before).max(0.0);
         before = step.at_seconds;
-        let failed = step.failed.as_ref().map(|why| failure(why, why));
+        let failed = step.failed.as_ref().map(|why| failure(why));
         let name = format!("{}: {}", step.number, step.what);
         let status = failed.unwrap_or_else(TestCaseStatus::success);
         case(&name, Duration::from_secs_f64(seconds), status)
@@ -89,7 +95,7 @@ fn steps(report: &Report) -> Vec<TestCase> {
 fn expectations(report: &Report) -> Vec<TestCase> {
     let expectation_case = |expectation: &super::ExpectationReport| {
         let why = expectation.why.as_deref().unwrap_or_default();
-        let status = if expectation.kept { TestCaseStatus::success() } else { failure(why, why) };
+        let status = if expectation.kept { TestCaseStatus::success() } else { failure(why) };
         case(&expectation.what, Duration::ZERO, status)
     };
     report.expectations.iter().map(expectation_case).collect()
@@ -103,9 +109,14 @@ fn promises(report: &Report) -> Vec<TestCase> {
             breaches.filter(|breach| breach.kind == *kind && !breach.expected).collect();
         let status = if let Some(first) = breaches.first() {
             let texts = breaches.iter().map(|breach| {
-                format!("{}\n{}", breach.what, ladder::text_within(&breach.ladder, None))
+                let ladder = ladder::text_within(&breach.ladder, None);
+                clean_lines(
+                    std::iter::once(breach.what.clone()).chain(ladder.lines().map(str::to_owned)),
+                )
             });
-            failure(&first.what, &texts.collect::<Vec<_>>().join("\n"))
+            let mut status = failure(&first.what);
+            status.set_description(texts.collect::<Vec<_>>().join("\n"));
+            status
         } else if missed > 0 {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
             status.set_message(format!("{missed} packets were not seen")).set_type("incomplete");
@@ -121,14 +132,14 @@ fn promises(report: &Report) -> Vec<TestCase> {
 fn system_out(report: &Report) -> String {
     let counts = report.verdict.counts;
     let counts = format!(
-        "{} published, {} bridged, {} delivered\n",
+        "{} published, {} bridged, {} delivered",
         counts.published, counts.bridged, counts.delivered
     );
-    let notes = report.verdict.notes.iter().map(|note| format!("note: {note}\n"));
+    let notes = report.verdict.notes.iter().map(|note| format!("note: {note}"));
     let findings = report.findings.iter().map(|finding| {
-        format!("{} {}: {}: {}\n", finding.severity, finding.id, finding.file, finding.message)
+        format!("{} {}: {}: {}", finding.severity, finding.id, finding.file, finding.message)
     });
-    std::iter::once(counts).chain(notes).chain(findings).collect()
+    clean_lines(std::iter::once(counts).chain(notes).chain(findings))
 }
 
 #[cfg(test)]
@@ -160,7 +171,7 @@ mod tests {
              time=\"1.750\">",
             "<testcase name=\"1: wait until &quot;quiet&quot;\" classname=\"test.steps\" \
              time=\"0.500\"/>",
-            "<failure message=\"late\nby far\" type=\"failure\">late\nby far<",
+            "<failure message=\"late\\nby far\" type=\"failure\">late\\nby far<",
             "name=\"all agree\" classname=\"test.expectations\" time=\"0.000\"/>",
             "name=\"no acknowledged message is lost\" classname=\"test.promises\" time=\"0.000\"/>",
             "<failure message=\"a &amp; b\u{fffd}\" type=\"failure\">a &amp; b\u{fffd}\n",

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, TestCaseStatus};
 use time::UtcOffset;
 
-use super::junit::{case, clean, failure, suite};
+use super::junit::{case, clean, clean_lines, failure, suite};
 use super::{ExpectationReport, Report, html};
 use crate::compat::markers::{cause_in, cause_note};
 use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
@@ -40,8 +40,8 @@ pub(crate) fn lines(results: &Results) -> Vec<String> {
         lines.extend(outcome.error.iter().map(|error| format!("        it printed: {error}")));
         lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
     }
-    lines.extend(results.failure.iter().map(|why| visible(format!("{why}."))));
-    lines
+    lines.extend(results.failure.iter().map(|why| format!("{why}.")));
+    lines.into_iter().map(visible).collect()
 }
 
 /// The lines that follow [`lines`] at the end of a test.
@@ -104,7 +104,7 @@ pub(crate) fn junit(report: &Report, results: &Results, chosen: &[Trial]) -> Str
     let mut undecided =
         |why: &str| error.take().unwrap_or_else(|| with_message(TestCaseStatus::skipped(), why));
     let connects = match &results.failure {
-        Some(why) => failure(why, why),
+        Some(why) => failure(why),
         None if results.introduction.is_empty() => undecided("the test has ended before"),
         None => TestCaseStatus::success(),
     };
@@ -114,14 +114,14 @@ pub(crate) fn junit(report: &Report, results: &Results, chosen: &[Trial]) -> Str
         let text = outcome.map_or_else(|| "it was not played".to_owned(), described);
         let status = match outcome.map(|own| own.grade) {
             Some(Grade::Ok | Grade::Warning) => TestCaseStatus::success(),
-            Some(Grade::Failed) => failure(&text, &text),
+            Some(Grade::Failed) => failure(&text),
             Some(Grade::Skipped) => with_message(TestCaseStatus::skipped(), &text),
             Some(Grade::Undecided) | None => undecided(&text),
         };
         cases.push(case(&trial.to_string(), Duration::ZERO, status));
     }
     let mut suite = suite(report, "expectations", cases);
-    suite.set_system_out(clean(&[lines(results), last_lines(report, results)].concat().join("\n")));
+    suite.set_system_out(clean_lines([lines(results), last_lines(report, results)].concat()));
     let mut document = quick_junit::Report::new(&report.scenario);
     document.set_time(Duration::from_secs_f64(report.seconds)).add_test_suite(suite);
     document.to_string().expect("memory can be written")

@@ -1,6 +1,6 @@
 //! A lesson on paper: its texts and questions, with room for the answers. The explanations are not there.
 
-use super::svg::escape;
+use super::svg::{escape, escape_lines};
 use crate::conf::scenario::lesson::{Answer, Lesson};
 use crate::conf::scenario::markdown::{self, Block, Style};
 
@@ -50,9 +50,9 @@ fn html(text: &str) -> String {
 
 fn styled(spans: Vec<(Style, String)>) -> String {
     let spans = spans.into_iter().map(|(style, text)| match style {
-        Style::Normal => escape(&text),
-        Style::Emphasis => format!("<em>{}</em>", escape(&text)),
-        Style::Code => format!("<code>{}</code>", escape(&text)),
+        Style::Normal => escape_lines(&text),
+        Style::Emphasis => format!("<em>{}</em>", escape_lines(&text)),
+        Style::Code => format!("<code>{}</code>", escape_lines(&text)),
     });
     spans.collect()
 }

@@ -1,6 +1,6 @@
 //! Writes the few SVG shapes that the pictures of a report need.
 
-use crate::text::fitted;
+use crate::text::{fitted, visible};
 
 /// The width of a character: all text in the pictures is monospaced.
 pub(crate) const CHAR_WIDTH: f64 = 7.3;
@@ -95,8 +95,13 @@ pub(crate) fn truncate(text: &str, room: f64) -> String {
     fitted(text, (1..=text.len()).take_while(fits).count())
 }
 
-/// Escapes text for elements and for quoted attributes of XML and HTML. Characters that XML 1.0 does not allow become U+FFFD. [XML 1.0, section 2.2]
+/// Escapes one line of text for elements and for quoted attributes of XML and HTML. A line break in it is shown as `\n`.
 pub(crate) fn escape(text: &str) -> String {
+    escape_lines(&visible(text))
+}
+
+/// The same for a text whose line breaks stay. Characters that XML 1.0 does not allow become U+FFFD. [XML 1.0, section 2.2]
+pub(super) fn escape_lines(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
         match letter {

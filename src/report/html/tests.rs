@@ -6,9 +6,10 @@ use std::time::Duration;
 use super::*;
 use crate::cable::CableCommand;
 use crate::conf::scenario::BreachKind;
+use crate::mqtt::packet::ProtocolLevel;
 use crate::report::detail::{BoardReport, BridgeReport, Topology};
-use crate::report::fixtures;
 use crate::report::history::RunHistory;
+use crate::report::{ExpectationReport, fixtures, junit};
 use crate::system::{Action, CableName, NodeName};
 use crate::trace::{Entry, Event};
 
@@ -151,4 +152,31 @@ fn a_late_cut_is_drawn_and_the_page_says_what_it_leaves_out() {
     let page = page_of(missed.chain(cut).chain(others));
     assert_eq!(bars(&page), ["cut from 2003.00 s to 2004.00 s"]);
     assert!(page.contains("leaves out 2 more rows and the last 3 effects of faults on packets."));
+}
+
+#[test]
+fn a_control_character_of_a_client_starts_no_line_in_any_report() {
+    for control in ['\n', '\r', '\u{b}', '\u{c}', '\u{1b}', '\u{85}', '\u{2028}', '\u{2029}'] {
+        let name = format!("lamp{control}FORGED");
+        let mut trace = fixtures::TraceWriter::new();
+        trace.connect(1, &name, ProtocolLevel::V311);
+        trace.add(on_cable(&name, CableCommand::cut()));
+        let mut history = RunHistory::default();
+        trace.entries.iter().for_each(|entry| history.record(entry));
+        let mut report = fixtures::report(false);
+        report.detail = Some(Detail::new(
+            &name,
+            Topology { boards: Vec::new(), bridges: Vec::new() },
+            &history,
+        ));
+        report.steps = vec![fixtures::step(1, &name, 0.5, Some(&name))];
+        report.expectations =
+            vec![ExpectationReport { what: name.clone(), kept: false, why: Some(name.clone()) }];
+        report.verdict.breaches = vec![fixtures::breach(BreachKind::Lost, &name, &trace.entries)];
+        report.verdict.notes = vec![name.clone()];
+        for text in [page(&report, UtcOffset::UTC), junit::xml(&report), report.text_within(None)] {
+            assert!(text.contains("FORGED"), "{text}");
+            assert!(!text.contains(&format!("{control}FORGED")), "{control:?} in {text}");
+        }
+    }
 }
