@@ -131,7 +131,7 @@ impl Windows {
         let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
         let live = live::start_with(lab, system, live_options)
             .context("the scenario cannot be started")?;
-        quit_on_signal(&live.requests)?;
+        signals::on_stop(quit(&live.requests))?;
         let channels = (live.snapshots.clone(), live.requests.clone());
         let shown = gui::open_with(options, only, channels, ready);
         live.end();
@@ -306,7 +306,7 @@ fn show_simulated(
     let (changed, ready) = repaint_callbacks();
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
-    quit_on_signal(&worker.requests)?;
+    signals::on_stop_of_simulation(quit(&worker.requests))?;
     let shown = gui::open(options, worker.snapshots.clone(), worker.requests.clone(), ready);
     worker.end();
     match shown? {
@@ -333,13 +333,13 @@ fn repaint_callbacks() -> (Box<dyn Fn() + Send>, impl FnOnce(gui::Waker) + 'stat
     (Box::new(changed), ready)
 }
 
-/// Ends the world when a signal asks the process to stop.
-fn quit_on_signal(requests: &Sender<Request>) -> std::io::Result<()> {
+/// A function that ends the world, for when a signal asks the process to stop.
+fn quit(requests: &Sender<Request>) -> impl FnOnce() + Send + use<> {
     let requests = requests.clone();
-    signals::on_stop(move || {
+    move || {
         // The world has ended already.
         if requests.send(Command::Quit.into()).is_err() {
             std::process::exit(1);
         }
-    })
+    }
 }

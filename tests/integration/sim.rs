@@ -210,6 +210,23 @@ fn a_second_signal_ends_a_blocked_run() {
     assert_eq!(running.end().0, Some(130));
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn one_signal_ends_a_simulation_that_cannot_go_on() {
+    let folder = tempfile::tempdir().expect("a folder");
+    // Nobody reads this pipe, so the program waits for ever when it opens the file.
+    let status = Command::new("mkfifo").arg(folder.path().join("pipe")).status();
+    assert!(status.expect("mkfifo starts").success());
+    let mut running = Running::start(&["sim", "counting", "--output", "pipe"], folder.path());
+    running.terminate();
+    let until = Instant::now() + TIMEOUT;
+    while running.0.try_wait().expect("it is a child").is_none() {
+        assert!(Instant::now() < until, "the run does not end");
+        sleep(Duration::from_millis(10));
+    }
+    assert_eq!(running.end().0, Some(130));
+}
+
 #[test]
 fn a_loop_ends_a_run_and_is_its_result() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -23,7 +23,10 @@ pub(in crate::cli) struct LongRun {
 
 impl LongRun {
     pub(in crate::cli) fn begin() -> io::Result<Self> {
-        Self::with_limit(signals::stop_flag()?, MAX_MEMORY)
+        let must_end = Arc::<AtomicBool>::default();
+        let flag = Arc::clone(&must_end);
+        signals::on_stop_of_simulation(move || flag.store(true, Ordering::Relaxed))?;
+        Self::with_limit(must_end, MAX_MEMORY)
     }
 
     fn with_limit(must_end: Arc<AtomicBool>, max_memory: u64) -> io::Result<Self> {

@@ -10,7 +10,10 @@ use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 #[cfg(windows)]
 use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
-use tokio::time::{Instant, timeout_at};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::output::errln;
 
 /// Why a run has ended after the first signal.
 pub(crate) const STOPPED: &str = "stopped by a signal";
@@ -123,26 +126,52 @@ impl Requests {
 /// Signals within this time are one request: `timeout` sends its signal to the process and to its group.
 const ONE_REQUEST: Duration = Duration::from_secs(1);
 
+/// How long a simulation may take to end after a signal. It has nothing to clean up, and needs the time only for its report.
+const SIMULATION_STOP_LIMIT: Duration = Duration::from_secs(3);
+/// How long the process waits for its last line to be printed. Nobody may be reading it.
+const PRINT_LIMIT: Duration = Duration::from_millis(200);
+
 /// Calls `stop` once, at the first signal that asks the process to stop. A second request ends the process
 /// at once, because a clean stop can take long.
 pub(crate) fn on_stop(stop: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    watch_signals(stop, Duration::MAX)
+}
+
+/// As [`on_stop`], but the process also ends if it still runs [`SIMULATION_STOP_LIMIT`] after the first signal.
+pub(crate) fn on_stop_of_simulation(stop: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    watch_signals(stop, SIMULATION_STOP_LIMIT)
+}
+
+fn watch_signals(stop: impl FnOnce() + Send + 'static, limit: Duration) -> io::Result<()> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let mut signals = {
         let _within = runtime.enter();
         StopSignals::take()?
     };
-    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        runtime.block_on(signals.wait_for_stop());
+    let watch = async move {
+        signals.wait_for_stop().await;
         stop();
-        runtime.block_on(async {
-            let end = Instant::now() + ONE_REQUEST;
-            while timeout_at(end, signals.wait_for_stop()).await.is_ok() {}
-            signals.wait_for_stop().await;
-        });
+        if timeout(limit, second_request(&mut signals)).await.is_err() {
+            let seconds = limit.as_secs();
+            let printed = spawn_blocking(move || {
+                errln!("twinboard: {STOPPED}; the report was not complete within {seconds} s");
+            });
+            // There is no other place to report that the line cannot be printed.
+            let _unprinted = timeout(PRINT_LIMIT, printed).await;
+        }
+    };
+    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
+        runtime.block_on(watch);
         // As a shell reports a process that SIGINT has ended.
         std::process::exit(130);
     })?;
     Ok(())
+}
+
+async fn second_request(signals: &mut StopSignals) {
+    let end = Instant::now() + ONE_REQUEST;
+    while timeout_at(end, signals.wait_for_stop()).await.is_ok() {}
+    signals.wait_for_stop().await;
 }
 
 /// A flag that becomes true at the first signal that asks the process to stop.
