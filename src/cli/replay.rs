@@ -16,7 +16,7 @@ use super::process::output::errln;
 use super::process::terminal;
 use super::script::real_system::RealSystem;
 use super::script::report_args::ReportArgs;
-use super::script::script_run::{ScriptRun, attempt_report};
+use super::script::script_run::{NotDone, ScriptRun, attempt_report};
 use super::script::trace_files::TraceSink;
 use super::windows::SimWindows;
 use crate::conf::text_file;
@@ -72,7 +72,14 @@ pub(crate) fn run(replay: &Replay, offset: UtcOffset) -> anyhow::Result<ExitCode
             Timeline::new(Arc::clone(&system), spec.clone()).map_err(|why| anyhow!(why))?;
         timeline.go_to_first_moment().inspect(|note| errln!("note: {note}"));
     }
-    play(&system, &spec, &spec.scenario.folder()?, &replay.report_args, offset)
+    play(
+        &system,
+        &spec,
+        &spec.scenario.folder()?,
+        NotDone::IsOnlyShown,
+        &replay.report_args,
+        offset,
+    )
 }
 
 /// Plays a run to its end, and writes the report.
@@ -80,6 +87,7 @@ pub(super) fn play(
     system: &Arc<System>,
     spec: &RunSpec,
     folder: &Folder,
+    not_done: NotDone,
     report_args: &ReportArgs,
     offset: UtcOffset,
 ) -> anyhow::Result<ExitCode> {
@@ -91,7 +99,7 @@ pub(super) fn play(
     let report = if spec.steps.is_some() {
         run.play_schedule(system, spec)
     } else {
-        let Ok(report) = run.play_script(system, &spec.manual_steps);
+        let Ok(report) = run.play_script(system, &spec.manual_steps, not_done);
         report
     };
     let history = trace_sink.finish();
@@ -141,9 +149,11 @@ impl RecordedRun {
         &mut self,
         system: &System,
         manual_steps: &[ManualStep],
+        not_done: NotDone,
     ) -> Result<Report, Infallible> {
         let spinner = Some(self.spinner.clone());
         let mut script_run = ScriptRun::begin(self, spinner)?;
+        script_run.not_done = not_done;
         script_run.play(system.steps.clone())?;
         while !script_run.player.target.sim_run.is_done()
             && script_run.player.target.long_run.end_reason().is_none()

@@ -14,6 +14,7 @@ use super::process::long_run::LongRun;
 use super::process::output::{self, errln, outln};
 use super::process::terminal;
 use super::script::report_args::ReportArgs;
+use super::script::script_run::NotDone;
 use super::windows::SimWindows;
 use super::{open, replay};
 use crate::cli::open::Scenario;
@@ -145,7 +146,7 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
                     "the script cannot be judged without `{name}`; run it with `twinboard run --allow-commands`"
                 );
             }
-            replay::play(&system, &spec, &folder, &sim.report_args, offset)
+            replay::play(&system, &spec, &folder, NotDone::FailsTheRun, &sim.report_args, offset)
         }
     }
 }

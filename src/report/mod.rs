@@ -45,7 +45,7 @@ pub struct Report {
     /// The duration of the run, including the verdict.
     pub seconds: f64,
     pub findings: Vec<Finding>,
-    /// The steps that were done, and the one that failed.
+    /// The steps that were played, whether they were done or not.
     pub steps: Vec<StepReport>,
     /// The scenario's expectations, and whether they were kept.
     pub expectations: Vec<ExpectationReport>,
@@ -102,15 +102,11 @@ impl Report {
             vec![format!("  {verdict:6}"), brief(&expectation.what), why]
         });
         let lines = table(&rows.collect::<Vec<_>>());
-        let mut text: String = lines.into_iter().map(|line| line + "\n").collect();
+        let mut text: String = self.failed_steps().chain(lines).map(|line| line + "\n").collect();
         text.push_str(&self.verdict.text_within(terminal_width));
         let kept = self.expectations.iter().filter(|expectation| expectation.kept).count();
         let all = self.expectations.len();
-        let failed = self.steps.iter().filter_map(|step| step.failed.as_ref()).count();
-        let steps = match failed {
-            0 => format!("{} done", counted(self.steps.len(), "step")),
-            _ => format!("the script stopped at step {}", self.steps.len()),
-        };
+        let steps = self.steps_in_short();
         let verdict = match self.ruling() {
             Ruling::Kept => "PASSED",
             Ruling::Broken => "FAILED",
@@ -121,6 +117,25 @@ impl Report {
             "{verdict}: {name}, {steps}, {kept} of {all} expectations kept, {seconds:.1} s\n"
         );
         text
+    }
+
+    /// A line for each step that was not done, with its reason.
+    fn failed_steps(&self) -> impl Iterator<Item = String> {
+        self.steps.iter().filter_map(|step| {
+            let why = step.failed.as_ref()?;
+            Some(format!("  failed  step {}, {}: {}", step.number, brief(&step.what), brief(why)))
+        })
+    }
+
+    fn steps_in_short(&self) -> String {
+        let count = self.steps.len();
+        let failed = self.steps.iter().filter(|step| step.failed.is_some()).count();
+        let has_last_failed = self.steps.last().is_some_and(|step| step.failed.is_some());
+        match failed {
+            0 => format!("{} done", counted(count, "step")),
+            1 if has_last_failed => format!("the script stopped at step {count}"),
+            _ => format!("{failed} of {count} steps not done"),
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::text::visible;
 use crate::verdict::Verdict;
 use crate::world::condition::unmet_reasons;
 use crate::world::sim::World;
-use crate::world::snapshot::{RunState, Snapshot};
+use crate::world::snapshot::{NodeView, RunState, Snapshot};
 
 /// The time limit for one command, and for a new snapshot.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -75,6 +75,17 @@ pub struct Outcome {
     pub snapshot: Arc<Snapshot>,
 }
 
+/// What a player tells its caller while it plays a script.
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only the commands read all of it"))]
+pub(crate) enum Progress<'a> {
+    /// The script acts on this snapshot.
+    Snapshot(&'a Snapshot),
+    /// A step has sent its command, or has ended its wait. If it has `failed`, the script stops.
+    Step { step: &'a Step, index: usize, now: Duration, failed: Option<String> },
+    /// The command of the last step has not reached its goal, for this reason. The script goes on.
+    NotDone(String),
+}
+
 pub struct ScriptPlayer<'a, S: ScriptTarget> {
     pub target: &'a mut S,
     pub snapshot: Arc<Snapshot>,
@@ -97,54 +108,72 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         Ok(Self { target, snapshot, commands_sent, ended_by: None })
     }
 
-    /// Why a broker cannot start; then no script can be played.
+    /// Why a broker or a balancer cannot start; then no script can be played.
     pub fn start_error(&self) -> Option<String> {
-        self.snapshot.brokers().find_map(|(board, broker)| match &broker.run {
-            RunState::Failed(why) => Some(format!("{} cannot start: {why}", visible(&board.title))),
-            _ => None,
-        })
+        for host in &self.snapshot.hosts {
+            for node in &host.nodes {
+                let RunState::Failed(why) = node.run() else { continue };
+                let name = match node {
+                    NodeView::Broker(_) => host.title.as_str(),
+                    NodeView::Balancer(balancer) => balancer.name.as_str(),
+                    NodeView::Program(_) => continue,
+                };
+                return Some(format!("{} cannot start: {why}", visible(name)));
+            }
+        }
+        None
     }
 
     /// Plays these steps until all are done, a condition is not met in time, or the run must end. A message that
     /// goes round in a loop ends them, too, if the scenario has no fuse. Calls `on_step` after each step with its
-    /// index, the time, and the reason if it failed.
+    /// index, the time, and the reason if it failed. A command that the world refuses is no failure here.
     ///
     /// # Errors
     /// When the script cannot continue.
     pub fn play(
         &mut self,
         steps: Vec<Step>,
-        on_step: impl FnMut(&Step, usize, Duration, Option<String>),
+        mut on_step: impl FnMut(&Step, usize, Duration, Option<String>),
     ) -> Result<(), S::Error> {
-        self.play_and_watch(steps, on_step, |_| {})
+        self.play_and_watch(steps, |progress| {
+            if let Progress::Step { step, index, now, failed } = progress {
+                on_step(step, index, now, failed);
+            }
+        })
     }
 
-    /// The same. `watch` gets each snapshot on which the script acts.
+    /// As [`Self::play`], but `watch` learns all that happens.
     pub(crate) fn play_and_watch(
         &mut self,
         steps: Vec<Step>,
-        mut on_step: impl FnMut(&Step, usize, Duration, Option<String>),
-        mut watch: impl FnMut(&Snapshot),
+        mut watch: impl FnMut(Progress<'_>),
     ) -> Result<(), S::Error> {
         let mut script = Script::new(steps, self.commands_sent);
         let known_loop = self.snapshot.found_loop.clone();
         loop {
-            watch(&self.snapshot);
+            let now = self.target.now();
+            watch(Progress::Snapshot(&self.snapshot));
+            if let Some(why) = script.take_not_done(&self.snapshot, now) {
+                watch(Progress::NotDone(why));
+            }
             let new_loop =
                 self.snapshot.found_loop.as_ref().filter(|new| Some(*new) != known_loop.as_ref());
             self.ended_by = new_loop.filter(|_| self.snapshot.system.fuse.is_none()).cloned();
             if self.ended_by.is_some() {
                 return Ok(());
             }
-            let now = self.target.now();
             if let Some(why) = self.target.end_reason() {
-                let at = script.progress().0;
-                script.steps().get(at).inspect(|step| on_step(step, at, now, Some(why)));
+                let index = script.progress().0;
+                if let Some(step) = script.steps().get(index) {
+                    watch(Progress::Step { step, index, now, failed: Some(why) });
+                }
                 return Ok(());
             }
             let action = script.next_action(&self.snapshot, now);
             self.commands_sent = script.commands_sent();
-            let mut on_step = |at: usize, why| on_step(&script.steps()[at], at, now, why);
+            let mut on_step = |index: usize, failed| {
+                watch(Progress::Step { step: &script.steps()[index], index, now, failed });
+            };
             match action {
                 ScriptAction::Send(at, command) => {
                     on_step(at, None);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::conf::scenario::{Condition, Step, StepAction};
+use crate::conf::scenario::{Condition, PrivateStep, Step, StepAction};
 use crate::program::ConnectionState;
 use crate::program::console::Work;
 use crate::system::command::{Command, to_command};
@@ -23,6 +23,8 @@ pub struct Script {
     console_since: Option<Duration>,
     /// When the script began. The `at` of a step counts from here.
     began: Option<Duration>,
+    /// The step whose command was sent last, until [`Script::take_not_done`] has seen its result.
+    unchecked: Option<usize>,
 }
 
 /// What the player must do next.
@@ -67,10 +69,36 @@ fn is_console_busy(snapshot: &Snapshot) -> bool {
     })
 }
 
+/// Why the client of the last line of the console has neither published nor subscribed; none if it has.
+fn console_failure(snapshot: &Snapshot) -> Option<String> {
+    let run = snapshot.lab.console.last()?;
+    let (_, client) = snapshot.program(&run.name)?;
+    let shown = &client.state.shown;
+    let (is_done, work) = match &run.line.work {
+        Work::Publish { count, .. } => {
+            (shown.unsent < *count || (*count > 1 && client.is_online()), "published")
+        }
+        Work::Subscribe(_) => (shown.subscribed, "subscribed"),
+    };
+    if is_done {
+        return None;
+    }
+    let why = run.last_error().unwrap_or("its broker has not answered");
+    Some(format!("`{}` has not {work}: {why}", run.name))
+}
+
 impl Script {
     /// Creates a script for a world that has already carried out `done` commands.
     pub fn new(steps: Vec<Step>, done: u64) -> Self {
-        Self { steps, next: 0, sent: done, waiting_since: None, console_since: None, began: None }
+        Self {
+            steps,
+            next: 0,
+            sent: done,
+            waiting_since: None,
+            console_since: None,
+            began: None,
+            unchecked: None,
+        }
     }
 
     /// The number of steps that are done, and of all steps.
@@ -130,6 +158,7 @@ impl Script {
             action => {
                 let command = to_command(action);
                 self.sent += 1;
+                self.unchecked = Some(self.next);
                 return ScriptAction::Send(self.finish_step(), command);
             }
         };
@@ -141,6 +170,26 @@ impl Script {
         } else {
             ScriptAction::Wait { until: Some(until) }
         }
+    }
+
+    /// Why the last step that has sent a command was not done, once a snapshot shows that. Each reason is returned once.
+    /// Call this before [`Script::next_action`], with the same arguments.
+    pub(crate) fn take_not_done(&mut self, snapshot: &Snapshot, now: Duration) -> Option<String> {
+        let index = self.unchecked?;
+        if snapshot.commands_done < self.sent {
+            return None;
+        }
+        let mut why = snapshot.lab.why_not_done.clone();
+        let private_step = self.steps[index].action.private_step();
+        if why.is_none() && matches!(private_step, Some(PrivateStep::Console(_))) {
+            let until = self.console_since.unwrap_or(now) + MAX_FIRST_CONNECT;
+            if is_console_busy(snapshot) && now < until {
+                return None;
+            }
+            why = console_failure(snapshot);
+        }
+        self.unchecked = None;
+        why
     }
 
     /// Goes to the next step. Returns the index of the one that is done.

@@ -62,6 +62,8 @@ pub(super) trait WorldBackend {
 
     /// Gives an input to a broker, which must run.
     fn send_to_broker(&mut self, broker: NodeIndex, input: broker::Input) -> Result<(), String>;
+    /// The status of Twinboard's broker while it runs, after all inputs so far.
+    async fn broker_status(&self, broker: NodeIndex) -> Option<broker::Status>;
     fn connection(&self, program: NodeIndex) -> ConnectionState;
     /// Gives an input to a program, which must run.
     fn send_input(&mut self, program: NodeIndex, input: Input) -> Result<(), String>;

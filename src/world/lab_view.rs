@@ -44,6 +44,8 @@ pub struct LabView {
     pub(crate) forwarded: Vec<Arc<Connection>>,
     /// The last lines of the console, oldest first.
     pub(crate) console: Vec<Arc<Run>>,
+    /// Why the goal of the last command was not reached. Unlike the last error, this is none if the goal already held.
+    pub(crate) why_not_done: Option<String>,
     /// None in simulated time.
     pub(crate) live: Option<LiveView>,
 }

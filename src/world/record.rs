@@ -51,6 +51,8 @@ pub(super) struct WorldRecord {
     pub(super) loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// Why the last command failed.
     pub(super) last_error: Option<String>,
+    /// Why the goal of the last command was not reached.
+    pub(super) why_not_done: Option<String>,
     /// How many commands were carried out or failed.
     pub(super) commands_done: u64,
     /// Sentences about ports that are not those of the conf files.
@@ -212,6 +214,7 @@ impl WorldRecord {
                 totals: Arc::clone(&self.ledger.totals),
                 forwarded: self.observed.forwarded(),
                 console: self.console.runs(),
+                why_not_done: self.why_not_done.clone(),
                 live: None,
             },
         }

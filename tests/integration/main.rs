@@ -45,6 +45,7 @@ mod mosquitto_partner;
 mod own_programs;
 mod power;
 mod redundant_tree;
+mod refused_steps;
 mod released;
 mod replay;
 mod reports;

@@ -9,11 +9,11 @@ use crate::cli::process::output::errln;
 use crate::conf::scenario::{BreachKind, Condition, Expectation, Step};
 use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
 use crate::run::explore::Attempt;
-use crate::run::player::{ScriptPlayer, ScriptTarget};
+use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
 use crate::system::System;
 use crate::text::brief;
 use crate::world::conduct::Standing;
-use crate::world::snapshot::Snapshot;
+use crate::world::snapshot::{NodeView, RunState, Snapshot};
 
 /// How long after the script the expectations may still be met.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
@@ -23,10 +23,19 @@ const START_TIME: Duration = Duration::from_secs(15);
 /// The time for its first packets after that.
 const FIRST_PACKETS: Duration = Duration::from_secs(1);
 
+/// What it means for a run that one of its steps was not done. The script goes on in both cases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum NotDone {
+    FailsTheRun,
+    /// A saved run repeats what has happened, and that includes its refused steps.
+    IsOnlyShown,
+}
+
 /// A script that is played, and the steps so far.
 pub(in crate::cli) struct ScriptRun<'a, T: ScriptTarget> {
     pub(in crate::cli) player: ScriptPlayer<'a, T>,
     pub(in crate::cli) steps: Vec<StepReport>,
+    pub(in crate::cli) not_done: NotDone,
     started_at: Duration,
     /// Shows the present step. If there is none, steps are not printed to standard error either.
     spinner: Option<ProgressBar>,
@@ -43,6 +52,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         Ok(Self {
             player: ScriptPlayer::new(target)?,
             steps: Vec::new(),
+            not_done: NotDone::FailsTheRun,
             started_at,
             spinner,
             console: ConsoleOutput::default(),
@@ -55,38 +65,41 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     }
 
     pub(in crate::cli) fn play(&mut self, steps: Vec<Step>) -> Result<(), T::Error> {
-        let (spinner, started_at, played) =
-            (self.spinner.clone(), self.started_at, &mut self.steps);
+        let Self { player, steps: played, not_done, started_at, spinner, console } = self;
+        let spinner = spinner.as_ref();
         let texts: Vec<_> = steps.iter().map(|step| brief(&step.action)).collect();
         let show_next = |index: usize| {
-            if let (Some(spinner), Some(text)) = (&spinner, texts.get(index)) {
+            if let (Some(spinner), Some(text)) = (spinner, texts.get(index)) {
                 spinner.set_prefix(format!("{}/{}  {text}", index + 1, texts.len()));
             }
         };
         show_next(0);
-        let on_step = |step: &Step, index: usize, now: Duration, failed: Option<String>| {
-            let (what, at_seconds) =
-                (step.action.to_string(), now.saturating_sub(started_at).as_secs_f64());
-            if let Some(spinner) = &spinner {
-                spinner.suspend(|| {
-                    if let Some(say) = &step.say {
-                        errln!();
-                        errln!("  {}", say.lines().collect::<Vec<_>>().join(" "));
-                    }
-                    let (number, all) = (index + 1, texts.len());
-                    errln!("  {number:>3}/{all}  {at_seconds:6.2} s  {}", texts[index]);
-                    if let Some(why) = &failed {
-                        errln!("           FAILED: {}", brief(why));
-                    }
-                });
+        player.play_and_watch(steps, |progress| match progress {
+            Progress::Snapshot(snapshot) => print_console(console, spinner, snapshot, false),
+            Progress::Step { step, index, now, failed } => {
+                let report = StepReport {
+                    number: index + 1,
+                    what: step.action.to_string(),
+                    at_seconds: now.saturating_sub(*started_at).as_secs_f64(),
+                    failed,
+                };
+                if let Some(spinner) = spinner {
+                    spinner.suspend(|| print_step(step, &report, texts.len()));
+                }
+                show_next(index + 1);
+                played.push(report);
             }
-            show_next(index + 1);
-            played.push(StepReport { number: index + 1, what, at_seconds, failed });
-        };
-        let watch = |snapshot: &Snapshot| {
-            print_console(&mut self.console, spinner.as_ref(), snapshot, false);
-        };
-        self.player.play_and_watch(steps, on_step, watch)?;
+            Progress::NotDone(why) => {
+                if let Some(spinner) = spinner {
+                    spinner.suspend(|| errln!("           NOT DONE: {}", brief(&why)));
+                }
+                if *not_done == NotDone::FailsTheRun
+                    && let Some(report) = played.last_mut()
+                {
+                    report.failed = Some(why);
+                }
+            }
+        })?;
         if let (Some(found), Some(spinner)) = (&self.player.ended_by, &self.spinner) {
             spinner.suspend(|| errln!("           ENDED: the script stops here, because {found}"));
         }
@@ -149,7 +162,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             spinner.finish_and_clear();
         }
         let failed = self.player.target.end_reason();
-        if failed.is_some() && self.steps.iter().all(|step| step.failed.is_none()) {
+        if failed.is_some() && self.steps.iter().all(|step| step.failed != failed) {
             let (number, what) = (self.steps.len() + 1, "wait for the last messages".to_owned());
             self.steps.push(StepReport { number, what, at_seconds: self.seconds(), failed });
         }
@@ -159,7 +172,8 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         });
         let breaches = breaches.iter().filter_map(|kind| verdict.expectation(*kind));
         let programs = programs(&outcome.snapshot, expectations);
-        let expectations: Vec<_> = conditions.chain(breaches).chain(programs).collect();
+        let mut expectations: Vec<_> = conditions.chain(breaches).chain(programs).collect();
+        expectations.extend(failed_parts(&outcome.snapshot));
         let passed = self.steps.iter().all(|step| step.failed.is_none())
             && expectations.iter().all(|expectation| expectation.kept)
             && verdict.as_expected
@@ -177,6 +191,19 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             verdict,
             detail: None,
         })
+    }
+}
+
+/// Prints a step of a script that has `count` steps.
+fn print_step(step: &Step, report: &StepReport, count: usize) {
+    if let Some(say) = &step.say {
+        errln!();
+        errln!("  {}", say.lines().collect::<Vec<_>>().join(" "));
+    }
+    let StepReport { number, what, at_seconds, failed } = report;
+    errln!("  {number:>3}/{count}  {at_seconds:6.2} s  {}", brief(what));
+    if let Some(why) = failed {
+        errln!("           FAILED: {}", brief(why));
     }
 }
 
@@ -213,6 +240,21 @@ fn programs(
             ExpectationReport { what: format!("{name} {standing}"), kept: true, why: None }
         })
     })
+}
+
+/// A line for each broker, balancer or built-in program that could not start, or has ended by itself.
+fn failed_parts(snapshot: &Snapshot) -> Vec<ExpectationReport> {
+    let mut reports = Vec::new();
+    for node in snapshot.hosts.iter().flat_map(|host| &host.nodes) {
+        let RunState::Failed(why) = node.run() else { continue };
+        let what = match node {
+            NodeView::Program(program) if program.setup.command().is_some() => continue,
+            NodeView::Program(_) | NodeView::Balancer(_) => format!("{} runs", node.name()),
+            NodeView::Broker(_) => format!("the broker of {} runs", node.name()),
+        };
+        reports.push(ExpectationReport { what, kept: false, why: Some(why.clone()) });
+    }
+    reports
 }
 
 /// Prints the end of what the user's programs have printed.

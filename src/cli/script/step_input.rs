@@ -16,6 +16,7 @@ use crate::cli::process::output::errln;
 use crate::conf::scenario;
 use crate::files::folder::CheckedScenario;
 use crate::report::StepReport;
+use crate::run::player::Progress;
 use crate::text::{brief, visible};
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, CableView, NodeView, RunState};
@@ -120,7 +121,12 @@ impl StepInput {
         let what = step.action.to_string();
         let player = &mut script_run.player;
         let (mut failure, commands_before) = (None, player.commands_sent);
-        player.play(vec![step], |_, _, _, why| failure = why)?;
+        player.play_and_watch(vec![step], |progress| match progress {
+            Progress::Step { failed, .. } => failure = failed,
+            Progress::NotDone(why) => failure = Some(why),
+            Progress::Snapshot(_) => {}
+        })?;
+        // A person is also told that the goal of a step already holds.
         let sent_command = player.commands_sent > commands_before;
         let error = player.snapshot.last_error.clone().filter(|_| sent_command);
         if let Some(why) = failure.or(error) {

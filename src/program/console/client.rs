@@ -85,6 +85,8 @@ impl Program for Client {
             (Work::Subscribe(subscriber), Input::Message { topic, payload, retain }) => {
                 let prints = self.reader.as_mut().is_some_and(|reader| reader.read(&topic, retain));
                 self.is_finished = self.reader.as_ref().is_some_and(Reader::has_enough);
+                // The queued messages of its session can end it before its SUBACK comes.
+                self.state.shown.subscribed |= self.is_finished;
                 if prints {
                     ReceivedMessage::push(
                         &mut self.state.shown.messages,

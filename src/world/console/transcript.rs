@@ -156,6 +156,14 @@ impl Run {
         self.output.iter().any(|(_, own)| matches!(own, Printed::Error(error) if error == text))
     }
 
+    /// The last error in its output.
+    pub(crate) fn last_error(&self) -> Option<&str> {
+        self.output.iter().rev().find_map(|(_, printed)| match printed {
+            Printed::Error(error) => Some(error.as_str()),
+            Printed::Message { .. } | Printed::Remark(_) => None,
+        })
+    }
+
     fn print(&mut self, printed: Printed) {
         // A client that is refused tries again and again.
         if matches!(printed, Printed::Error(_))

@@ -186,6 +186,12 @@ impl WorldBackend for World {
         running.send(input).map_err(|error| error.to_string())
     }
 
+    async fn broker_status(&self, index: NodeIndex) -> Option<broker::Status> {
+        let Node::Broker(broker) = self.node(index) else { return None };
+        let Some(RunningBroker::Native(handle)) = &broker.running else { return None };
+        handle.status().await
+    }
+
     fn connection(&self, index: NodeIndex) -> ConnectionState {
         match self.node(index) {
             Node::Program(program) => program.state().connection,

@@ -134,6 +134,11 @@ impl WorldBackend for World {
         Ok(())
     }
 
+    async fn broker_status(&self, index: NodeIndex) -> Option<broker::Status> {
+        let NodeKind::Broker { number, .. } = self.node(index).kind else { return None };
+        self.sim.status(number)
+    }
+
     fn connection(&self, index: NodeIndex) -> ConnectionState {
         let state = self.client(index).and_then(|client| self.sim.program_state(client));
         state.map(|state| state.connection.clone()).unwrap_or_default()

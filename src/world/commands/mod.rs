@@ -1,5 +1,7 @@
 //! Carries out requests, in a live or a simulated world: it knows only [`WorldBackend`].
 
+mod goal;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use crate::world::backend::WorldBackend;
 /// Carries out a request. An error goes to the snapshots and the trace.
 pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
     world.recorded().reopen_verdict();
-    let result = match request {
+    let result = match request.clone() {
         Request::Command(command) => carry_out(world, command).await,
         Request::Step(PrivateStep::Console(line)) => console::run(world, &line).await,
         Request::Step(PrivateStep::EraseDisk(board)) => erase_disk(world, &HostName::new(&board)),
@@ -31,11 +33,16 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
         }
         Request::Live(request) => world.handle_live(request).await,
     };
-    let error = result.err();
-    if let Some(error) = error.clone() {
-        world.record(Event::Note(error));
-    }
+    let error = match result {
+        Ok(()) => goal::why_ignored(world, &request).await,
+        Err(error) => {
+            world.record(Event::Note(error.clone()));
+            Some(error)
+        }
+    };
+    let is_done = error.is_none() || goal::already_holds(world, &request);
     let recorded = world.recorded();
+    recorded.why_not_done = if is_done { None } else { error.clone() };
     recorded.last_error = error;
     recorded.commands_done += 1;
 }
@@ -217,14 +224,25 @@ async fn act_on_node<W: WorldBackend>(
     if matches!(action, Action::Freeze | Action::Thaw) {
         world.freeze(node, action == Action::Freeze).await?;
     }
+    let mut ended = Ok(());
     if matches!(action, Action::Stop | Action::Restart | Action::Kill) {
-        world.end(node, action != Action::Kill).await;
+        ended = end(world, node, action != Action::Kill).await;
     }
     if matches!(action, Action::Start | Action::Restart) {
         let cluster = cluster_nodes(world);
-        return start(world, node, &cluster).await;
+        start(world, node, &cluster).await?;
     }
-    Ok(())
+    ended
+}
+
+/// Stops or kills a node. The error says why its stop was not clean; the node has ended all the same.
+async fn end<W: WorldBackend>(world: &mut W, node: NodeIndex, cleanly: bool) -> Result<(), String> {
+    let was_alive = world.run_state(node).is_alive();
+    world.end(node, cleanly).await;
+    match world.run_state(node) {
+        RunState::Failed(why) if was_alive => Err(why.clone()),
+        _ => Ok(()),
+    }
 }
 
 /// Starts a node. The error says why it does not run. `cluster` is what [`cluster_nodes`] returns.
