@@ -11,6 +11,9 @@ use thiserror::Error;
 
 use super::schema;
 
+/// The reason that a broker gives while its disk has no space.
+pub(super) const DISK_FULL: &str = "the disk is full";
+
 /// Why a store cannot be opened. The file was not changed.
 #[derive(Debug, Error)]
 pub enum StoreError {
@@ -85,7 +88,7 @@ impl StoreError {
                 | Code::OutOfMemory
                 | Code::NoLargeFileSupport
                 | Code::AuthorizationForStatementDenied,
-            ) => Self::Unusable { path: path.to_owned(), reason: error.to_string() },
+            ) => Self::Unusable { path: path.to_owned(), reason: describe(error) },
             _ => Self::damaged(path, error),
         }
     }
@@ -116,7 +119,7 @@ impl fmt::Display for Holder {
 #[derive(Debug, Error)]
 pub enum TableError {
     /// The disk failed or is full, or another program has locked the file.
-    #[error("{0}")]
+    #[error("{}", describe(.0))]
     Sqlite(rusqlite::Error),
     #[error("a copy of the store cannot be made: {0}")]
     Copy(#[from] std::io::Error),
@@ -128,13 +131,21 @@ pub enum TableError {
 impl TableError {
     /// Whether the disk has no space.
     pub(super) fn is_full(&self) -> bool {
-        let Self::Sqlite(error) = self else { return false };
-        // SQLite reports the second when the index of its WAL has no space.
-        error.sqlite_error_code() == Some(ErrorCode::DiskFull)
-            || error
-                .sqlite_error()
-                .is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHMSIZE)
+        matches!(self, Self::Sqlite(error) if is_disk_full(error))
     }
+}
+
+fn is_disk_full(error: &rusqlite::Error) -> bool {
+    // SQLite reports the second when the index of its WAL has no space.
+    error.sqlite_error_code() == Some(ErrorCode::DiskFull)
+        || error
+            .sqlite_error()
+            .is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHMSIZE)
+}
+
+/// The text of an error. SQLite itself calls a full disk an "I/O error" in some cases.
+fn describe(error: &rusqlite::Error) -> String {
+    if is_disk_full(error) { DISK_FULL.to_owned() } else { error.to_string() }
 }
 
 impl From<rusqlite::Error> for TableError {

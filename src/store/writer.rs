@@ -12,6 +12,7 @@ use crossbeam_channel::{
 use thiserror::Error;
 
 use super::Store;
+use super::error::DISK_FULL;
 use crate::broker::Commit;
 
 /// After this time without a commit the log is flushed to the tables.
@@ -161,7 +162,7 @@ impl<F: Fn(WriterEvent)> WriterThread<F> {
         let mut can_clean_up = true;
         let space_checks = tick(SPACE_CHECK_INTERVAL);
         if self.store.is_short_of_space() {
-            (self.report)(WriterEvent::Full { reason: Some("the disk is full".to_owned()) });
+            (self.report)(WriterEvent::Full { reason: Some(DISK_FULL.to_owned()) });
         }
         loop {
             let has_work =

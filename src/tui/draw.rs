@@ -197,7 +197,7 @@ fn boards(snapshot: &Snapshot) -> Vec<Line<'static>> {
 fn board(board: &HostView) -> Vec<Line<'static>> {
     let power = if board.power { Span::raw("") } else { Span::styled("  no power", KO) };
     let mut lines = vec![Line::from(vec![Span::styled(board.title.clone(), BOLD), power])];
-    lines.extend(board.broker().map(broker));
+    lines.extend(board.broker().map(|view| broker(view, board.disk_trouble())));
     if let Some(fault) = board.disk {
         lines.push(Line::styled(format!("   disk: {fault}"), KO));
     }
@@ -222,9 +222,13 @@ fn part(name: &dyn Display, (state, style): (&'static str, Style), more: String)
     Line::from(vec![name, Span::styled(state, style), Span::styled(more, DIMMED)])
 }
 
-fn broker(broker: &BrokerView) -> Line<'static> {
+fn broker(broker: &BrokerView, disk_trouble: Option<&str>) -> Line<'static> {
     let counts = format!(" {} retained, {} queued", broker.counts.retained, broker.counts.queued);
-    part(&"broker", part_state(&broker.run), counts)
+    let state = match (&broker.run, disk_trouble) {
+        (RunState::Running, Some(_)) => ("cannot save", KO),
+        (run, _) => part_state(run),
+    };
+    part(&"broker", state, counts)
 }
 
 fn balancer(balancer: &BalancerView) -> Line<'static> {

@@ -221,3 +221,14 @@ fn a_title_cannot_control_the_terminal() {
         "{screen:?}"
     );
 }
+
+#[test]
+fn a_broker_with_a_full_disk_does_not_look_healthy() {
+    let mut test = TestApp::at("counting");
+    test.go_to("1");
+    let board = crate::system::HostName::new("board1");
+    let fault = Some(crate::system::DiskFault::Full);
+    test.app.timeline.command(&crate::system::Command::Disk { board, fault }).expect("a step");
+    test.shows("broker cannot save");
+    test.shows("disk: it is full");
+}

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::ledger::Message;
 use super::tracker::SessionKey;
 use crate::broker::event::DropReason;
-use crate::mqtt::Topic;
+use crate::mqtt::{ClientId, Filter, Reason, Topic};
+use crate::trace::Endpoint;
 
 /// More of one kind would not help the reader.
 const MAX_CAUSES: usize = 20;
@@ -23,7 +25,10 @@ pub(crate) enum Cause {
     NoDisk,
     /// A connection of rumqttd has ended in the middle of a handshake of QoS 2.
     CutHandshake,
+    /// The disk of a broker was full, or could not be written for another reason.
+    StoreFails,
     Refused,
+    SubscriptionRefused,
     SameId,
     /// A client has connected again without closing its last connection.
     LeftOpen,
@@ -73,7 +78,11 @@ pub(crate) struct Diagnosis {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Causes(BTreeMap<(Cause, SessionKey), Found>);
+pub(super) struct Causes {
+    found: BTreeMap<(Cause, SessionKey), Found>,
+    /// Why the store of each broker has last failed.
+    store_failures: BTreeMap<Endpoint, String>,
+}
 
 /// How often a cause has happened to a session.
 #[derive(Debug, Clone)]
@@ -93,18 +102,26 @@ impl Causes {
         what: impl FnOnce() -> String,
     ) {
         let key = (cause, session.clone());
-        if self.0.contains_key(&key)
-            || self.0.keys().filter(|(own, _)| *own == cause).count() < MAX_CAUSES
+        if self.found.contains_key(&key)
+            || self.found.keys().filter(|(own, _)| *own == cause).count() < MAX_CAUSES
         {
-            let first = || Found { count: 0, what: what(), is_outdated: false };
-            let found = self.0.entry(key).or_insert_with(first);
+            let store_failure = self.store_failures.get(&session.broker);
+            let first = || {
+                // A broker tells its clients only that its store takes nothing, and not why.
+                let what = match store_failure {
+                    Some(why) => what().replace(&DropReason::Store.to_string(), why),
+                    None => what(),
+                };
+                Found { count: 0, what, is_outdated: false }
+            };
+            let found = self.found.entry(key).or_insert_with(first);
             (found.count, found.is_outdated) = (found.count + 1, false);
         }
     }
 
     /// Marks what this client has caused so far, until it happens again.
     pub(super) fn outdate(&mut self, session: &SessionKey) {
-        for (_, found) in self.0.iter_mut().filter(|((_, own), _)| own == session) {
+        for (_, found) in self.found.iter_mut().filter(|((_, own), _)| own == session) {
             found.is_outdated = true;
         }
     }
@@ -112,8 +129,9 @@ impl Causes {
     /// A client has come back with another client id.
     pub(super) fn rename(&mut self, old: &SessionKey, new: &SessionKey) {
         if old != new {
-            let own: Vec<_> = self.0.extract_if(.., |(_, session), _| session == old).collect();
-            self.0.extend(own.into_iter().map(|((cause, _), found)| ((cause, new.clone()), found)));
+            let own: Vec<_> = self.found.extract_if(.., |(_, session), _| session == old).collect();
+            self.found
+                .extend(own.into_iter().map(|((cause, _), found)| ((cause, new.clone()), found)));
         }
     }
 
@@ -122,8 +140,39 @@ impl Causes {
         self.add(Cause::Refused, session, || format!("{broker} refuses {client}: {reason}"));
     }
 
+    pub(super) fn subscription_refused(
+        &mut self,
+        session: &SessionKey,
+        filter: &Filter,
+        reason: Reason,
+    ) {
+        let SessionKey { broker, client } = session;
+        self.add(Cause::SubscriptionRefused, session, || {
+            format!("`{broker}` refused the subscription of `{client}` to {filter}: {reason}")
+        });
+    }
+
+    /// A broker that does not report its reasons has answered a PUBLISH with an error.
+    pub(super) fn message_refused(&mut self, message: &Message, reason: Reason) {
+        let Message { broker, topic, publisher, .. } = message;
+        let client = &publisher.client;
+        let session = SessionKey { broker: broker.clone(), client: client.clone() };
+        self.add(Cause::Dropped(DropReason::Refused), &session, || {
+            format!("`{broker}` refused a message on {topic} from `{client}`: {reason}")
+        });
+    }
+
+    /// A broker accepts no new messages, because it cannot save them.
+    pub(super) fn store_fails(&mut self, broker: &Endpoint, why: &str) {
+        self.store_failures.insert(broker.clone(), why.to_owned());
+        let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
+        self.add(Cause::StoreFails, &session, || {
+            format!("`{broker}` could not save new messages: {why}")
+        });
+    }
+
     pub(super) fn connected(&mut self, session: &SessionKey) {
-        self.0.remove(&(Cause::Refused, session.clone()));
+        self.found.remove(&(Cause::Refused, session.clone()));
     }
 
     /// A broker has not accepted a message of this session.
@@ -163,7 +212,7 @@ impl Causes {
     }
 
     pub(super) fn into_diagnoses(self) -> Vec<Diagnosis> {
-        let all = self.0.into_iter().filter_map(
+        let all = self.found.into_iter().filter_map(
             |((cause, session), Found { count, what, is_outdated })| {
                 let what = match (cause, count) {
                     (Cause::SameId | Cause::LeftOpen, ..MIN_TAKEOVERS) => return None,
@@ -186,7 +235,9 @@ impl Cause {
                 | Self::LinesDropped
                 | Self::NoDisk
                 | Self::CutHandshake
+                | Self::StoreFails
                 | Self::Refused
+                | Self::SubscriptionRefused
                 | Self::LeftOpen
                 | Self::Dropped(_)
                 | Self::Echo
@@ -208,6 +259,7 @@ impl Cause {
                 "let the publisher wait for each ACK, and go back to the primary when the standby answers ERROR"
             }
             Self::NoDisk | Self::CutHandshake => "use the engine native or mosquitto",
+            Self::StoreFails => "give the broker a disk that has free space and can be written",
             Self::SameId => "give each client an id of its own",
             Self::KeepAlive => {
                 "keep the library's network loop running, and do slow work outside of its callbacks; send DISCONNECT before a sleep"
@@ -257,6 +309,7 @@ impl Cause {
                 "write `try_private true`, or use rules that do not match the same topics in both directions"
             }
             Self::Refused
+            | Self::SubscriptionRefused
             | Self::LeftOpen
             | Self::Disconnected
             | Self::Dropped(_)

@@ -265,3 +265,18 @@ fn the_state_of_a_message_is_forgotten_with_it() {
     assert!(session.copies.len() <= remembered && session.pending.len() <= remembered);
     assert_kept(&trace);
 }
+
+#[test]
+fn a_refused_message_has_a_cause() {
+    let mut trace = TestTrace::outside();
+    trace.level = crate::mqtt::packet::ProtocolLevel::V5;
+    let publisher = trace.client("pub", false);
+    trace.client_sends(publisher, &qos1_publish(1, "a"));
+    let refusal = crate::mqtt::packet::Ack { reason: Reason::NotAuthorized, ..id(1).into() };
+    trace.broker_sends(publisher, &Packet::PubAck(refusal));
+    let notes = trace.verdict().notes;
+    assert!(
+        notes.iter().any(|note| note.contains("refused a message on t from `pub`")),
+        "{notes:?}"
+    );
+}

@@ -376,6 +376,16 @@ impl HostView {
         })
     }
 
+    /// Why the host's broker cannot save, in a few words; none if it can.
+    pub(crate) fn disk_trouble(&self) -> Option<&str> {
+        let trouble = self.broker()?.store_trouble.as_deref();
+        // The status of a standby does not tell of its disk.
+        if trouble.is_none() && self.disk == Some(DiskFault::Full) {
+            return Some("the disk is full");
+        }
+        trouble
+    }
+
     /// The host's programs.
     pub fn programs(&self) -> impl Iterator<Item = &ProgramView> {
         self.nodes.iter().filter_map(|node| match node {

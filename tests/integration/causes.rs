@@ -116,3 +116,33 @@ fn check_says_what_its_trials_cannot_show() {
         assert!(said.contains(expected), "{conf}{said}");
     }
 }
+
+#[test]
+fn a_full_disk_and_the_refusals_that_follow_are_named() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let scenario = "title = 'T'
+        board = [{ name = 'one', conf = 'one.conf', program = [
+            { name = 'writer', kind = 'client', mqtt = 5 },
+            { name = 'reader', kind = 'client', topics = ['a'], spare = true },
+        ] }]
+        step = [
+            { wait_until = { online = 'writer' } },
+            { disk_full = 'one' },
+            { wait = 0.1 },
+            { message = { program = 'writer', topic = 'a', payload = 'x', qos = 1 } },
+            { start = { program = 'reader' } },
+            { wait = 1 },
+        ]";
+    let conf = "listener 1883 127.0.0.1\nallow_anonymous true\npersistence true\n";
+    for (name, text) in [("scenario.toml", scenario), ("one.conf", conf)] {
+        std::fs::write(folder.path().join(name), text).expect("a file");
+    }
+    let (report, _) = twinboard(&["sim", folder.path().to_str().expect("text")]);
+    for expected in [
+        "`one` could not save new messages: the disk is full",
+        "one dropped a message on a from writer: the disk is full",
+        "`one` refused the subscription of `reader` to a",
+    ] {
+        assert!(report.contains(expected), "{expected}: {report}");
+    }
+}

@@ -25,7 +25,7 @@ use crate::mqtt::Filter;
 use crate::program::fence::is_internal;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, Command, NodeName};
-use crate::text::{counted, shortened};
+use crate::text::{capitalized, counted, shortened};
 use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 use crate::world::request::Request;
@@ -50,6 +50,8 @@ pub(super) struct NodeCard {
     pub action: Option<CardAction>,
     /// What a broker retains and has queued.
     holdings: Option<Holdings>,
+    /// Whether a broker cannot save. Its state then takes the place of the remarks.
+    has_disk_trouble: bool,
     /// What a program shows of sensors, its own first.
     pub sensors: Vec<ShownSensor>,
     /// Whether a crowded map may reduce them to a remark.
@@ -163,6 +165,7 @@ impl NodeCard {
             runs: true,
             action: None,
             holdings: None,
+            has_disk_trouble: false,
             sensors: Vec::new(),
             folds_sensors: false,
             lines: Vec::new(),
@@ -181,6 +184,9 @@ impl NodeCard {
         if let Some((texts, level)) = standby::role(snapshot, host) {
             self.state = (texts[0].clone(), level);
             self.lines.push(Line::State(texts, level));
+        }
+        if let Some(trouble) = host.disk_trouble() {
+            (self.state, self.has_disk_trouble) = ((capitalized(trouble), Level::Bad), true);
         }
         if !sources.are_tiles
             && broker.reports_status
@@ -444,7 +450,8 @@ impl NodeCard {
             text::line(canvas.ui.painter(), &self.title, font.clone(), f32::INFINITY).size().x;
         let words =
             text::line(canvas.ui.painter(), state, look.sizes.small_font(), f32::INFINITY).size().x;
-        let is_told = *level == Level::Good || self.holdings.is_some() && self.runs;
+        let is_working_broker = self.holdings.is_some() && self.runs && !self.has_disk_trouble;
+        let is_told = *level == Level::Good || is_working_broker;
         let spare = room.width() - title - look.sizes.icon_font().size - space::L;
         if spare >= if is_told { -space::S } else { words } {
             room = canvas.icon(room, self.icon, palette.weak);
@@ -456,7 +463,10 @@ impl NodeCard {
                     .folded(look)
                     .filter(|_| self.runs)
                     .map(|(texts, _)| format!("{state}, {}", texts[0]));
-                let texts: Vec<_> = folded.iter().chain([state]).collect();
+                let mut texts: Vec<_> = folded.iter().chain([state]).map(String::as_str).collect();
+                if self.has_disk_trouble && self.runs {
+                    texts.push("Cannot save");
+                }
                 canvas.remark(rest, &texts, event_text::state_colour(palette, *level));
             }
             None if let Some((texts, level)) = self.folded(look) => {

@@ -222,3 +222,19 @@ fn no_window_size_causes_a_panic() {
         }
     }
 }
+
+#[test]
+fn a_broker_that_cannot_save_says_why_on_its_card() {
+    let mut snapshot = fixtures::dual_board();
+    // The first disk is really full, and the second one has the fault.
+    fixtures::broker_mut(&mut snapshot, 0).store_trouble = Some("the disk is full".to_owned());
+    snapshot.hosts[1].disk = Some(crate::system::DiskFault::Full);
+    let app = TestApp::new(&snapshot);
+    app.expect(&[
+        "Select Board 1's broker: The disk is full",
+        "Select Board 2's broker: The disk is full",
+    ]);
+    let painted = app.painted();
+    let count = painted.iter().filter(|text| **text == "The disk is full").count();
+    assert_eq!(count, 2, "{painted:?}");
+}

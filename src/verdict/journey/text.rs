@@ -219,6 +219,7 @@ fn drop_reason(reason: DropReason, reader: &str) -> String {
         }
         DropReason::NotAllowed => format!("The ACL does not allow this topic for {reader}."),
         DropReason::Expired => format!("It has expired in the queue of {reader}."),
+        DropReason::Store => "The disk of the broker is full, or cannot be written.".to_owned(),
         other => format!("The reason: {other}."),
     }
 }

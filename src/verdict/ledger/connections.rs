@@ -458,6 +458,9 @@ impl Ledger {
         let filters = self.filters_of(number, request);
         let is_diverged = self.is_diverged(&key.broker);
         for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
+            if reason.is_error() {
+                self.causes.subscription_refused(key, &filter, *reason);
+            }
             let Session { subscriptions, history, .. } = self.session(key);
             match QoS::from_level(reason.code()) {
                 Some(qos) => {

@@ -381,6 +381,9 @@ impl Ledger {
             self.reject_if_received_before(key, entry);
             self.lose_if_unsaved(key);
         } else {
+            if self.brokers.get(&message.broker).is_none_or(|broker| !broker.reports_refusals) {
+                self.causes.message_refused(message, reason);
+            }
             self.reject_message(key, Some(reason));
         }
         accepted

@@ -311,7 +311,11 @@ impl Ledger {
             self.causes.dropped(&session(client), topic, *reason);
         }
         match event {
-            BrokerEvent::StoreFails { .. } | BrokerEvent::StoreWorks => self.update_all_queues(),
+            BrokerEvent::StoreFails { reason } => {
+                self.causes.store_fails(board, reason);
+                self.update_all_queues();
+            }
+            BrokerEvent::StoreWorks => self.update_all_queues(),
             BrokerEvent::Refused { client: Some(client), reason }
                 if self
                     .protocol
