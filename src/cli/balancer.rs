@@ -10,6 +10,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
 use serde::Deserialize;
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::process::output::outln;
 use super::process::signals::{Request, Requests};
@@ -117,6 +118,9 @@ fn read(path: &Path) -> anyhow::Result<Config> {
     Ok(config)
 }
 
+/// The time between two checks whether the tasks of the balancer still run.
+const CHECK_END_EVERY: Duration = Duration::from_secs(1);
+
 async fn serve(config: Config) -> anyhow::Result<()> {
     // Before it listens: a process that sees the open port may send a signal at once.
     let mut signals = Requests::take()?;
@@ -155,7 +159,9 @@ async fn serve(config: Config) -> anyhow::Result<()> {
         on_change: Arc::new(|change| outln!("{change}")),
     };
     let balancer = net::Balancer::listen(listener, options)?;
-    while signals.next().await != Request::Stop {}
+    while timeout(CHECK_END_EVERY, signals.next()).await != Ok(Request::Stop) {
+        ensure!(!balancer.has_ended(), "the balancer has ended because of a bug in Twinboard");
+    }
     balancer.stop().await;
     Ok(())
 }

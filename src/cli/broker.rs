@@ -315,6 +315,7 @@ fn listeners(
             match net::bind(address) {
                 Ok(listener) => bound.push((listener, translator.clone())),
                 Err(error) if index == 0 => return Err(error.into()),
+                Err(error @ net::BindError::Taken { .. }) => errln!("warning: {error}"),
                 // The machine may have no IPv6.
                 Err(error) => tracing::debug!(%address, %error, "no listener"),
             }

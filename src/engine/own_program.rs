@@ -179,6 +179,10 @@ impl OwnProgram {
         |_| false
     }
 
+    pub(crate) fn has_ended(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(Some(_)))
+    }
+
     /// How it has ended; none while it runs. After the end, it waits until the last output has been read.
     pub(crate) async fn exit_status(&mut self) -> Option<ExitStatus> {
         /// The end of the output comes a moment before the end of the process.

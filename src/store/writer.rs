@@ -3,6 +3,7 @@
 //! A commit that fails is tried again until it succeeds or the writer is stopped.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -76,9 +77,9 @@ impl Writer {
         // One is enough: a broker submits a commit only after the one before it is done.
         let (commits, incoming) = bounded(1);
         let (stop, stop_rx) = bounded(1);
-        let thread = thread::Builder::new()
-            .name(format!("store {name}"))
-            .spawn(move || WriterThread { store, incoming, stop_rx, report }.run())?;
+        let thread = thread::Builder::new().name(format!("store {name}")).spawn(move || {
+            WriterThread { store, incoming, stop_rx, report, last_number: 0 }.run()
+        })?;
         Ok(Self { commits, stop, thread: Some(thread) })
     }
 
@@ -142,11 +143,21 @@ struct WriterThread<F> {
     incoming: Receiver<Commit>,
     stop_rx: Receiver<StopMode>,
     report: F,
+    /// The number of the last commit that has come.
+    last_number: u64,
 }
 
 impl<F: Fn(WriterEvent)> WriterThread<F> {
     fn run(mut self) -> Result<(), UnsavedCommits> {
-        let (mode, unwritten) = self.work();
+        let (mode, unwritten) = match catch_unwind(AssertUnwindSafe(|| self.work())) {
+            Ok(ended) => ended,
+            Err(panic) => {
+                // Otherwise the broker would wait for its commit for ever, and look healthy.
+                let reason = "the store has ended because of a bug in Twinboard".to_owned();
+                (self.report)(WriterEvent::Failing { number: self.last_number, reason });
+                resume_unwind(panic)
+            }
+        };
         match mode {
             StopMode::Abandon => {
                 self.store.abandon();
@@ -188,6 +199,7 @@ impl<F: Fn(WriterEvent)> WriterThread<F> {
                     Err(_) => return (self.stop_rx.recv().unwrap_or(StopMode::Abandon), None),
                 },
             };
+            self.last_number = commit.number;
             // `select!` chooses at random if both are ready, but a stop request goes first.
             match self.stop_rx.try_recv() {
                 Ok(StopMode::Abandon) | Err(TryRecvError::Disconnected) => {

@@ -124,3 +124,15 @@ fn each_step_is_executed_and_a_wrong_step_does_not_end_the_run() {
     assert!(verdict.contains("PASSED"), "{verdict}");
     assert!(session.child.wait().expect("twinboard ends").success());
 }
+
+#[test]
+fn a_line_that_is_not_utf_8_does_not_end_the_input() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut session = ByHand::new(folder.path());
+    session.input.write_all(b"# 21 \xb0C\n").expect("twinboard reads its input");
+    session
+        .check("set = { program = 'c1', sensor = 2, ok = true }", "done: set sensor 2 on c1 to OK");
+    drop(session.input);
+    std::io::copy(&mut session.output, &mut std::io::sink()).expect("the report");
+    assert!(session.child.wait().expect("twinboard ends").success());
+}

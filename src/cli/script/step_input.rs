@@ -1,7 +1,7 @@
 //! `twinboard run --by-hand`: reads steps from standard input, one per line, in the syntax of a
 //! script. For a wrong step, it prints an error message, and the run continues.
 
-use std::io::{IsTerminal, Write};
+use std::io::{BufRead, IsTerminal, Write};
 use std::sync::LazyLock;
 use std::{io, thread};
 
@@ -49,7 +49,13 @@ pub(in crate::cli) struct StepInput {
 pub(in crate::cli) fn read_lines() -> anyhow::Result<Receiver<String>> {
     let (sender, lines) = bounded(MAX_QUEUED_LINES);
     let read = move || {
-        for line in io::stdin().lines().map_while(Result::ok) {
+        for line in io::stdin().lock().split(b'\n') {
+            let line = match line {
+                Ok(line) => line,
+                Err(error) => return errln!("twinboard: standard input cannot be read: {error}"),
+            };
+            // A line in another encoding must not end the input.
+            let line = String::from_utf8_lossy(&line).trim_end_matches('\r').to_owned();
             if sender.send(line).is_err() {
                 return;
             }

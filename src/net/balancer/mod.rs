@@ -19,7 +19,7 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cable::listener::{CableConnector, Target};
@@ -67,6 +67,8 @@ pub struct Balancer {
     state: Arc<BalancerState>,
     /// The checks, and the HTTP server.
     tasks: JoinSet<()>,
+    /// The same tasks, to see whether they still run.
+    handles: Vec<AbortHandle>,
 }
 
 /// The brokers of a balancer, shared by its tasks.
@@ -76,6 +78,8 @@ pub(crate) struct BalancerState {
     translator: Option<Arc<Translator>>,
     check_every: Duration,
     on_change: ChangeHandler,
+    /// Why the last TLS handshake has failed.
+    last_refusal: Mutex<String>,
 }
 
 pub(super) struct Broker {
@@ -103,20 +107,24 @@ impl Balancer {
         let selection = Mutex::new(Selection::new(brokers.len(), round_robin));
         let brokers = brokers.into_iter().map(|own| Broker { own, clients: AtomicUsize::new(0) });
         let brokers = brokers.collect();
-        let state = BalancerState { brokers, selection, translator, check_every, on_change };
+        let last_refusal = Mutex::default();
+        let state =
+            BalancerState { brokers, selection, translator, check_every, on_change, last_refusal };
         let state = Arc::new(state);
         let (freeze_gate, mut tasks) = (FreezeGate::default(), JoinSet::new());
+        let mut handles = Vec::new();
         for broker in 0..state.brokers.len() {
-            tasks.spawn(freeze_gate.clone().run(Arc::clone(&state).check_again_and_again(broker)));
+            let checks = Arc::clone(&state).check_again_and_again(broker);
+            handles.push(tasks.spawn(freeze_gate.clone().run(checks)));
         }
         if let Some(listener) = http {
             let answers = http::serve(listener, Arc::clone(&state))?;
-            tasks.spawn(freeze_gate.clone().run(answers));
+            handles.push(tasks.spawn(freeze_gate.clone().run(answers)));
         }
         let (gate, shared) = (freeze_gate.clone(), Arc::clone(&state));
         let handle = move |client| gate.clone().run(Arc::clone(&shared).forward(client));
         let server = Server::start(listener, "balancer", handle)?;
-        Ok(Self { server, freeze_gate, state, tasks })
+        Ok(Self { server, freeze_gate, state, tasks, handles })
     }
 
     /// Where it accepts connections.
@@ -127,6 +135,11 @@ impl Balancer {
     /// Whether each broker gets new clients.
     pub fn are_well(&self) -> Vec<bool> {
         self.state.selection.lock().health().iter().map(crate::balancer::Health::is_well).collect()
+    }
+
+    /// Whether one of its tasks has ended by itself, which only happens after a defect.
+    pub(crate) fn has_ended(&self) -> bool {
+        !self.server.is_running() || self.handles.iter().any(AbortHandle::is_finished)
     }
 
     /// Lets it do nothing, without closing a connection, or lets it continue.
@@ -156,7 +169,7 @@ impl BalancerState {
                     tokio::spawn(relay.run());
                     (Stream::Pipe(pipe), true)
                 }
-                Err(reason) => return tracing::debug!(reason, "no TLS with a client"),
+                Err(reason) => return self.report_refusal(&reason),
             },
         };
         let order = self.selection.lock().order();
@@ -183,6 +196,14 @@ impl BalancerState {
             return;
         }
         reset(client);
+    }
+
+    /// A client that is refused tries again and again, so a reason is reported only if it differs from the last one.
+    fn report_refusal(&self, reason: &str) {
+        let last = std::mem::replace(&mut *self.last_refusal.lock(), reason.to_owned());
+        if last != reason {
+            (self.on_change)(format!("a client was refused: {reason}"));
+        }
     }
 
     async fn check_again_and_again(self: Arc<Self>, index: usize) {

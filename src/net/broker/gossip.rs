@@ -215,7 +215,9 @@ async fn name_nodes(
         }
         known = nodes;
         tokio::select! {
-            changed = live.changed() => if changed.is_err() { return },
+            changed = live.changed() => if changed.is_err() {
+                return log("the search for other nodes has ended: restart this broker to find new ones");
+            },
             _ = repeat.tick() => {
                 rounds += 1;
                 // The first tick comes at once.

@@ -38,8 +38,8 @@ pub struct Handle {
 pub enum Command {
     /// An input from a person: a click or a request for numbers.
     Input(Input),
-    /// Publishes a message over the program's connection. The program does not notice this. The
-    /// message is dropped without a connection, or if the connection ends before it is sent.
+    /// Publishes a message over the program's connection. The program does not notice this. Without
+    /// a connection, the message waits for the next one.
     Publish(Message),
     /// Ends the wait before the next dial.
     RetryNow,
@@ -64,6 +64,11 @@ impl Handle {
     /// See [`Program::is_finished`](crate::program::Program::is_finished).
     pub(crate) fn is_finished(&self) -> bool {
         self.is_finished.load(Ordering::Acquire)
+    }
+
+    /// Whether its task has ended without being asked to, which only happens after a defect.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.task.is_finished()
     }
 
     /// Ends the program politely: waits until the broker has acknowledged all publications, sends

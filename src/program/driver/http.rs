@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Command, INJECTED_BIT, Limits, ProgramHost};
+use super::{Command, Limits, ProgramHost};
 use crate::mqtt::{Message, QoS};
 use crate::program::{Input, Link, Output, Token};
 
@@ -120,7 +120,7 @@ impl HttpTask {
     /// The first message that waits is published.
     fn answered(&mut self) {
         let Some(Publication { token, qos, .. }) = self.waiting.pop_front() else { return };
-        if qos > QoS::AtMostOnce && token.0 & INJECTED_BIT == 0 {
+        if qos > QoS::AtMostOnce {
             self.input(Input::Acknowledged(token));
         }
     }

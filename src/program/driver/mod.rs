@@ -24,7 +24,7 @@ mod peer;
 #[cfg(test)]
 mod tests;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,7 +46,7 @@ use super::session::Session;
 use super::{ConnectOptions, Event, Input, Link, Output, Program, ProgramState, Token};
 use crate::mqtt::Message;
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{ClientId, Filter};
+use crate::mqtt::{ClientId, Filter, QoS};
 use crate::os::freeze::FreezeGate;
 
 /// This bit marks the tokens of messages from [`Command::Publish`]. A program's own tokens never
@@ -113,6 +113,7 @@ pub(crate) fn spawn_session(
         report: Box::new(report),
         state: state_sender,
         injected: 0,
+        unfinished: BTreeMap::new(),
         is_finished: Arc::clone(&is_finished),
     };
     let gate = FreezeGate::default();
@@ -149,6 +150,8 @@ struct ProgramHost {
     state: watch::Sender<Arc<ProgramState>>,
     /// How many messages came from [`Command::Publish`].
     injected: u64,
+    /// Those of them that are not acknowledged; with QoS 0, those that wait for a connection.
+    unfinished: BTreeMap<Token, Message>,
     is_finished: Arc<AtomicBool>,
 }
 
@@ -162,7 +165,21 @@ impl ProgramHost {
     /// Gives the program an input, and reports the changes.
     fn input(&mut self, input: Input) -> Vec<Output> {
         let at = (self.clock)();
-        let outputs = self.program.handle(at, input);
+        if let Input::Acknowledged(token) = input
+            && token.0 & INJECTED_BIT != 0
+        {
+            // The program did not publish this message.
+            self.unfinished.remove(&token);
+            return Vec::new();
+        }
+        let has_connected = matches!(input, Input::Connected { .. });
+        let mut outputs = self.program.handle(at, input);
+        if has_connected {
+            for (token, message) in &self.unfinished {
+                outputs.push(Output::Publish(*token, message.clone()));
+            }
+            self.unfinished.retain(|_, message| message.qos > QoS::AtMostOnce);
+        }
         let (before, after) = (self.state.borrow().clone(), self.program.state());
         let is_finished = self.program.is_finished();
         if self.is_finished.swap(is_finished, Ordering::Release) != is_finished || *before != *after
@@ -180,16 +197,16 @@ impl ProgramHost {
     /// The output for a message from [`Command::Publish`].
     fn publish(&mut self, message: Message) -> Vec<Output> {
         self.injected += 1;
-        vec![Output::Publish(Token(INJECTED_BIT | self.injected), message)]
+        let token = Token(INJECTED_BIT | self.injected);
+        if message.qos > QoS::AtMostOnce || !self.program.state().connection.is_online() {
+            self.unfinished.insert(token, message.clone());
+        }
+        vec![Output::Publish(token, message)]
     }
 
     /// Gives the program an event of its connection.
     fn handle_event(&mut self, event: ClientEvent) -> Vec<Output> {
         match event {
-            // The program did not publish this message.
-            ClientEvent::Input(Input::Acknowledged(Token(token))) if token & INJECTED_BIT != 0 => {
-                Vec::new()
-            }
             ClientEvent::Input(input) => self.input(input),
             ClientEvent::InvalidMessage { topic, reason } => {
                 let event = Event::Ignored { topic, reason };
@@ -420,10 +437,8 @@ impl<C: Connection> Task<C> {
                 () = &mut sleep => return NextStep::Dial,
                 () = sleep_until(due), if deadline.is_some() => drop(self.host.input(Input::Time)),
                 command = self.commands.recv() => match command {
-                    Some(Command::Publish(_)) => {
-                        tracing::debug!("message not published: the program has no connection");
-                    }
-                    // Without a connection, the outputs cannot be sent.
+                    // Without a connection, the outputs cannot be sent. They come again with the next one.
+                    Some(Command::Publish(message)) => drop(self.host.publish(message)),
                     Some(Command::Input(input)) => drop(self.host.input(input)),
                     Some(Command::RetryNow) => return NextStep::Dial,
                     Some(Command::Stop) | None => return NextStep::Stop,

@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::Socket;
+use super::{Socket, describe_refusal};
 use crate::mqtt::packet::{Connect, Packet, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Filter, PacketId, QoS};
 
@@ -25,6 +25,14 @@ pub(crate) async fn read_retained(
         let (mut socket, mut retained) = (Socket::open(address, connect).await?, Vec::new());
         loop {
             match socket.receive().await? {
+                Packet::ConnAck(answer) if answer.reason.is_error() => {
+                    return Err(io::Error::other(describe_refusal(answer.reason, false)));
+                }
+                Packet::SubAck(answers)
+                    if answers.reasons.iter().any(|reason| reason.is_error()) =>
+                {
+                    return Err(io::Error::other("the broker refused a subscription"));
+                }
                 Packet::ConnAck(_) => socket.queue(&subscribe),
                 // They follow SUBACK at once, so PINGRESP comes after the last one.
                 Packet::SubAck(_) => socket.queue(&Packet::PingReq),

@@ -617,3 +617,38 @@ async fn after_a_lost_answer_the_program_reconnects() {
     let silent = timeout(Duration::from_millis(1_500), bench.inputs.recv()).await;
     assert!(silent.is_err(), "no answer is missing, but got {silent:?}");
 }
+
+#[tokio::test]
+async fn an_injected_message_is_published_until_it_is_acknowledged() {
+    let mut bench = Bench::new().await;
+    // There is no connection yet.
+    let message = Message::new(Topic::parse("t").expect("a topic"), "7", QoS::ExactlyOnce, true);
+    bench.handle.send(Command::Publish(message)).expect("it accepts commands");
+    let mut peer = bench.accept(false, 0).await;
+    peer.expect_publish(false, 7).await;
+    // The broker has lost the session, and the message with it.
+    let mut peer = bench.reconnect(peer, false).await;
+    let id = peer.expect_publish(false, 7).await;
+    peer.complete(id).await;
+    let mut peer = bench.reconnect(peer, false).await;
+    bench.publish(1).await;
+    peer.expect_publish(false, 1).await;
+}
+
+#[tokio::test]
+async fn a_refusal_is_not_taken_for_a_broker_without_retained_messages() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("bound");
+    tokio::spawn(async move {
+        let mut peer = Peer(listener.accept().await.expect("a connection").0);
+        // CONNACK, SUBACK with a failure, and PINGRESP.
+        for answer in [&[0x20, 2, 0, 0][..], &[0x90, 3, 0, 1, 0x80], &[0xd0, 0]] {
+            if peer.try_receive().await.is_some() {
+                peer.send(answer).await;
+            }
+        }
+    });
+    let filters = [Filter::parse("t").expect("a filter")].into_iter();
+    let read = super::read_retained(address, &ClientId::new("probe"), filters).await;
+    assert!(read.is_err_and(|error| error.to_string().contains("refused a subscription")));
+}

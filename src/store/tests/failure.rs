@@ -288,3 +288,25 @@ fn an_idle_writer_flushes_the_log() {
     }
     writer.stop().expect("all to be saved");
 }
+
+#[test]
+fn a_writer_that_panics_reports_that_its_commits_fail() {
+    let (_folder, path) = new_path();
+    let (sender, events) = unbounded();
+    let report = move |event| {
+        assert!(!matches!(event, WriterEvent::Committed { .. }), "a deliberate defect");
+        sender.send(event).expect("the test listens");
+    };
+    let writer = Writer::spawn("test", open(&path).0, report).expect("a thread");
+    writer.submit(Commit { number: 4, records: sample() });
+    let event = events.recv_timeout(TIMEOUT);
+    assert!(matches!(event, Ok(WriterEvent::Failing { number: 4, .. })), "{event:?}");
+}
+
+#[test]
+fn a_full_disk_is_named_whatever_sqlite_calls_it() {
+    for code in [rusqlite::ffi::SQLITE_FULL, rusqlite::ffi::SQLITE_IOERR_SHMSIZE] {
+        let error = rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(code), None);
+        assert_eq!(TableError::from(error).to_string(), "the disk is full");
+    }
+}

@@ -150,6 +150,18 @@ impl BalancerNode {
         }
     }
 
+    /// Whether one of its tasks has ended by itself.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.running.as_ref().is_some_and(net::Balancer::has_ended)
+    }
+
+    /// To be called when one of its tasks has ended by itself.
+    pub(crate) async fn lose(&mut self, why: String) {
+        self.running = None;
+        self.run = RunState::Failed(why);
+        self.front.close().await;
+    }
+
     /// Freezes or thaws the balancer.
     pub(crate) fn freeze(&mut self, frozen: bool) {
         if let Some(running) = &self.running {

@@ -10,8 +10,9 @@ use tokio::runtime::Handle;
 
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
+use super::ends::ENDED_BY_BUG;
 use super::ports::{PortChoice, PublicPorts};
-use super::rumqttd_relay::Relays;
+use super::rumqttd_relay::{LocalBroker, Relays};
 use crate::broker::StateChange;
 use crate::broker::inventory::Inventory;
 use crate::broker::status::TopicTable;
@@ -142,9 +143,8 @@ impl BrokerNode {
                     context.reports.follow(handle.changes());
                 }
                 if let Some(address) = running.address() {
-                    self.relays =
-                        Relays::start((broker, address), &self.bridges, context, &self.thread)
-                            .await;
+                    let local = LocalBroker { board: &self.host, broker, address };
+                    self.relays = Relays::start(local, &self.bridges, context, &self.thread).await;
                 }
                 self.running = Some(running);
                 self.run = RunState::Running;
@@ -394,6 +394,14 @@ impl BrokerNode {
         running.freeze(frozen).await.map_err(|error| error.to_string())?;
         self.run = if frozen { RunState::Frozen } else { RunState::Running };
         Ok(())
+    }
+
+    /// Why the broker or one of its relays has ended by itself; none while they run.
+    pub(crate) fn exit_reason(&mut self) -> Option<String> {
+        if self.relays.has_ended() {
+            return Some(format!("a bridge of the broker {ENDED_BY_BUG}"));
+        }
+        self.running.as_mut()?.exit_reason()
     }
 
     /// To be called when the broker has ended by itself.

@@ -180,6 +180,11 @@ impl CommandNode {
         self.is_stopping = self.process.as_ref().is_some_and(OwnProgram::ask_to_stop);
     }
 
+    /// Whether its process has ended, and that was not noticed yet.
+    pub(crate) fn has_ended(&mut self) -> bool {
+        self.process.as_mut().is_some_and(OwnProgram::has_ended)
+    }
+
     /// Notices that the program has ended after [`Self::ask_to_stop`].
     pub(crate) async fn has_stopped(&mut self) -> bool {
         let Some(process) = self.process.as_mut().filter(|_| self.is_stopping) else {

@@ -16,6 +16,7 @@ mod broker;
 mod cables;
 mod command;
 pub mod data;
+mod ends;
 mod environment;
 mod host;
 mod host_thread;
@@ -45,7 +46,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
 use self::cables::ObserverFactory;
 use self::data::Data;
@@ -77,6 +78,10 @@ const REACTION_TIME: Duration = Duration::from_millis(5);
 /// The time between two looks at the reports. To wake the world for each report would cost more
 /// than to carry a packet.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
+
+/// The time between two checks for nodes that have ended by themselves. Nothing reliably reports such an end: a process
+/// closes its output before it can be waited for, and a task that panics says nothing.
+const CHECK_ENDS_EVERY: Duration = Duration::from_millis(200);
 
 /// So many reports are recorded before commands and snapshots have their turn.
 const MAX_REPORT_BATCH: usize = 5_000;
@@ -412,6 +417,8 @@ impl World {
     async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         let mut dirty = true;
         let (mut next_snapshot, mut next_look) = (Instant::now(), Instant::now());
+        let mut end_checks = interval(CHECK_ENDS_EVERY);
+        end_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             // An old verdict is renewed even if nothing else changes.
             let judge_again = Instant::from_std(self.clock.instant(self.judge_again));
@@ -434,6 +441,7 @@ impl World {
                     next_look = Instant::now() + LOOK_EVERY;
                 }
                 () = self.report_sender.changed(), if !dirty => dirty = true,
+                _ = end_checks.tick(), if !dirty => dirty = self.has_ended_node(),
                 () = sleep_until(due), if dirty || self.record.is_verdict_stale() => {
                     self.send_snapshot().await;
                     next_snapshot = Instant::now() + SNAPSHOT_EVERY;
@@ -475,6 +483,7 @@ impl World {
     async fn send_snapshot(&mut self) {
         self.catch_up(MAX_REPORT_BATCH);
         self.check_programs().await;
+        self.check_tasks().await;
         let snapshot = self.snapshot().await;
         self.snapshot_sender.put(snapshot);
     }

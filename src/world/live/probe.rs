@@ -48,6 +48,12 @@ async fn ask(address: impl ToSocketAddrs) -> io::Result<BTreeMap<Topic, Bytes>> 
             None => Ok(client.next().await),
         };
         match packet {
+            // The caller must not take this for a broker that retains nothing.
+            Ok(Ok(Packet::SubAck(answers)))
+                if answers.reasons.iter().any(|reason| reason.is_error()) =>
+            {
+                return Err(io::Error::other("the broker refused a subscription to #"));
+            }
             Ok(Ok(Packet::SubAck(_))) => last = Some(Instant::now()),
             Ok(Ok(Packet::Publish(publish))) if publish.retain && !publish.topic.is_dollar() => {
                 last = last.map(|_| Instant::now());

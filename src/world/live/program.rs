@@ -99,6 +99,18 @@ impl ProgramNode {
         }
     }
 
+    /// Whether its task has ended by itself.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.handle.as_ref().is_some_and(driver::Handle::has_ended)
+    }
+
+    /// To be called when its task has ended by itself.
+    pub(crate) fn lose(&mut self, why: String) {
+        self.state = ProgramState { connection: ConnectionState::default(), ..self.state() };
+        self.handle = None;
+        self.run = RunState::Failed(why);
+    }
+
     /// Freezes or thaws the program.
     pub(crate) fn freeze(&mut self, frozen: bool) {
         let Some(handle) = self.handle.as_ref().filter(|handle| handle.gate.is_frozen() != frozen)

@@ -112,3 +112,38 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     });
     world.end();
 }
+
+/// Starts a world with these files. The programs of the user are started through the shell script `supervise`.
+#[cfg(unix)]
+fn start_files(files: &[(&str, &str)], folder: &Path) -> RunningWorld {
+    let files = files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
+    let opened = Folder::of("test", files.collect()).open("host").expect("a scenario");
+    let options = Options {
+        data: Data::new(Some(folder), "test").expect("a root is given"),
+        auto_ports: true,
+        offset: UtcOffset::UTC,
+        program_path: PathBuf::from("/bin/sh"),
+        changed: Box::new(|| {}),
+        entries: None,
+    };
+    let lab =
+        LabOptions { folder: Some(folder.into()), allows_commands: true, ..LabOptions::default() };
+    start_with(lab, System::build("test", opened).expect("a system"), options).expect("threads")
+}
+
+#[cfg(unix)]
+#[test]
+fn the_end_of_a_program_is_noticed_long_after_the_end_of_its_output() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("supervise"), "exec >&- 2>&-; sleep 1; exit 7")
+        .expect("a file");
+    let scenario = "title = 'T'\n[[board]]\nname = 'one'\nconf = 'one.conf'\n\
+                    program = [{ name = 'mine', kind = 'command', command = ['true'] }]";
+    let conf = "listener 1883 127.0.0.1\nallow_anonymous true\n";
+    let world = start_files(&[("scenario.toml", scenario), ("one.conf", conf)], folder.path());
+    wait_until(&world, |snapshot| {
+        let mut programs = snapshot.programs();
+        programs.any(|(_, program)| matches!(&program.run, RunState::Failed(why) if why.contains("status 7")))
+    });
+    world.end();
+}

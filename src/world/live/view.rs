@@ -238,10 +238,9 @@ impl World {
         else {
             unreachable!("called only for brokers");
         };
-        let exit_reason = broker.running.as_mut().and_then(RunningBroker::exit_reason);
-        let has_ended = exit_reason.is_some();
-        if let Some(why) = exit_reason {
-            broker.lose(why).await;
+        let exit_reason = broker.exit_reason();
+        if let Some(why) = &exit_reason {
+            broker.lose(why.clone()).await;
         }
         let status = match &broker.running {
             Some(running @ RunningBroker::Native(_)) => {
@@ -265,7 +264,8 @@ impl World {
             counts: broker.counts,
             port: broker.ports.address().port(),
         };
-        if has_ended {
+        if let Some(why) = exit_reason {
+            self.record_now(Event::Note(format!("{}: {why}", self.system.node(index).name)));
             self.record_stop(index);
             self.set_target(index, &Target::Nowhere);
         }

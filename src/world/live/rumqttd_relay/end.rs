@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use crate::broker::{BridgeSettings, Limits};
 use crate::conf::Engine;
-use crate::mqtt::packet::{Connect, Packet, ProtocolLevel, Publish, Subscribe};
+use crate::mqtt::packet::{Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
 use crate::program::driver::{Socket, describe_io, describe_refusal, read_retained};
 use crate::system::Broker;
@@ -22,6 +22,10 @@ pub(super) struct End {
     pub owes_retained: bool,
     /// Whether this broker's present session has had its SUBACK.
     pub is_subscribed: bool,
+    /// The filters of the SUBSCRIBE that has no SUBACK yet.
+    requested: Vec<(Filter, QoS)>,
+    /// The filters that the last SUBACK has refused.
+    refused: Vec<(Filter, QoS)>,
     /// False once the broker has refused the bridge flag.
     takes_flag: bool,
 }
@@ -39,6 +43,8 @@ impl End {
             ),
             owes_retained: false,
             is_subscribed: false,
+            requested: Vec::new(),
+            refused: Vec::new(),
             takes_flag: true,
         }
     }
@@ -81,6 +87,7 @@ impl End {
             match answer.reason {
                 Reason::Success => {
                     self.is_subscribed &= answer.session_present;
+                    self.requested.clear();
                     return Ok((socket, !answer.session_present));
                 }
                 Reason::UnsupportedProtocolVersion if has_flag => self.takes_flag = false,
@@ -96,12 +103,55 @@ impl End {
             .map(|(_, rule)| (rule.filter(self.way).clone(), rule.qos()))
     }
 
-    /// None if no rule takes messages from this broker.
-    pub(super) fn subscription(&self, bridge: &BridgeSettings) -> Option<Packet> {
-        let filters: Vec<_> =
-            self.filters(bridge).map(|(filter, qos)| (filter, qos.into())).collect();
+    /// The SUBSCRIBE for all rules; none if no rule takes messages from this broker.
+    pub(super) fn subscribe(&mut self, bridge: &BridgeSettings) -> Option<Packet> {
+        self.request(self.filters(bridge).collect())
+    }
+
+    /// The SUBSCRIBE for the filters that the broker has refused; none if there are none, or a SUBACK is still missing.
+    pub(super) fn subscribe_again(&mut self) -> Option<Packet> {
+        if !self.requested.is_empty() {
+            return None;
+        }
+        self.request(self.refused.clone())
+    }
+
+    fn request(&mut self, filters: Vec<(Filter, QoS)>) -> Option<Packet> {
+        if filters.is_empty() {
+            return None;
+        }
+        let options = filters.iter().map(|(filter, qos)| (filter.clone(), (*qos).into())).collect();
+        self.requested = filters;
         // The other broker's messages have the low ids.
-        (!filters.is_empty()).then(|| Packet::Subscribe(Subscribe::new(PacketId::MAX, filters)))
+        Some(Packet::Subscribe(Subscribe::new(PacketId::MAX, options)))
+    }
+
+    pub(super) fn has_refused(&self) -> bool {
+        !self.refused.is_empty()
+    }
+
+    /// Follows a SUBACK. Returns a sentence for each filter that is refused for the first time, or granted at last.
+    pub(super) fn subscribed(&mut self, answers: &FilterAck) -> Vec<String> {
+        self.is_subscribed = true;
+        let broker = if self.way == Direction::Out { "local" } else { "remote" };
+        let refused_before = std::mem::take(&mut self.refused);
+        let mut news = Vec::new();
+        for (request, reason) in self.requested.drain(..).zip(&answers.reasons) {
+            let filter = &request.0;
+            match (refused_before.contains(&request), reason.is_error()) {
+                (false, true) => news.push(format!(
+                    "the {broker} broker refused a subscription to {filter}; the bridge tries again"
+                )),
+                (true, false) => {
+                    news.push(format!("the {broker} broker accepted the subscription to {filter}"));
+                }
+                (true, true) | (false, false) => {}
+            }
+            if reason.is_error() {
+                self.refused.push(request);
+            }
+        }
+        news
     }
 
     pub(super) async fn retained(&self, bridge: &BridgeSettings) -> Result<Vec<Publish>, String> {

@@ -23,10 +23,11 @@ use self::end::End;
 use self::task::Task;
 use super::WorldContext;
 use super::cables::DialledCable;
+use super::reports::WorldReport;
 use crate::broker::status::{BridgeState, BridgeStatus, Status};
-use crate::broker::{BridgeCommand, BridgeNumber, Input};
+use crate::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use crate::mqtt::Direction;
-use crate::system::Broker;
+use crate::system::{Broker, HostName};
 
 /// How long the start of a broker waits for the session of a relay.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,14 +42,24 @@ struct Relay {
 #[derive(Default)]
 pub(super) struct Relays(BTreeMap<usize, Relay>);
 
+/// The broker whose config file has the bridges.
+#[derive(Clone, Copy)]
+pub(super) struct LocalBroker<'a> {
+    pub board: &'a HostName,
+    pub broker: &'a Broker,
+    /// Where it listens behind its cables.
+    pub address: SocketAddr,
+}
+
 impl Relays {
-    /// `local` is where the broker listens behind its cables. `cables` are those of all its bridges.
+    /// `cables` are those of all bridges of the broker.
     pub(super) async fn start(
-        (broker, local): (&Broker, SocketAddr),
+        local: LocalBroker<'_>,
         cables: &[DialledCable],
         context: &WorldContext<'_>,
         thread: &Handle,
     ) -> Self {
+        let LocalBroker { board, broker, address } = local;
         let (mut relays, system) = (BTreeMap::new(), context.system);
         for (index, bridge) in broker.settings.bridges.iter().enumerate() {
             let Some(remote) =
@@ -58,20 +69,13 @@ impl Relays {
             };
             let other = system.target_broker(&system.broker_at(&bridge.addresses[0]));
             let ends = [
-                End::new(Direction::Out, local, Some(broker)),
+                End::new(Direction::Out, address, Some(broker)),
                 End::new(Direction::In, remote, other),
             ];
-            let (sender, status) = watch::channel(BridgeStatus {
-                name: bridge.name.clone(),
-                state: BridgeState::Connecting,
-                queued: 0,
-                waiting: Vec::new(),
-                waits_for: None,
-                sent: 0,
-                received: 0,
-            });
+            let (sender, status) = watch::channel(first_status(bridge));
+            let log = logger(board, bridge, context);
             let mut task =
-                Task { bridge: bridge.clone(), ends, status: sender, clock: context.clock };
+                Task { bridge: bridge.clone(), ends, status: sender, clock: context.clock, log };
             // If this fails, the first connection tries again, and shows the reason.
             let _ = tokio::time::timeout(START_TIMEOUT, task.open_local_session()).await;
             context.reports.follow(status.clone());
@@ -93,6 +97,11 @@ impl Relays {
             return None;
         }
         Some(Input::Bridge { bridge: BridgeNumber(index - self.0.range(..index).count()), command })
+    }
+
+    /// Whether the task of one of them has ended by itself, which only happens after a defect.
+    pub(super) fn has_ended(&self) -> bool {
+        self.0.values().any(|relay| relay.task.is_finished())
     }
 
     /// Their states, by the indexes of their bridges.
@@ -121,4 +130,32 @@ impl Relays {
             }
         }
     }
+}
+
+fn first_status(bridge: &BridgeSettings) -> BridgeStatus {
+    BridgeStatus {
+        name: bridge.name.clone(),
+        state: BridgeState::Connecting,
+        queued: 0,
+        waiting: Vec::new(),
+        waits_for: None,
+        sent: 0,
+        received: 0,
+    }
+}
+
+/// A function that adds a line about a bridge to the log of its board.
+fn logger(
+    board: &HostName,
+    bridge: &BridgeSettings,
+    context: &WorldContext<'_>,
+) -> Box<dyn Fn(String) + Send + Sync> {
+    let board = board.clone();
+    let name = bridge.name.clone();
+    let clock = context.clock;
+    let reports = context.reports.clone();
+    Box::new(move |text| {
+        let line = format!("bridge `{name}`: {text}");
+        reports.send(WorldReport::EngineLog { at: clock.now(), board: board.clone(), line });
+    })
 }

@@ -35,6 +35,8 @@ pub(super) struct Splice<'a> {
     is_rumqttd: [bool; 2],
     max_inflight: [u16; 2],
     senders: [Sender; 2],
+    /// The topics of the messages that were too large for rumqttd, until [`Self::take_too_large`].
+    too_large: Vec<Topic>,
 }
 
 impl<'a> Splice<'a> {
@@ -43,7 +45,13 @@ impl<'a> Splice<'a> {
         is_rumqttd: [bool; 2],
         max_inflight: [u16; 2],
     ) -> Self {
-        Self { bridge, is_rumqttd, max_inflight, senders: Default::default() }
+        Self {
+            bridge,
+            is_rumqttd,
+            max_inflight,
+            senders: Default::default(),
+            too_large: Vec::new(),
+        }
     }
 
     /// A packet of one broker, as the other one gets it. It may make room for [`Self::next_waiting`].
@@ -93,12 +101,14 @@ impl<'a> Splice<'a> {
 
     fn publish(&mut self, way: Direction, publish: &Publish) -> Option<Publish> {
         let (from, to) = (way as usize, way.opposite() as usize);
-        // A session may have the subscription of a rule that was removed. And rumqttd closes the connection at a large packet.
-        let topic = self.bridge.rules.forward(way, &publish.topic).map(|(_, topic)| topic);
-        let topic = topic.filter(|topic| {
-            !self.is_rumqttd[to]
-                || topic.as_str().len() + publish.payload.len() + OVERHEAD <= PAYLOAD_BYTES
-        });
+        // A session may have the subscription of a rule that was removed.
+        let mut topic = self.bridge.rules.forward(way, &publish.topic).map(|(_, topic)| topic);
+        if self.is_rumqttd[to] {
+            // rumqttd would close the connection.
+            self.too_large.extend(topic.take_if(|topic| {
+                topic.as_str().len() + publish.payload.len() + OVERHEAD > PAYLOAD_BYTES
+            }));
+        }
         if let Some(id) = publish.packet_id {
             let (sender, is_qos2) = (&mut self.senders[from], publish.qos == QoS::ExactlyOnce);
             if topic.is_some() {
@@ -119,6 +129,11 @@ impl<'a> Splice<'a> {
         // rumqttd remembers no earlier attempt, and would pass the flag on to its subscribers.
         let dup = publish.dup && !self.is_rumqttd[to];
         Some(Publish { dup, retain, topic, ..publish.clone() })
+    }
+
+    /// The topics of the messages that were dropped for their size since the last call.
+    pub(super) fn take_too_large(&mut self) -> Vec<Topic> {
+        std::mem::take(&mut self.too_large)
     }
 
     /// The next packet with which the relay itself answers this broker.
@@ -183,6 +198,7 @@ mod tests {
         assert_eq!(splice.pass(Out, publish("here/a", 1, 1)), Some(publish("there/a", 1, 1)));
         assert_eq!(splice.pass(Out, publish("old", 2, 1)), None);
         assert_eq!(splice.pass(Out, publish("here/large", 3, 1 << 20)), None);
+        assert_eq!(splice.take_too_large(), [Topic::parse("there/large").expect("a topic")]);
         assert_eq!(splice.next_answer(Out), None);
         let pubrec = |number| Packet::PubRec(id(number).into());
         assert_eq!(splice.pass(In, pubrec(1)), Some(pubrec(1)));

@@ -20,6 +20,8 @@ const REMOTE: usize = Direction::In as usize;
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Messages with QoS 0 are dropped while so much waits for a slow broker. The senders limit the others themselves.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
+/// The time between two attempts to get a subscription that a broker has refused.
+const SUBSCRIBE_AGAIN_EVERY: Duration = Duration::from_secs(1);
 const NO_ANSWER: &str = "the broker does not answer";
 
 pub(super) struct Task {
@@ -27,6 +29,8 @@ pub(super) struct Task {
     pub ends: [End; 2],
     pub status: watch::Sender<BridgeStatus>,
     pub clock: Clock,
+    /// Adds a line to the log of the local broker.
+    pub log: Box<dyn Fn(String) + Send + Sync>,
 }
 
 impl Task {
@@ -35,12 +39,14 @@ impl Task {
         let (mut socket, is_new) = self.ends[LOCAL].connect(&self.bridge).await?;
         self.ends[REMOTE].owes_retained = is_new;
         let end = &mut self.ends[LOCAL];
-        if let Some(subscription) = end.subscription(&self.bridge) {
+        if let Some(subscription) = end.subscribe(&self.bridge) {
             socket.queue(&subscription);
             while !end.is_subscribed {
                 let packet =
                     socket.receive().await.map_err(|error| describe_io(&error, end.address))?;
-                end.is_subscribed = matches!(packet, Packet::SubAck(_));
+                if let Packet::SubAck(answers) = packet {
+                    end.subscribed(&answers).into_iter().for_each(&self.log);
+                }
             }
         }
         end.notify(&mut socket, &self.bridge, false);
@@ -123,7 +129,7 @@ impl Task {
         sockets: &mut [Socket; 2],
         is_new: [bool; 2],
     ) -> Result<Infallible, String> {
-        let Self { bridge, ends, status, .. } = self;
+        let Self { bridge, ends, status, log, .. } = self;
         let mut splice = Splice::new(
             bridge,
             ends.each_ref().map(|end| end.is_rumqttd),
@@ -131,8 +137,8 @@ impl Task {
         );
         for ((end, socket), is_new) in ends.iter_mut().zip(&mut *sockets).zip(is_new) {
             end.notify(socket, bridge, true);
-            if let Some(subscription) =
-                end.subscription(bridge).filter(|_| !end.is_subscribed || end.owes_retained)
+            if (!end.is_subscribed || end.owes_retained)
+                && let Some(subscription) = end.subscribe(bridge)
             {
                 socket.queue(&subscription);
                 // This brings the retained messages, except in a resumed session of rumqttd.
@@ -146,6 +152,9 @@ impl Task {
         let mut pings =
             interval_at(Instant::now() + bridge.keepalive_interval, bridge.keepalive_interval);
         pings.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut retries =
+            interval_at(Instant::now() + SUBSCRIBE_AGAIN_EVERY, SUBSCRIBE_AGAIN_EVERY);
+        retries.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut is_silent = [false; 2];
         loop {
             let [local, remote] = sockets;
@@ -160,10 +169,20 @@ impl Task {
                     remote.queue(&Packet::PingReq);
                     continue;
                 }
+                _ = retries.tick(), if ends.iter().any(End::has_refused) => {
+                    for (end, socket) in ends.iter_mut().zip([local, remote]) {
+                        if let Some(subscription) = end.subscribe_again() {
+                            socket.queue(&subscription);
+                        }
+                    }
+                    continue;
+                }
             };
             let packet = packet.map_err(|error| describe_io(&error, ends[from].address))?;
             is_silent[from] = false;
-            ends[from].is_subscribed |= matches!(packet, Packet::SubAck(_));
+            if let Packet::SubAck(answers) = &packet {
+                ends[from].subscribed(answers).into_iter().for_each(&*log);
+            }
             if let Some(packet) = splice.pass(ends[from].way, packet) {
                 send_on(sockets, ends[from].way, &packet, status);
             }
@@ -180,6 +199,9 @@ impl Task {
                     }
                     end.owes_retained = false;
                 }
+            }
+            for topic in splice.take_too_large() {
+                log(format!("a message on {topic} is dropped: it is too large for rumqttd"));
             }
         }
     }
@@ -217,6 +239,76 @@ async fn next_end(
         match commands.recv().await? {
             BridgeCommand::Start | BridgeCommand::Retry => on_retry(),
             end => return Some(end),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::BytesMut;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::conf::mosquitto::Config;
+    use crate::mqtt::codec::{MAX_PACKET_SIZE, Reader};
+    use crate::mqtt::packet::ProtocolLevel;
+
+    /// A broker that refuses the second filter of its first SUBSCRIBE. It reports the filters of each SUBSCRIBE.
+    async fn serve(listener: TcpListener, seen: mpsc::UnboundedSender<String>) {
+        let (mut stream, _) = listener.accept().await.expect("a connection");
+        let mut reader = Reader::new(ProtocolLevel::V311, MAX_PACKET_SIZE);
+        let mut bytes = BytesMut::new();
+        while stream.read_buf(&mut bytes).await.is_ok_and(|count| count > 0) {
+            while let Some(packet) = reader.read(&mut bytes).expect("MQTT") {
+                let answer: &[u8] = match packet {
+                    Packet::Connect(_) => &[0x20, 2, 0, 0],
+                    Packet::Subscribe(request) => {
+                        let filters: Vec<_> =
+                            request.filters.iter().map(|(filter, _)| filter.as_str()).collect();
+                        seen.send(filters.join(" ")).expect("the test listens");
+                        if filters.len() == 2 {
+                            &[0x90, 4, 0xff, 0xff, 1, 0x80]
+                        } else {
+                            &[0x90, 3, 0xff, 0xff, 1]
+                        }
+                    }
+                    _ => &[],
+                };
+                stream.write_all(answer).await.expect("the relay reads");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refused_subscription_is_reported_and_repeated() {
+        let text = "connection b\naddress a\ntopic a in 1\ntopic b in 1\n";
+        let bridge =
+            Config::parse("b.conf", text, "host").expect("valid").settings.bridges.remove(0);
+        let (seen, mut subscriptions) = mpsc::unbounded_channel();
+        let mut ends = Vec::new();
+        for way in [Direction::Out, Direction::In] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+            ends.push(End::new(way, listener.local_addr().expect("bound"), None));
+            tokio::spawn(serve(listener, seen.clone()));
+        }
+        let (lines, mut log) = mpsc::unbounded_channel();
+        let task = Task {
+            status: watch::Sender::new(super::super::first_status(&bridge)),
+            bridge,
+            ends: ends.try_into().expect("two ends"),
+            clock: Clock::start(),
+            log: Box::new(move |line| lines.send(line).expect("the test listens")),
+        };
+        let (_commands, receiver) = mpsc::unbounded_channel();
+        tokio::spawn(task.run(receiver));
+        for (filters, line) in
+            [("a b", "refused a subscription to b"), ("b", "accepted the subscription to b")]
+        {
+            let next = async { (subscriptions.recv().await, log.recv().await) };
+            let (seen, logged) = timeout(Duration::from_mins(1), next).await.expect("a SUBSCRIBE");
+            assert_eq!(seen.as_deref(), Some(filters));
+            assert!(logged.is_some_and(|logged| logged.contains(line)), "{line}");
         }
     }
 }

@@ -1,0 +1,40 @@
+//! Notices the nodes of the live world that have ended by themselves.
+//!
+//! The end of a broker is handled where its status is read, and that of a user's program in `own_programs`.
+
+use super::World;
+use super::host::Node;
+use crate::net::Target;
+use crate::trace::Event;
+use crate::world::snapshot::RunState;
+
+/// What follows the name of a part whose task has panicked.
+pub(super) const ENDED_BY_BUG: &str = "has ended because of a bug in Twinboard; start it again";
+
+impl World {
+    /// Whether a node has ended, and the snapshots do not show that yet.
+    pub(super) fn has_ended_node(&mut self) -> bool {
+        self.hosts.iter_mut().flat_map(|host| &mut host.nodes).any(|node| match node {
+            Node::Broker(broker) => broker.exit_reason().is_some(),
+            Node::Program(program) => program.has_ended(),
+            Node::Command(command) => command.has_ended(),
+            Node::Balancer(balancer) => balancer.has_ended(),
+        })
+    }
+
+    /// Marks the built-in programs and the balancers whose tasks have ended as failed.
+    pub(super) async fn check_tasks(&mut self) {
+        for index in self.system.indexes() {
+            let why = || format!("{} {ENDED_BY_BUG}", self.system.node(index).name);
+            match &mut self.hosts[index.host].nodes[index.node] {
+                Node::Program(program) if program.has_ended() => program.lose(why()),
+                Node::Balancer(balancer) if balancer.has_ended() => balancer.lose(why()).await,
+                _ => continue,
+            }
+            self.set_target(index, &Target::Nowhere);
+            if let RunState::Failed(why) = self.node(index).run() {
+                self.record_now(Event::Note(why.clone()));
+            }
+        }
+    }
+}
