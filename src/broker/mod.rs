@@ -98,7 +98,7 @@ fn is_handled_in_order(packet: &Packet) -> bool {
 /// A broker. The same inputs at the same times give the same outputs.
 #[derive(Debug, Clone, Default)]
 pub struct Broker {
-    /// The sessions that a node of a cluster has ended without an event. They are only noted once somebody asks for them.
+    /// The sessions that the broker has ended without an event. They are only noted once somebody asks for them.
     ended_sessions: Option<Vec<crate::mqtt::ClientId>>,
     settings: Arc<Settings>,
     now: Duration,
@@ -351,6 +351,7 @@ impl Broker {
             match timer {
                 Timer::Inactivity(conn) => self.check_inactivity(conn),
                 Timer::Link(bridge) => self.link_timer_due(bridge),
+                Timer::Resubscribe(bridge) => self.repeat_refused(bridge),
                 Timer::Probe(bridge) => self.probe_timer_due(bridge),
                 Timer::Session(key) => self.session_timer_due(key),
                 Timer::Congested(key) => self.check_congested(key),

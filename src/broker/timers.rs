@@ -13,6 +13,8 @@ pub(crate) enum Timer {
     Inactivity(ConnId),
     /// Whether a bridge must connect, or check its connection.
     Link(BridgeNumber),
+    /// A bridge repeats the subscriptions that its remote broker has refused.
+    Resubscribe(BridgeNumber),
     /// Whether a session ends, or its will is due.
     Session(SessionKey),
     /// Whether a subscriber that publishers wait for still makes progress.

@@ -4,7 +4,7 @@
 //! remote broker, and the QoS 2 handshakes of both directions. So a bridge delivers exactly once,
 //! even if the connection is cut or the process is killed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::broker::ids::{ConnId, SessionKey};
@@ -36,6 +36,10 @@ pub(crate) struct Bridge {
     pub accepts_retained_will: bool,
     /// SUBSCRIBE packets without SUBACK, and their filters.
     pub pending_subscribes: VecDeque<(PacketId, Vec<(Filter, Subscription)>)>,
+    /// The filters that the remote broker has refused on this connection, and has not granted since.
+    pub refused: BTreeSet<Filter>,
+    /// When [`Timer::Resubscribe`](crate::broker::timers::Timer::Resubscribe) is due.
+    pub resubscribe_at: Option<Duration>,
     /// UNSUBSCRIBE packets without UNSUBACK, and their filters.
     pub pending_unsubscribes: VecDeque<(PacketId, Vec<Filter>)>,
     /// The remote broker's keep-alive, which replaces `keepalive_interval`.
@@ -84,6 +88,8 @@ impl Bridge {
             accepts_v5: true,
             accepts_retained_will: true,
             pending_subscribes: VecDeque::new(),
+            refused: BTreeSet::new(),
+            resubscribe_at: None,
             pending_unsubscribes: VecDeque::new(),
             server_keep_alive: None,
             sent: 0,

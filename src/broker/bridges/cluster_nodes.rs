@@ -223,7 +223,12 @@ impl Broker {
         self.unsubscribe_remote(bridge, conn, stale);
     }
 
-    fn subscribe_at_node(&mut self, bridge: BridgeNumber, conn: ConnId, filters: Vec<Filter>) {
+    pub(super) fn subscribe_at_node(
+        &mut self,
+        bridge: BridgeNumber,
+        conn: ConnId,
+        filters: Vec<Filter>,
+    ) {
         let (shared, single): (Vec<_>, Vec<_>) =
             filters.into_iter().partition(|filter| filter.group().is_some());
         let options = Subscription { qos: QoS::ExactlyOnce, ..Subscription::default() };
@@ -438,13 +443,14 @@ impl Broker {
         }
     }
 
-    fn note_ended_session(&mut self, key: SessionKey) {
+    pub(in crate::broker) fn note_ended_session(&mut self, key: SessionKey) {
         if let Some(ended) = &mut self.ended_sessions {
             ended.push(self.sessions[key].client.clone());
         }
     }
 
-    /// The sessions that have ended since the last call, because their clients have moved or their nodes have left.
+    /// The sessions that have ended since the last call, because their clients have moved, their nodes have left, or their
+    /// bridges did not know of them.
     pub(crate) fn take_ended_sessions(&mut self) -> Vec<ClientId> {
         self.ended_sessions.replace(Vec::new()).unwrap_or_default()
     }

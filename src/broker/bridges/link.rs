@@ -1,7 +1,5 @@
-//! A bridge's link to the remote broker: CONNACK, the session on each side, the subscriptions at
-//! the remote broker, and the end of the connection.
+//! A bridge's link to the remote broker: CONNACK, the session on each side, and the end of the connection.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,16 +11,10 @@ use crate::broker::ids::{BridgeNumber, ConnId, SessionKey};
 use crate::broker::sessions::pending_delivery::TraceInfo;
 use crate::broker::sessions::queue::Accepts;
 use crate::broker::settings::differences::Difference;
-use crate::broker::storage::durable::{Record, Subscription};
 use crate::defect;
 use crate::defect::Defect;
-use crate::mqtt::packet::{
-    Ack, ConnAck, FilterAck, Notice, ProtocolLevel, Publish, RetainHandling, Subscribe,
-    SubscribeOptions, Unsubscribe,
-};
-use crate::mqtt::{
-    BridgeRule, Direction, Filter, Message, Packet, PacketId, Properties, QoS, Reason,
-};
+use crate::mqtt::packet::{Ack, ConnAck, Notice, ProtocolLevel, Publish};
+use crate::mqtt::{Message, Packet, Properties, QoS, Reason};
 
 impl Broker {
     pub(in crate::broker) fn link_packet(
@@ -227,133 +219,6 @@ impl Broker {
         }
     }
 
-    /// Forgets what the remote broker has granted.
-    pub(super) fn forget_granted(&mut self, key: SessionKey) {
-        for filter in std::mem::take(&mut self.sessions[key].subscriptions).into_keys() {
-            self.sessions[key]
-                .journal(&mut self.journal)
-                .record(|client| Record::Unsubscribe { client, filter });
-        }
-    }
-
-    /// Subscribes at the remote broker to the filters of the incoming rules that it has not granted
-    /// yet, and unsubscribes from those that no rule has any more.
-    fn subscribe_remote(&mut self, bridge: BridgeNumber, conn: ConnId, session_present: bool) {
-        let key = self.bridges[bridge.0].session;
-        if self.is_bridge_to_node(key) {
-            return self.subscribe_all_at_node(bridge, conn);
-        }
-        let settings = Arc::clone(&self.settings);
-        let settings = &settings.bridges[bridge.0];
-        let max_qos = self.sessions[key].outgoing.accepts().max_qos;
-        let rules = settings.rules.subscribing(Direction::In);
-        let wanted: Vec<_> = rules
-            .map(|(_, rule)| (rule.remote_filter().clone(), rule.qos().min(max_qos)))
-            .collect();
-        let granted = &self.sessions[key].subscriptions;
-        let missing: Vec<_> = wanted
-            .iter()
-            .filter(|(filter, qos)| granted.get(filter).is_none_or(|options| options.qos != *qos))
-            .cloned()
-            .collect();
-        let mut known: Vec<&Filter> = granted.keys().collect();
-        if known.is_empty() && session_present {
-            // A broker without a store does not know what an earlier start has subscribed to.
-            let rules = settings.rules.iter().filter(|rule| !rule.goes(Direction::In));
-            known.extend(rules.map(BridgeRule::remote_filter));
-        }
-        let is_stale = |filter: &&Filter| !wanted.iter().any(|(wanted, _)| wanted == *filter);
-        let stale: Vec<Filter> = known.into_iter().filter(is_stale).cloned().collect();
-        if settings.attempt_unsubscribe {
-            self.unsubscribe_remote(bridge, conn, stale);
-        }
-        self.send_subscribe(bridge, conn, missing);
-    }
-
-    /// As mosquitto, which does not know what it has subscribed to: see [`Difference::OldSubscriptions`].
-    fn subscribe_each_rule(&mut self, bridge: BridgeNumber, conn: ConnId) {
-        let settings = Arc::clone(&self.settings);
-        let settings = &settings.bridges[bridge.0];
-        let max_qos = self.sessions[self.bridges[bridge.0].session].outgoing.accepts().max_qos;
-        let rules: BTreeMap<_, _> =
-            settings.rules.kept(Direction::In).chain(settings.rules.kept(Direction::Out)).collect();
-        for rule in rules.into_values() {
-            let filter = rule.remote_filter().clone();
-            if rule.goes(Direction::In) {
-                self.send_subscribe(bridge, conn, vec![(filter, rule.qos().min(max_qos))]);
-            } else if settings.attempt_unsubscribe {
-                self.unsubscribe_remote(bridge, conn, vec![filter]);
-            }
-        }
-    }
-
-    fn send_subscribe(&mut self, bridge: BridgeNumber, conn: ConnId, missing: Vec<(Filter, QoS)>) {
-        let (key, is_peer) = (self.bridges[bridge.0].session, self.bridge_settings(bridge).peer);
-        if !missing.is_empty() {
-            let id = self.sessions[key].outgoing.new_packet_id();
-            let granted = |qos| Subscription { qos, ..Subscription::default() };
-            let pending = missing.iter().map(|(filter, qos)| (filter.clone(), granted(*qos)));
-            self.bridges[bridge.0].pending_subscribes.push_back((id, pending.collect()));
-            // The same as the bridge bit in MQTT 3.1.1.
-            let options = |qos| SubscribeOptions {
-                qos,
-                no_local: true,
-                // A peer marks retained messages by their version.
-                retain_as_published: !is_peer,
-                retain_handling: RetainHandling::Send,
-            };
-            let filters = missing.into_iter().map(|(filter, qos)| (filter, options(qos))).collect();
-            self.send(conn, Packet::Subscribe(Subscribe::new(id, filters)), true);
-        }
-    }
-
-    pub(super) fn unsubscribe_remote(
-        &mut self,
-        bridge: BridgeNumber,
-        conn: ConnId,
-        stale: Vec<Filter>,
-    ) {
-        if !stale.is_empty() {
-            let id = self.sessions[self.bridges[bridge.0].session].outgoing.new_packet_id();
-            self.bridges[bridge.0].pending_unsubscribes.push_back((id, stale.clone()));
-            self.send(conn, Packet::Unsubscribe(Unsubscribe::new(id, stale)), true);
-        }
-    }
-
-    fn remote_suback(&mut self, bridge: BridgeNumber, answers: &FilterAck) {
-        let key = self.bridges[bridge.0].session;
-        let pending = &mut self.bridges[bridge.0].pending_subscribes;
-        let Some(index) = pending.iter().position(|(id, _)| *id == answers.id) else { return };
-        let Some((_, filters)) = pending.remove(index) else { return };
-        for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
-            if reason.is_error() {
-                let bridge = self.bridge_settings(bridge).name.clone();
-                self.emit_event(Event::SubscriptionRefused { bridge, filter });
-                continue;
-            }
-            self.sessions[key].subscriptions.insert(filter.clone(), options);
-            self.sessions[key].journal(&mut self.journal).record(|client| Record::Subscribe {
-                client,
-                filter,
-                options,
-            });
-        }
-        self.node_answered(bridge, Some(answers.id));
-    }
-
-    /// Removes subscriptions after UNSUBACK: before it, the remote broker may still have them.
-    fn remote_unsuback(&mut self, bridge: BridgeNumber, id: PacketId) {
-        let key = self.bridges[bridge.0].session;
-        let pending = &mut self.bridges[bridge.0].pending_unsubscribes;
-        let Some(index) = pending.iter().position(|(sent, _)| *sent == id) else { return };
-        for filter in pending.remove(index).into_iter().flat_map(|(_, filters)| filters) {
-            self.sessions[key].subscriptions.remove(&filter);
-            self.sessions[key]
-                .journal(&mut self.journal)
-                .record(|client| Record::Unsubscribe { client, filter });
-        }
-    }
-
     /// Handles the end of the link's connection, whichever side closed it.
     pub(in crate::broker) fn link_closed(
         &mut self,
@@ -374,6 +239,7 @@ impl Broker {
             self.notify_locally(bridge, false);
         }
         self.node_answered(bridge, None);
+        self.forget_refused(bridge);
         match self.bridges[bridge.0].link {
             Link::Up { since, .. } => {
                 self.link_failed(bridge, Some(self.now.saturating_sub(since)), reason);

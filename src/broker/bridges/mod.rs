@@ -10,3 +10,4 @@ mod forward;
 pub(super) mod link;
 pub mod peer;
 mod peer_retained;
+mod subscriptions;

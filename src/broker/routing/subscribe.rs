@@ -44,7 +44,7 @@ impl Broker {
             let refusal = if self.service_refuses(key, filter, options.qos) {
                 Some(Reason::NotAuthorized)
             } else {
-                self.refusal(filter, key)
+                self.refusal(filter, *options, key)
             };
             reasons.push(refusal.unwrap_or(suback_reason(qos)));
             if refusal.is_none() {
@@ -81,14 +81,22 @@ impl Broker {
         self.resume_pending_retained(conn);
     }
 
-    fn refusal(&self, filter: &Filter, key: SessionKey) -> Option<Reason> {
+    fn refusal(
+        &self,
+        filter: &Filter,
+        options: SubscribeOptions,
+        key: SessionKey,
+    ) -> Option<Reason> {
         // A session that cannot be stored cannot be promised retained messages. While only the disk
-        // is full, a client may renew the subscriptions that it has.
+        // is full, a client may renew the subscriptions that it has. A peer may also add those without
+        // retained messages: the store has a reserve for them, and the peer's clients already rely on them.
         let session = &self.sessions[key];
+        let fits_into_reserve =
+            session.outgoing.for_peer && options.retain_handling == RetainHandling::DoNotSend;
         let cannot_store = session.persistent
             && match self.journal.refusal() {
                 Some(_) if self.journal.commit_error().is_none() => {
-                    !session.subscriptions.contains_key(filter)
+                    !session.subscriptions.contains_key(filter) && !fits_into_reserve
                 }
                 refusal => refusal.is_some(),
             };

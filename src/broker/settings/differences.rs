@@ -94,8 +94,8 @@ differences! {
         "A bridge exchanges only the retained messages that have changed.";
     OldSubscriptions in V2_0 | V2_1 =>
         "After you remove an `in` rule, the bridge still receives its topics for as long as the remote broker keeps \
-         the bridge's session.",
-        "The bridge unsubscribes from these topics.";
+         the bridge's session. A refused subscription is not repeated before the next connection.",
+        "The bridge unsubscribes from these topics. It repeats a refused subscription after its `restart_timeout`.";
     RefusalIsFinal in V2_0 | V2_1 =>
         "An MQTT 5 bridge drops a message that the remote broker refuses for lack of room.",
         "The bridge sends the message again.";

@@ -213,3 +213,35 @@ fn keepalive_interval_0_disables_pingreq() {
     bench.expect(link, []);
     assert!(bench.is_open(link));
 }
+
+/// The packet ids of the SUBSCRIBE packets that the bridge has sent.
+fn take_subscribes(bench: &mut TestBench, link: ConnId) -> Vec<u16> {
+    let packets = bench.take_sent(link).into_iter();
+    let ids = packets.filter_map(|packet| match packet {
+        Packet::Subscribe(subscribe) => Some(subscribe.id.get()),
+        _ => None,
+    });
+    ids.collect()
+}
+
+#[test]
+fn a_refused_subscription_is_repeated_until_it_is_granted_and_reported_once() {
+    let mut bench = bench_with_bridge(|settings| {
+        settings.rules = bridge(&[("t", Direction::In, Q2, "", "")]).rules;
+    });
+    let link = bench.connect_bridge(false);
+    for answer in [None, None, Some(Q2)] {
+        let [id] = take_subscribes(&mut bench, link)[..] else { panic!("one SUBSCRIBE is due") };
+        bench.send(link, suback(id, &[answer]));
+        // The default of `restart_timeout` begins at five seconds.
+        bench.wait(secs(4));
+        assert_eq!(take_subscribes(&mut bench, link), [0; 0]);
+        bench.wait(secs(1));
+    }
+    assert_eq!(take_subscribes(&mut bench, link), [0; 0]);
+    let events = bench.events.iter();
+    assert_eq!(
+        events.filter(|event| matches!(event, Event::SubscriptionRefused { .. })).count(),
+        1
+    );
+}

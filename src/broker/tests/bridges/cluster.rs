@@ -384,6 +384,21 @@ fn a_suback_waits_for_the_other_nodes_but_not_for_long() {
 }
 
 #[test]
+fn a_node_that_joins_at_a_full_disk_misses_nothing() {
+    let mut nodes = Nodes::of(1);
+    nodes.publish(0, retain(publish("status/1", "on", Q1, 1)));
+    nodes.input(0, Input::StoreFull { reason: Some("the disk is full".to_owned()) });
+    let new = nodes.add(false);
+    nodes.subscriber("a", new, "t");
+    nodes.subscriber("b", new, "status/#");
+    nodes.input(0, Input::StoreFull { reason: None });
+    nodes.publish(0, publish("t", "at once", Q1, 2));
+    nodes.expect("a", &["at once"]);
+    nodes.wait(secs(1));
+    nodes.expect("b", &["on"]);
+}
+
+#[test]
 fn retained_messages_are_at_all_nodes_also_at_one_that_joins_later() {
     let mut nodes = Nodes::of(2);
     nodes.publish(0, retain(publish("status/1", "old", Q0, 0)));
