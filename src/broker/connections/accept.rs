@@ -246,8 +246,12 @@ impl Broker {
         let records_before = self.journal.waiting();
         let is_peer = connect.level == ProtocolLevel::V5 && peer::is_peer(&connect.properties);
         self.has_peers |= is_peer;
+        if (is_peer || connect.bridge) && !connect.clean_start {
+            self.end_unknown_session(client);
+        }
         let (key, session_present) =
             self.open_session(client, connect.clean_start, expiry, is_peer);
+        self.sessions[key].is_unconfirmed = !session_present;
         self.sessions[key].begin_connection(conn);
         self.sessions[key].is_v5 = connect.level == ProtocolLevel::V5;
         self.sessions[key].connected_at = self.now;
@@ -296,6 +300,20 @@ impl Broker {
         self.send_waiting(key);
         self.resend_missed_retained(key);
         self.send_waiting(key);
+    }
+
+    /// Ends the empty session of a bridge that may not know of it, because the CONNACK that called it new was lost. The
+    /// bridge would take it for an earlier session, and never subscribe again. A peer always has a subscription, so its
+    /// session is recognized after a restart, too. Mosquitto's bridges subscribe on each connection, and need none of this.
+    fn end_unknown_session(&mut self, client: &ClientId) {
+        let Some(key) = self.sessions.find(client) else { return };
+        let session = &self.sessions[key];
+        let is_unsubscribed_peer = session.outgoing.for_peer && session.subscriptions.is_empty();
+        if (session.is_unconfirmed || is_unsubscribed_peer) && !self.settings.limits.like_mosquitto
+        {
+            self.note_ended_session(key);
+            self.end_session(key);
+        }
     }
 
     fn set_up_connection(&mut self, conn: ConnId, key: SessionKey, connect: &Connect) {

@@ -32,6 +32,7 @@ impl Broker {
         key: SessionKey,
         packet: Packet,
     ) {
+        self.sessions[key].is_unconfirmed = false;
         match packet {
             Packet::Publish(publish) => self.client_publish(conn, key, publish),
             Packet::Subscribe(packet) => self.subscribe(conn, key, &packet),

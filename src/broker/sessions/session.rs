@@ -70,6 +70,8 @@ pub(crate) struct Session {
     pub connected_at: Duration,
     /// Whether this is a node that cannot continue the session after a restart.
     pub has_no_store: bool,
+    /// Whether a CONNECT has begun it, and its client has sent no further packet.
+    pub is_unconfirmed: bool,
     /// Whether its last connection is closed, but packets from it still wait for slow subscribers.
     pub closing: bool,
     /// Whether publishers do not wait for it, because it was too slow.
