@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 use super::keys::{Keys, parse_qos, parse_seconds};
 use super::kind::{Facts, Kind, Start, start};
+use super::resubscribe::Resubscribe;
 use super::state::ReceivedMessage;
 use super::{ConnectOptions, ConnectionState, Input, Output, Program, ProgramState, Token};
 use crate::mqtt::packet::ProtocolLevel;
@@ -105,6 +106,7 @@ pub struct Client {
     subscriptions: Vec<(Filter, QoS)>,
     publications: Vec<Publication>,
     state: ProgramState,
+    resubscribe: Resubscribe,
     published: u64,
     received: u64,
     /// When each publication is due; `None` if it is done.
@@ -128,13 +130,10 @@ impl Client {
 
     fn connected(&mut self, now: Duration, session_present: bool) -> Vec<Output> {
         self.state.connection = ConnectionState::Online { since: now, session_present };
-        let mut outputs = Vec::new();
-        if !(session_present && self.state.shown.subscribed || self.subscriptions.is_empty()) {
-            outputs.push(Output::Subscribe(self.subscriptions.clone()));
-        }
-        outputs.extend(
-            self.waiting.iter().map(|(token, message)| Output::Publish(*token, message.clone())),
-        );
+        let unacknowledged = self.waiting.iter();
+        let mut outputs: Vec<_> = unacknowledged
+            .map(|(token, message)| Output::Publish(*token, message.clone()))
+            .collect();
         outputs.extend(self.publish_due(now));
         outputs
     }
@@ -165,8 +164,13 @@ impl Client {
 impl Program for Client {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
+        if self.resubscribe.is_needed_after(&input) && !self.subscriptions.is_empty() {
+            outputs.push(Output::Subscribe(self.subscriptions.clone()));
+        }
         match input {
-            Input::Connected { session_present } => outputs = self.connected(now, session_present),
+            Input::Connected { session_present } => {
+                outputs.extend(self.connected(now, session_present))
+            }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Subscribed => self.state.shown.subscribed = true,
             Input::Message { topic, payload, retain } => {

@@ -33,6 +33,7 @@ pub mod kind;
 pub(crate) mod limits;
 pub(crate) mod passwords;
 pub mod relay;
+mod resubscribe;
 pub mod sensor;
 pub mod sensors;
 pub mod session;

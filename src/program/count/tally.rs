@@ -23,11 +23,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{CountMessage, CounterRun, DEFAULT_TOPIC};
-use crate::defect::{self, Defect};
 use crate::mqtt::{Filter, QoS, Topic};
 use crate::program::count::received_numbers::{Arrival, ReceivedNumbers};
 use crate::program::keys::Keys;
 use crate::program::kind::{Facts, Kind, Start, start};
+use crate::program::resubscribe::Resubscribe;
 use crate::program::state::{Count, Level, Line, group_digits};
 use crate::program::{ConnectionState, Event, Input, Output, Program, ProgramState};
 use crate::random::next_simple;
@@ -174,6 +174,7 @@ struct Tally {
     /// How long it works on each message before it counts the number: at least, and at most.
     work: Option<(Duration, Duration)>,
     state: ProgramState,
+    resubscribe: Resubscribe,
     count: Counted,
     runs: BTreeMap<(Topic, CounterRun), KnownRun>,
     /// How many messages came, to know which run had the last one.
@@ -250,14 +251,6 @@ impl Tally {
                 history.pop_front();
             }
         }
-    }
-
-    /// The SUBSCRIBE, unless the broker still has the subscriptions of this process. A new process
-    /// always subscribes, because an earlier one may have had other topics.
-    fn subscribe(&self, session_present: bool) -> Option<Output> {
-        let is_lost = !session_present && !defect::is_planted(Defect::SubscribesOnce);
-        let is_needed = is_lost || !self.state.shown.subscribed;
-        is_needed.then(|| Output::Subscribe(self.subscriptions()))
     }
 
     fn receive(&mut self, now: Duration, topic: &Topic, payload: &[u8], retain: bool) {
@@ -357,11 +350,13 @@ impl Tally {
 impl Program for Tally {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
         let mut output = None;
+        if self.resubscribe.is_needed_after(&input) {
+            output = Some(Output::Subscribe(self.subscriptions()));
+        }
         let before = self.count.clone();
         match input {
             Input::Connected { session_present } => {
                 self.state.connection = ConnectionState::Online { since: now, session_present };
-                output = self.subscribe(session_present);
             }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Subscribed => self.state.shown.subscribed = true,
