@@ -29,12 +29,26 @@ const PIECE_BYTES: usize = 32 << 10;
 pub(super) struct Introduction {
     /// The higher number wins if both machines act as primary.
     pub(super) start_count: u32,
-    pub(super) is_standby: bool,
+    pub(super) claim: Claim,
+}
+
+/// The role that a machine claims.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Claim {
+    Standby,
+    Primary,
+    /// A primary that has started without the other machine, and has stored messages since. It keeps its role when that
+    /// machine comes back. An older version reads this as `Primary`.
+    Alone,
 }
 
 impl Introduction {
     fn to_properties(self) -> Properties {
-        let role = if self.is_standby { "standby" } else { "primary" };
+        let role = match self.claim {
+            Claim::Standby => "standby",
+            Claim::Primary => "primary",
+            Claim::Alone => "alone",
+        };
         let text = format!("{} {role}", self.start_count);
         Properties::of(&[Property::UserProperty(PROPERTY, &text)])
     }
@@ -42,7 +56,12 @@ impl Introduction {
     /// Reads it from the properties of CONNECT or CONNACK.
     pub(super) fn of(properties: &Properties) -> Option<Self> {
         let (start_count, role) = properties.user_property(PROPERTY)?.split_once(' ')?;
-        Some(Self { start_count: start_count.parse().ok()?, is_standby: role == "standby" })
+        let claim = match role {
+            "standby" => Claim::Standby,
+            "alone" => Claim::Alone,
+            _ => Claim::Primary,
+        };
+        Some(Self { start_count: start_count.parse().ok()?, claim })
     }
 
     pub(super) fn to_connect(self) -> Packet {

@@ -21,6 +21,9 @@
 //! stops when it hears of the other one, and follows. Messages that only it had are listed in an event, and its
 //! store is copied before it gets the state of the other machine. They are not merged.
 //!
+//! There is one exception, so that no machine loses its clients to one that was away: a primary that has started
+//! alone and has stored messages keeps its role, and the machine that comes back follows.
+//!
 //! The core knows nothing of this: [`Replica`] has the same inputs and outputs as [`Broker`], and handles the
 //! link itself.
 
@@ -124,7 +127,7 @@ impl Replica {
     pub fn deadline(&self) -> Option<Duration> {
         match self {
             Self::Single(broker) => broker.deadline(),
-            Self::Pair(pair) => Some(pair.deadline()),
+            Self::Pair(pair) => pair.deadline(),
         }
     }
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::{Link, Pair, Phase};
+use super::{GivesWay, Link, Pair, Phase};
 use crate::broker::durable::StoredRole;
 use crate::broker::{ConnId, Input, Output};
 use crate::mqtt::packet::{ConnAck, ProtocolLevel};
 use crate::mqtt::{Packet, Reason};
 use crate::standby::LINK;
-use crate::standby::link::{Introduction, LinkMessage, records_of};
+use crate::standby::link::{Claim, Introduction, LinkMessage, records_of};
 
 /// How often each machine checks the other one.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -29,13 +29,29 @@ impl Pair {
     }
 
     pub(super) fn introduction(&self) -> Introduction {
-        let is_standby = matches!(self.phase, Phase::Standby { .. });
-        // A standby without a copy has nothing to compare.
-        let has_state = !is_standby || self.state.role.is_standby;
-        Introduction {
-            start_count: if has_state { self.state.role.start_count } else { 0 },
-            is_standby,
+        let start_count = self.state.role.start_count;
+        match self.phase {
+            // A standby without a copy has nothing to compare.
+            Phase::Standby { .. } if !self.state.role.is_standby => {
+                Introduction { start_count: 0, claim: Claim::Standby }
+            }
+            Phase::Standby { .. } => Introduction { start_count, claim: Claim::Standby },
+            _ if self.serves_alone() => Introduction { start_count, claim: Claim::Alone },
+            _ => Introduction { start_count, claim: Claim::Primary },
         }
+    }
+
+    /// See [`Claim::Alone`].
+    fn serves_alone(&self) -> bool {
+        self.broker.is_some() && self.has_started_alone && self.has_stored_message
+    }
+
+    /// Whether this machine has just come back, and must follow the other one although it has the higher number.
+    fn must_give_way_to(&self, other: Introduction) -> bool {
+        other.claim == Claim::Alone
+            && other.start_count < self.state.role.start_count
+            && self.phase == Phase::Starting
+            && !self.has_served
     }
 
     pub(super) fn packet(&mut self, conn: ConnId, packet: Packet) {
@@ -59,17 +75,27 @@ impl Pair {
         self.waiting.remove(&conn);
         self.forward(Input::Closed { conn, reason: "it is the other machine".to_owned() });
         let own = self.state.role.start_count;
-        if !other.is_standby && other.start_count > own {
+        let is_primary = other.claim != Claim::Standby;
+        if self.must_give_way_to(other) {
+            self.close(conn, "the other machine is the primary");
+            return self.give_way();
+        }
+        if is_primary && other.start_count > own && self.serves_alone() {
+            // If the other machine serves clients too, it does not give way. Then this one follows when it dials.
+            self.outputs.push(Output::Send { conn, packet: self.introduction().to_connack() });
+            return self.close(conn, "this machine has started alone");
+        }
+        if is_primary && other.start_count > own {
             self.close(conn, "the other machine is the primary");
             return self.step_down();
         }
-        if !other.is_standby && other.start_count == own {
+        if is_primary && other.start_count == own {
             self.say("has no standby: the other machine is a primary and needs `standby_of`");
             return self.close(conn, "both machines are primaries");
         }
         if other.start_count > own || other.start_count == own && !self.has_sent_state {
             self.say("has an older state than its standby, which takes over");
-            self.was_replaced = true;
+            self.gives_way = Some(GivesWay::OldStore);
             self.step_down();
             // The other machine closes the connection.
             return self
@@ -80,7 +106,9 @@ impl Pair {
         if self.phase == Phase::Starting {
             self.start_as_primary();
         }
-        self.outputs.push(Output::Send { conn, packet: self.introduction().to_connack() });
+        let answer =
+            Introduction { start_count: self.state.role.start_count, claim: Claim::Primary };
+        self.outputs.push(Output::Send { conn, packet: answer.to_connack() });
         let mut link = Link::new(conn, true);
         let mut records = records_of(&self.state).into_iter().peekable();
         while records.peek().is_some() {
@@ -124,11 +152,19 @@ impl Pair {
             self.say(&text);
             return self.close_link("it is not the other machine");
         };
-        if other.is_standby {
+        if other.claim == Claim::Standby {
             self.close_link("the other machine has an older state");
-            return if self.state.role.is_standby {
+            if self.state.role.is_standby {
                 self.take_over("the primary has an older state");
-            };
+            }
+            return;
+        }
+        if self.must_give_way_to(other) {
+            self.give_way();
+            return self.close_link("this machine connects again as the standby");
+        }
+        if other.claim == Claim::Alone {
+            return self.close_link("the other machine sends no state");
         }
         let own = self.state.role.start_count;
         let is_newer =

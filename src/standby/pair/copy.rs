@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Outstanding, Pair, Phase, STARTS_PER_TAKEOVER};
+use super::{GivesWay, Outstanding, Pair, Phase, STARTS_PER_TAKEOVER};
 use crate::broker::durable::StoredRole;
 use crate::broker::{Commit, Input, MessageId, Record, StoredState};
 use crate::defect;
@@ -49,7 +49,8 @@ impl Pair {
     /// Replaces this machine's state by that of the primary.
     fn take_state(&mut self, role: StoredRole, parts: Vec<Record>) {
         let only_here = self.only_here(&role);
-        let is_old = std::mem::take(&mut self.was_replaced) && !self.state.messages.is_empty();
+        let is_old =
+            self.gives_way.take() == Some(GivesWay::OldStore) && !self.state.messages.is_empty();
         if is_old && only_here.is_empty() {
             self.say("had an older state than the primary, and keeps a copy of its store");
         }
@@ -81,13 +82,16 @@ impl Pair {
 
     /// The topics of the messages that the primary with this role never had.
     fn only_here(&self, primary: &StoredRole) -> Vec<Topic> {
-        if self.was_replaced {
+        if self.gives_way == Some(GivesWay::OldStore) {
             // What an old disk has of earlier starts was on the other machine, too.
             let own = self.state.messages.range(MessageId::first(self.state.role.start_count)..);
             return own.map(|(_, message)| message.topic.clone()).collect();
         }
         let takeover = primary.start_count - primary.start_count % STARTS_PER_TAKEOVER;
         let known = match primary.taken_over_after {
+            _ if self.gives_way == Some(GivesWay::Returned) => {
+                self.state.role.taken_over_after.unwrap_or(MessageId(0))
+            }
             Some(known) if self.state.role.start_count < takeover => known,
             // This machine was no standby before.
             None if !self.state.role.is_standby => MessageId(0),
@@ -104,6 +108,7 @@ impl Pair {
             link.push(LinkMessage::MayTakeOver);
         }
         self.phase = Phase::Primary { may_be_alone: !self.options.refuse_alone };
+        self.has_started_alone = false;
         self.say("has a standby that can take over");
         if self.alone_from.is_some() {
             // The state has what waited.
@@ -142,7 +147,10 @@ impl Pair {
             outstanding.confirms = self.link.as_ref().map(|link| (link.conn, link.received));
         } else if records.is_empty() {
             let commit = self.broker.as_mut()?.take_commit()?;
-            commit.records.iter().for_each(|record| self.state.apply(record));
+            for record in &commit.records {
+                self.state.apply(record);
+                self.has_stored_message |= matches!(record, Record::Message { .. });
+            }
             outstanding.of_broker = Some(commit.number);
             if let Some(link) = self.link.as_mut().filter(|link| link.is_open) {
                 let number = link.push(LinkMessage::Commit(commit.records.clone()));

@@ -66,8 +66,12 @@ pub struct Pair {
     has_served: bool,
     /// Whether the other machine may have a copy of the state with the present number of starts.
     has_sent_state: bool,
-    /// Whether this machine's store was replaced, so that its messages have numbers of other messages.
-    was_replaced: bool,
+    /// Whether it has neither taken over nor had a standby since its start.
+    has_started_alone: bool,
+    /// Whether its broker has stored a message since its start.
+    has_stored_message: bool,
+    /// Why it gives up its state for that of the other machine, if not because that one has taken over.
+    gives_way: Option<GivesWay>,
     /// The text of the last event, which is not repeated.
     last_said: String,
     outputs: Vec<Output>,
@@ -86,6 +90,14 @@ enum Phase {
     },
     /// The process ends.
     Stopping,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum GivesWay {
+    /// Its store was replaced by an empty or older one, so that its messages have the numbers of other messages.
+    OldStore,
+    /// It had taken over, and the other machine has started alone while it was away.
+    Returned,
 }
 
 /// The connection with the other machine.
@@ -183,7 +195,9 @@ impl Pair {
             hands_back_until: (options.is_standby && !is_standby).then_some(now + HAND_BACK_WITHIN),
             has_served: false,
             has_sent_state: false,
-            was_replaced: false,
+            has_started_alone: !is_standby,
+            has_stored_message: false,
+            gives_way: None,
             last_said: String::new(),
             outputs: Vec::new(),
             options,
@@ -218,13 +232,15 @@ impl Pair {
         Status { role: Some(role), ..status }
     }
 
-    pub(super) fn deadline(&self) -> Duration {
+    pub(super) fn deadline(&self) -> Option<Duration> {
         if self.link.as_ref().is_some_and(Link::can_send) {
-            return self.now;
+            return Some(self.now);
         }
         let of_broker = self.broker.as_ref().and_then(Broker::deadline);
-        let of_broker = of_broker.map_or(Duration::MAX, |at| at.saturating_sub(self.ahead));
-        self.check_at.min(of_broker).min(self.alone_from.unwrap_or(Duration::MAX))
+        let of_broker = of_broker.map(|at| at.saturating_sub(self.ahead));
+        // A machine that stops makes no further check.
+        let next_check = if self.phase == Phase::Stopping { None } else { Some(self.check_at) };
+        [next_check, of_broker, self.alone_from].into_iter().flatten().min()
     }
 
     pub(super) fn handle(&mut self, now: Duration, input: Input, outputs: &mut Vec<Output>) {

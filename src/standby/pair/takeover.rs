@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{MAX_STARTS, Pair, Phase, own_state};
+use super::{GivesWay, MAX_STARTS, Pair, Phase, own_state};
 use crate::broker::durable::StoredRole;
 use crate::broker::{Broker, Input, Record};
 use crate::defect;
@@ -87,6 +87,8 @@ impl Pair {
         self.records.push(own_state(&mut self.state, self.newest));
         self.phase = Phase::Primary { may_be_alone: true };
         self.has_served = false;
+        self.has_started_alone = false;
+        self.gives_way = None;
         self.say(&format!("takes over: {reason}"));
         self.serve();
     }
@@ -121,6 +123,16 @@ impl Pair {
         for conn in std::mem::take(&mut self.waiting) {
             self.close(conn, "it serves no clients");
         }
+    }
+
+    /// The other machine has started alone while this one was away, and stays the primary. The store keeps its role until
+    /// it gets the other machine's state: if this machine ends before, they decide again.
+    pub(super) fn give_way(&mut self) {
+        self.say("follows the other machine, which has started alone and serves clients");
+        self.stop_serving();
+        self.phase = Phase::Standby { can_take_over: false };
+        self.gives_way = Some(GivesWay::Returned);
+        self.hands_back_until = None;
     }
 
     /// The other machine is the primary now.

@@ -301,6 +301,95 @@ fn two_failures_at_random_times_lose_nothing_with_refuse() {
     }
 }
 
+/// Each of five events ends a machine that runs, or starts one that does not. It is followed by a short or a long pause,
+/// in which the writer publishes a message for a reader that is away.
+#[test]
+fn a_machine_that_returns_follows_its_serving_partner_in_every_order_of_failures() {
+    const EVENTS: usize = 5;
+    for refuse_alone in [false, true] {
+        let mut start = PairTest::new(refuse_alone);
+        start.sim.leave(start.reader);
+        for order in sample::of(0..1_usize << (2 * EVENTS)) {
+            let mut test = start.clone();
+            let mut is_alive = [true; 2];
+            for event in 0..EVENTS {
+                let machine = order >> (2 * event) & 1;
+                let is_long = order >> (2 * event + 1) & 1 == 1;
+                if is_alive[machine] {
+                    test.fail(Failure::Dies(machine));
+                } else {
+                    test.clone().check_return(machine);
+                    test.repair(Failure::Dies(machine));
+                }
+                is_alive[machine] = !is_alive[machine];
+                test.publish(1);
+                test.run(if is_long { 15 } else { 1 });
+            }
+            for machine in [0, 1] {
+                test.repair(Failure::Dies(machine));
+            }
+            test.run(20);
+            test.check_losses(refuse_alone, order);
+        }
+    }
+}
+
+impl PairTest {
+    /// Starts a machine. If its partner is serving clients, it must become the standby.
+    fn check_return(mut self, machine: usize) {
+        let partner = 1 - machine;
+        // After ten seconds, a machine no longer returns to the role in its config file.
+        self.publish(1);
+        self.run(11);
+        if matches!(self.role(partner), Some(Role::Primary { .. })) {
+            self.repair(Failure::Dies(machine));
+            self.run(5);
+            let events = self.events(machine);
+            assert_eq!(
+                self.role(machine),
+                Some(Role::Standby { can_take_over: true }),
+                "{events:?}"
+            );
+            assert_eq!(self.role(partner), Some(Role::Primary { is_copied: true }));
+        }
+    }
+
+    /// The pair works, and a message is missing only if a machine says that it has set it aside.
+    fn check_losses(&mut self, refuse_alone: bool, order: usize) {
+        self.sim.client(self.reader).is_stopped = false;
+        self.sim.dial_soon(self.reader);
+        self.publish(1);
+        self.run(5);
+        let received = self.received();
+        assert_eq!(received.last(), self.published.last(), "order {order}");
+        let missing = self.published.iter().filter(|text| !received.contains(text)).count();
+        let events = [0, 1].map(|machine| self.events(machine)).concat();
+        let counts =
+            events.iter().filter_map(|text| text.strip_prefix("sets aside ")?.split(' ').next());
+        let set_aside: usize = counts.map(|count| count.parse::<usize>().expect("a number")).sum();
+        assert!(missing <= set_aside, "order {order}: {missing} are missing; {events:?}");
+        assert!(!refuse_alone || received == self.published, "order {order}: {events:?}");
+    }
+}
+
+/// The backup has taken over. Both die, and the primary starts alone, but gets no message.
+#[test]
+fn a_primary_that_has_stored_nothing_since_its_start_gives_way_to_the_newer_state() {
+    let mut test = PairTest::new(false);
+    test.sim.leave(test.reader);
+    test.fail(Failure::Dies(0));
+    test.publish(2);
+    test.run(10);
+    test.fail(Failure::Dies(1));
+    test.repair(Failure::Dies(0));
+    test.run(6);
+    assert_eq!(test.role(0), Some(Role::Primary { is_copied: false }));
+    test.repair(Failure::Dies(1));
+    test.run(10);
+    test.check_losses(false, 0);
+    assert_eq!(test.received(), test.published);
+}
+
 #[test]
 fn planted_defects_are_found() {
     let _planted = defect::plant(Defect::AcksBeforeStandby);
