@@ -110,9 +110,14 @@ impl Ledger {
     }
 
     /// Whether the broker has not read any of the SUBSCRIBE packets for which a delivery is expected.
-    fn is_for_unread_subscription(&self, delivery: &Delivery) -> bool {
+    fn is_for_unread_subscription(&self, message: &Message, delivery: &Delivery) -> bool {
         self.find_session(&delivery.to).is_some_and(|session| {
-            self.unread.has_only_unread_subscriptions(&delivery.to, session, &delivery.topic)
+            self.unread.has_only_unread_subscriptions(
+                &delivery.to,
+                session,
+                &delivery.topic,
+                message.retain,
+            )
         })
     }
 
@@ -124,17 +129,21 @@ impl Ledger {
         else {
             return;
         };
-        if !message.deliveries.iter().any(|delivery| self.is_for_unread_subscription(delivery))
+        if !message
+            .deliveries
+            .iter()
+            .any(|delivery| self.is_for_unread_subscription(message, delivery))
             || message.deliveries.iter().any(|delivery| !delivery.packets.is_empty())
         {
             return;
         }
         // The sessions know their deliveries by index, so all are queued anew.
-        let mut deliveries = message.deliveries.clone();
-        for (index, delivery) in deliveries.iter().enumerate() {
+        let before = message.deliveries.clone();
+        let mut deliveries = before.clone();
+        deliveries.retain(|delivery| !self.is_for_unread_subscription(message, delivery));
+        for (index, delivery) in before.iter().enumerate() {
             self.close_delivery(&delivery.to, (key, index));
         }
-        deliveries.retain(|delivery| !self.is_for_unread_subscription(delivery));
         if let Some(message) = self.messages.get_mut(key) {
             message.deliveries = deliveries;
         }
@@ -155,7 +164,7 @@ impl Ledger {
             message.qos,
             message.retain,
         );
-        renewed.retain(|new| !self.is_for_unread_subscription(new));
+        renewed.retain(|new| !self.is_for_unread_subscription(message, new));
         for new in renewed {
             let Some(message) = self.messages.get_mut(key) else { return };
             let to = new.to.clone();

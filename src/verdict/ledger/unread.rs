@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Session, SessionKey};
+use crate::broker::cluster::all_retained;
 use crate::cable::PacketOutcome;
 use crate::mqtt::{Filter, Topic};
 use crate::trace::{Entry, Event};
@@ -32,10 +33,15 @@ impl UnreadPackets {
         key: &SessionKey,
         session: &Session,
         topic: &Topic,
+        is_retained: bool,
     ) -> bool {
         let Some(unread) = self.subscriptions.get(key) else { return false };
+        // With its filter for all retained messages, a node of a cluster gets those of any topic.
+        let brings_topic = |filter: &Filter| {
+            filter.matches(topic) || is_retained && all_retained(filter).is_some()
+        };
         let mut matching =
-            session.subscriptions.iter().filter(|(filter, _)| filter.matches(topic)).peekable();
+            session.subscriptions.iter().filter(|(filter, _)| brings_topic(filter)).peekable();
         matching.peek().is_some()
             && matching.all(|(filter, subscription)| {
                 subscription.since.is_none() && unread.contains(filter)
@@ -86,7 +92,7 @@ mod tests {
         let answers = |unread: &UnreadPackets| {
             topics
                 .each_ref()
-                .map(|topic| unread.has_only_unread_subscriptions(&key, &session, topic))
+                .map(|topic| unread.has_only_unread_subscriptions(&key, &session, topic, false))
         };
         assert_eq!(answers(&unread), [false, true, false]);
         unread.clear_subscriptions(&key);

@@ -218,7 +218,9 @@ impl Ledger {
                 && self.find_session(&message.publisher_key()).is_some_and(|publisher| {
                     publisher.released.values().any(|key| *key == message.key)
                 });
-            let last = last.filter(|_| !is_open);
+            // A peer sends its retained message again after an older one, also to newer subscribers.
+            let is_sent_again = message.retain && message.passed_on > 1;
+            let last = if is_open || is_sent_again { None } else { last };
             periods.iter().any(|period| {
                 period.until.is_none_or(|until| first <= until)
                     && last.is_none_or(|last| last >= period.from)
