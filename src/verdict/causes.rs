@@ -19,6 +19,14 @@ const MIN_TAKEOVERS: u64 = 3;
 pub(crate) enum Cause {
     /// Both machines of a broker with a standby serve clients, or have done so.
     SplitBrain,
+    /// One of these machines has served clients without the newest state of the other one.
+    Diverged,
+    /// A step has given a broker an empty disk.
+    DiskErased,
+    /// A broker without persistence has ended.
+    InMemory,
+    /// A broker has accepted a message while a bridge that should fetch it had no subscription there.
+    NotSubscribed,
     /// A standby has held messages of text clients, and has not taken over.
     LinesDropped,
     /// rumqttd has ended.
@@ -232,6 +240,10 @@ impl Cause {
         !matches!(
             self,
             Self::SplitBrain
+                | Self::Diverged
+                | Self::DiskErased
+                | Self::InMemory
+                | Self::NotSubscribed
                 | Self::LinesDropped
                 | Self::NoDisk
                 | Self::CutHandshake
@@ -247,12 +259,20 @@ impl Cause {
 
     /// Whether it explains a loss, a duplicate or a wrong state anywhere in the system.
     pub(crate) fn is_of_broker(self) -> bool {
-        matches!(self, Self::SplitBrain | Self::NoDisk | Self::CutHandshake)
+        matches!(
+            self,
+            Self::SplitBrain
+                | Self::Diverged
+                | Self::DiskErased
+                | Self::InMemory
+                | Self::NoDisk
+                | Self::CutHandshake
+        )
     }
 
     pub(crate) fn fix(self) -> Option<&'static str> {
         Some(match self {
-            Self::SplitBrain => {
+            Self::SplitBrain | Self::Diverged => {
                 "write `without_standby refuse` in both config files; the primary then refuses clients while its standby is away"
             }
             Self::LinesDropped => {
@@ -260,6 +280,7 @@ impl Cause {
             }
             Self::NoDisk | Self::CutHandshake => "use the engine native or mosquitto",
             Self::StoreFails => "give the broker a disk that has free space and can be written",
+            Self::InMemory => "write `persistence true` in its config file",
             Self::SameId => "give each client an id of its own",
             Self::KeepAlive => {
                 "keep the library's network loop running, and do slow work outside of its callbacks; send DISCONNECT before a sleep"
@@ -308,7 +329,9 @@ impl Cause {
             Self::Echo => {
                 "write `try_private true`, or use rules that do not match the same topics in both directions"
             }
-            Self::Refused
+            Self::DiskErased
+            | Self::NotSubscribed
+            | Self::Refused
             | Self::SubscriptionRefused
             | Self::LeftOpen
             | Self::Disconnected

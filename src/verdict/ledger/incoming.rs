@@ -380,6 +380,7 @@ impl Ledger {
             message.promised = true;
             self.reject_if_received_before(key, entry);
             self.lose_if_unsaved(key);
+            self.note_unsubscribed_bridges(key);
         } else {
             if self.brokers.get(&message.broker).is_none_or(|broker| !broker.reports_refusals) {
                 self.causes.message_refused(message, reason);

@@ -30,6 +30,7 @@ mod handshakes;
 mod incoming;
 mod journey_log;
 pub(super) mod journeys;
+mod loss_causes;
 mod message;
 mod opening;
 mod outgoing;
@@ -230,7 +231,7 @@ impl Ledger {
     pub(crate) fn diagnoses(&self) -> Vec<Diagnosis> {
         let mut causes = self.causes.clone();
         self.clients.add_open(self.now, &mut causes);
-        self.add_split_causes(&mut causes);
+        self.add_loss_causes(&mut causes);
         self.totals.add_causes(&mut causes);
         causes.into_diagnoses()
     }

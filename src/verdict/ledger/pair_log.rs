@@ -31,7 +31,21 @@ pub(super) struct Pair {
     split_since: Option<Duration>,
     /// How long the splits before that have lasted.
     split_for: Option<Duration>,
-    /// The acknowledged messages that only the machine had that has given up its state.
+    /// The acknowledged messages that split brains have cost.
+    set_aside: u64,
+    /// The machine that has last begun to serve clients, until the other one has a copy of its state.
+    ahead: Option<HostName>,
+    old_start: Option<OldStart>,
+}
+
+/// A machine has begun to serve clients although the other one had served some since their last copy.
+#[derive(Debug, Clone)]
+struct OldStart {
+    machine: HostName,
+    other: HostName,
+    /// Whether the machines have met since.
+    has_ended: bool,
+    /// The acknowledged messages that this start and earlier ones of this kind have cost.
     set_aside: u64,
 }
 
@@ -62,10 +76,19 @@ impl PairLog {
 }
 
 impl Pair {
-    /// Notes that a machine begins to serve clients, so it is neither frozen nor empty.
-    pub(super) fn serves(&mut self, machine: &HostName) {
+    /// Notes that a machine begins to serve clients, so it is neither frozen nor empty. Returns whether it does so without
+    /// the newest state of the other machine.
+    pub(super) fn serves(&mut self, machine: &HostName) -> bool {
         self.frozen.remove(machine);
         self.empty.remove(machine);
+        let Some(other) = self.ahead.replace(machine.clone()) else { return false };
+        if other == *machine || self.is_empty(&other) {
+            return false;
+        }
+        let set_aside = self.old_start.as_ref().map_or(0, |earlier| earlier.set_aside);
+        let machine = machine.clone();
+        self.old_start = Some(OldStart { machine, other, has_ended: false, set_aside });
+        true
     }
 
     pub(super) fn freeze(&mut self, machine: HostName) {
@@ -97,7 +120,14 @@ impl Pair {
     pub(super) fn copied(&mut self, entry: u64, set_aside: u64) {
         self.empty.clear();
         self.copied_at = entry;
-        self.set_aside += set_aside;
+        self.ahead = None;
+        match &mut self.old_start {
+            Some(start) if !start.has_ended => {
+                start.has_ended = true;
+                start.set_aside += set_aside;
+            }
+            _ => self.set_aside += set_aside,
+        }
     }
 
     /// The number of the entry after which both machines last had the same state.
@@ -121,16 +151,7 @@ impl Pair {
         is_diverged: bool,
     ) -> Option<String> {
         let both = joined(machines.iter().map(|machine| format!("`{machine}`")), "and");
-        let cost = match self.set_aside {
-            0 if is_diverged => {
-                "what only one of them has is set aside when they meet again".to_owned()
-            }
-            0 => "no acknowledged message was set aside".to_owned(),
-            count => format!(
-                "the one that stepped down has set aside {}",
-                counted(count, "acknowledged message")
-            ),
-        };
+        let cost = describe_cost(self.set_aside, is_diverged);
         match (self.split_since, self.split_for) {
             (Some(_), _) => Some(format!("split brain: {both} both serve clients; {cost}")),
             (None, Some(time)) if time >= BRIEF_SPLIT || self.set_aside > 0 => Some(format!(
@@ -139,6 +160,33 @@ impl Pair {
             )),
             _ => None,
         }
+    }
+
+    /// The sentence about a start without the other machine's newest state, if that has done harm or still may.
+    pub(super) fn describe_old_start(
+        &self,
+        is_diverged: bool,
+        has_duplicates: bool,
+    ) -> Option<String> {
+        let OldStart { machine, other, has_ended, set_aside } = self.old_start.as_ref()?;
+        if *has_ended && *set_aside == 0 && !has_duplicates {
+            return None;
+        }
+        let cost = describe_cost(*set_aside, is_diverged && !has_ended);
+        Some(format!("`{machine}` started alone, without the newest state of `{other}`; {cost}"))
+    }
+}
+
+fn describe_cost(set_aside: u64, is_diverged: bool) -> String {
+    match set_aside {
+        0 if is_diverged => {
+            "what only one of them has is set aside when they meet again".to_owned()
+        }
+        0 => "no acknowledged message was set aside".to_owned(),
+        count => format!(
+            "the one that stepped down has set aside {}",
+            counted(count, "acknowledged message")
+        ),
     }
 }
 

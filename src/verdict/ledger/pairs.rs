@@ -5,13 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::pair_log::Pair;
-use super::{DeliveryProgress, Ledger, Message, SessionKey};
+use super::{DeliveryProgress, Ledger, Message};
 use crate::broker::inventory::{Inventory, PayloadDigest};
-use crate::mqtt::{ClientId, QoS};
+use crate::mqtt::QoS;
 use crate::system::{Action, HostName, NodeName};
 
 use crate::trace::{Endpoint, Entry};
-use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::journey::Loss;
 
 impl Ledger {
@@ -26,7 +25,7 @@ impl Ledger {
     }
 
     /// The machines of a broker; only one unless it has a standby or is a cluster of nats-servers.
-    fn machines(&self, broker: &Endpoint) -> Vec<HostName> {
+    pub(super) fn machines(&self, broker: &Endpoint) -> Vec<HostName> {
         self.tracker().same_brokers.machines(broker).cloned().collect()
     }
 
@@ -38,12 +37,12 @@ impl Ledger {
             return;
         };
         let pair = self.pairs.get_or_add(&broker);
-        pair.serves(board);
+        let is_old_start = pair.serves(board);
         if pair.is_empty(&other) {
             if self.is_diverged(&broker) {
                 self.reunite(&broker, board, inventory, Loss::QueueGone);
             }
-        } else if self.lacks_something(&broker, board, inventory) {
+        } else if is_old_start || self.lacks_something(&broker, board, inventory) {
             self.set_diverged(&broker, true);
         }
         self.update_split(&broker);
@@ -215,16 +214,5 @@ impl Ledger {
         }
         self.restarts.erased(broker, self.entries.last_number());
         count as u64
-    }
-
-    pub(super) fn add_split_causes(&self, causes: &mut Causes) {
-        for (broker, pair) in self.pairs.iter() {
-            if let Some(split) =
-                pair.describe_split(&self.machines(broker), self.is_diverged(broker))
-            {
-                let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
-                causes.add(Cause::SplitBrain, &session, || split);
-            }
-        }
     }
 }

@@ -20,6 +20,16 @@ pub(super) struct RestartLog {
     lost_sessions: BTreeMap<SessionKey, usize>,
     /// The number of the last entry before a broker's disk was erased, or its state was replaced.
     erased_after: BTreeMap<Endpoint, u64>,
+    /// The machines that have lost their whole state, each after the broker that it belongs to.
+    wipes: BTreeMap<(Endpoint, HostName), Wipe>,
+}
+
+/// Why a machine has lost its whole state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wipe {
+    Erased,
+    /// It has no persistence, and has ended.
+    InMemory,
 }
 
 impl RestartLog {
@@ -92,6 +102,15 @@ impl RestartLog {
     /// Notes that a broker's disk was erased, or its state was replaced, after the entry with this number.
     pub(super) fn erased(&mut self, broker: &Endpoint, after: u64) {
         self.erased_after.insert(broker.clone(), after);
+    }
+
+    /// Notes that a machine has lost its whole state. Without persistence, an erased disk makes no difference.
+    pub(super) fn wiped(&mut self, broker: &Endpoint, machine: &HostName, wipe: Wipe) {
+        self.wipes.entry((broker.clone(), machine.clone())).or_insert(wipe);
+    }
+
+    pub(super) fn wipes(&self) -> impl Iterator<Item = (&Endpoint, &HostName, Wipe)> {
+        self.wipes.iter().map(|((broker, machine), wipe)| (broker, machine, *wipe))
     }
 
     /// Whether what a broker got with the entry of this number has been erased or replaced since.

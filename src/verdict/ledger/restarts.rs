@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::loss_causes::whole;
 use super::opening::{Opening, queued_messages};
+use super::restart_log::Wipe;
 use super::session::{DeliveryKey, Subscription};
 use super::{DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
-use crate::mqtt::ClientId;
 use crate::mqtt::QoS;
 use crate::mqtt::packet::SubscribeOptions;
 use crate::system::HostName;
@@ -93,11 +94,15 @@ impl Ledger {
         let is_restart = self.restarts.is_restarting(board);
         let is_rumqttd = self.is_rumqttd(&broker);
         if is_rumqttd {
-            let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
-            self.causes.add(Cause::NoDisk, &session, || format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk"));
+            self.causes.add(Cause::NoDisk, &whole(&broker), || {
+                format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk")
+            });
         }
         let is_in_memory =
             self.clients.lab.without_persistence.contains(board) && self.brokers.reports(&broker);
+        if is_in_memory {
+            self.restarts.wiped(&broker, board, Wipe::InMemory);
+        }
         if (is_rumqttd || is_in_memory) && !is_restart {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
         }
@@ -107,6 +112,7 @@ impl Ledger {
     pub(super) fn erase_state(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         self.restarts.erased(&broker, self.entries.last_number());
+        self.restarts.wiped(&broker, board, Wipe::Erased);
         if self.erase_machine(board) {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
             self.restarts.emptied(&broker);

@@ -1,0 +1,102 @@
+//! Names what has made brokers lose or repeat messages: an erased disk, no persistence, a pair with two states, or a bridge
+//! without its subscription. It counts no loss itself.
+
+use super::restart_log::Wipe;
+use super::{DeliveryProgress, Ledger, MessageKey, SessionKey};
+use crate::mqtt::{ClientId, Direction, Topic};
+use crate::trace::Endpoint;
+use crate::verdict::causes::{Cause, Causes};
+
+impl Ledger {
+    pub(super) fn add_loss_causes(&self, causes: &mut Causes) {
+        let has_duplicates =
+            self.anomalies.duplicates.count + self.anomalies.out_of_order.count > 0;
+        for (broker, pair) in self.pairs.iter() {
+            let is_diverged = self.is_diverged(broker);
+            if let Some(what) = pair.describe_split(&self.machines(broker), is_diverged) {
+                causes.add(Cause::SplitBrain, &whole(broker), || what);
+            }
+            if let Some(what) = pair.describe_old_start(is_diverged, has_duplicates) {
+                causes.add(Cause::Diverged, &whole(broker), || what);
+            }
+        }
+        for (broker, machine, wipe) in self.restarts.wipes() {
+            // A broker without its handshakes also makes its neighbours repeat messages.
+            if !has_duplicates && !self.has_lost_something(broker) {
+                continue;
+            }
+            match wipe {
+                Wipe::Erased => causes.add(Cause::DiskErased, &whole(broker), || {
+                    format!("the disk of `{machine}` was erased, with its sessions and their queues")
+                }),
+                Wipe::InMemory => causes.add(Cause::InMemory, &whole(broker), || {
+                    format!("`{machine}` has no persistence, and lost its sessions and their queues when it ended")
+                }),
+            }
+        }
+    }
+
+    /// Whether a broker has lost a session, or a message that it owed.
+    fn has_lost_something(&self, broker: &Endpoint) -> bool {
+        let mut sessions = self.anomalies.forgotten_sessions.kept.iter();
+        let mut forgotten_messages = self.anomalies.lost.kept.iter();
+        let mut deliveries = self.unfulfilled().flat_map(|message| &message.deliveries);
+        sessions.any(|anomaly| anomaly.session.broker == *broker)
+            || forgotten_messages.any(|(message, _)| message.broker == *broker)
+            || deliveries.any(|delivery| {
+                delivery.owed
+                    && delivery.progress == DeliveryProgress::Lost
+                    && delivery.to.broker == *broker
+            })
+    }
+
+    /// A broker has acknowledged a message. A bridge that should fetch it for a subscriber, and has no subscription there
+    /// yet, never will. Only a retained message comes with the later subscription.
+    pub(super) fn note_unsubscribed_bridges(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        let publisher = message.publisher_key();
+        let is_from_peer = self.find_session(&publisher).is_some_and(|session| session.peer);
+        if message.retain
+            || message.refused.is_some()
+            || !self.restarts.knows_all_subscriptions(&message.broker)
+        {
+            return;
+        }
+        for client in self.bridges.remotes.get(&message.broker).into_iter().flatten() {
+            let session = SessionKey { broker: message.broker.clone(), client: client.clone() };
+            let is_forwarded = message.deliveries.iter().any(|delivery| delivery.to == session);
+            if is_forwarded || is_from_peer || session == publisher {
+                continue;
+            }
+            for bridge in self.bridges.of(&session) {
+                if let Some((_, topic)) = bridge.rules.forward(Direction::In, &message.topic)
+                    && self.has_subscriber(&bridge.local, &topic)
+                {
+                    self.causes.add(Cause::NotSubscribed, &session, || {
+                        format!(
+                            "a message on {} did not reach the subscribers at `{}`, because `{}` acknowledged it while the \
+                             bridge `{}` had no subscription there",
+                            message.topic, bridge.local, message.broker, bridge.cable
+                        )
+                    });
+                }
+            }
+        }
+    }
+
+    /// Whether a client of this broker would get a message on this topic, now or when it comes back.
+    fn has_subscriber(&self, broker: &Endpoint, topic: &Topic) -> bool {
+        let Some(state) = self.brokers.get(broker) else { return false };
+        let clients = self.brokers.possible_subscribers(broker, topic).into_iter();
+        clients.filter_map(|client| state.sessions.get(client)).any(|session| {
+            !session.peer
+                && (session.persistent || session.connection.is_some())
+                && session.count_matching(topic) > 0
+        })
+    }
+}
+
+/// A cause that is about a broker as a whole has a session without a client id.
+pub(super) fn whole(broker: &Endpoint) -> SessionKey {
+    SessionKey { broker: broker.clone(), client: ClientId::default() }
+}
