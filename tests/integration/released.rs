@@ -191,6 +191,8 @@ fn traces_open() {
         ("a34163a", "greenhouse", 500, "every promise"),
         ("7088e65", "like-mosquitto", 500, "7 duplicated"),
         ("de881eef", "console", 100, "every promise"),
+        // Only its facts show that both machines serve clients.
+        ("57f74585", "split", 500, "split brain"),
     ] {
         check_trace(&path(version, &format!("{name}.jsonl.gz")), least_entries, verdict);
     }
