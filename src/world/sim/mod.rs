@@ -115,6 +115,8 @@ pub struct Sim {
     record: Option<watch::Recorded>,
     #[cfg(test)]
     sightings: Option<Vec<witness::Sighting>>,
+    #[cfg(test)]
+    events_at_once: u32,
 }
 
 #[derive(Debug, Clone)]
@@ -249,6 +251,8 @@ impl Sim {
         match self.event_queue.first_entry() {
             Some(entry) if entry.key().0 <= until => {
                 let ((at, _), event) = entry.remove_entry();
+                #[cfg(test)]
+                self.witness_event(at, &event);
                 self.now = at;
                 self.process(event);
                 true

@@ -6,15 +6,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::client::Client;
 use super::latency::LatencyModel;
 use super::world::ready;
 use super::{ConnectionEnd, NodeNumber, Sim, SimEvent, World};
 use crate::broker::status::{Role, SessionStatus};
 use crate::broker::{Broker, Input, StoredState};
-use crate::mqtt::Packet;
 use crate::mqtt::packet::Publish;
+use crate::mqtt::{Message, Packet};
+use crate::program::Link;
 use crate::system::{CableName, HostName, NodeName};
 use crate::world::commands::stop_everything;
+
+/// No built-in system has this many events at one instant, unless it loops.
+const MAX_EVENTS_AT_ONCE: u32 = 100_000;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Sighting {
@@ -33,6 +38,15 @@ pub(crate) enum Sighting {
 }
 
 impl Sim {
+    /// Turns a step that would never end into a panic. `at` is the time of the next event.
+    pub(super) fn witness_event(&mut self, at: Duration, event: &SimEvent) {
+        if at > self.now || self.sightings.is_none() {
+            self.events_at_once = 0;
+        }
+        self.events_at_once += 1;
+        assert!(self.events_at_once < MAX_EVENTS_AT_ONCE, "the time stands still: {event:?}");
+    }
+
     pub(super) fn witness_packet(&mut self, number: u64, to: ConnectionEnd, bytes: &Bytes) {
         let level = self.level(number);
         let (Some(sightings), Some(connection)) =
@@ -80,6 +94,22 @@ impl World {
     pub(crate) fn machine(&self, board: &HostName) -> (Option<&Broker>, &StoredState) {
         let node = self.sim.node_number(&NodeName::new(board.as_str()));
         (self.sim.broker(node), self.sim.disk(node).stored_state())
+    }
+
+    /// Connects a new client to a board's broker. It publishes these messages, and stays connected.
+    pub(crate) fn publish_from_outside(
+        &mut self,
+        board: &HostName,
+        link: Link,
+        messages: Vec<Message>,
+    ) {
+        let node = self.sim.node_number(&NodeName::new(board.as_str()));
+        let mut client = Client::new(node, &format!("outside_{board}"), true);
+        client.session.link = link;
+        for message in messages {
+            client.session.publish(message);
+        }
+        self.sim.add_client(client);
     }
 
     pub(crate) fn packets_in_cables(&self) -> Vec<Bytes> {

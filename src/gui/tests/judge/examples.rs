@@ -27,7 +27,7 @@ fn play(system: &str, texts: &[&str]) -> Run {
         Step { action, pause: Duration::from_secs(6) }
     };
     let lab = Lab::builtin(system);
-    let mut run = Run::first(&lab, 1);
+    let mut run = Run::new(&lab, 1);
     play_steps(&mut run, &lab, 1, &texts.iter().map(step).collect::<Vec<_>>())
         .inspect_err(|_| print_trace(run.world.ledger().entries()))
         .expect("all is true");
@@ -252,4 +252,51 @@ fn the_timeline_ends_with_the_roles_after_a_hand_over() {
         let last = format!("{:?}", cx.lab.history.part(board).back());
         assert!(last.contains(role), "{last}");
     }
+}
+
+/// The causes of a verdict, as sentences.
+fn causes(cx: &ViewContext) -> Vec<String> {
+    cx.lab.causes.iter().map(|diagnosis| diagnosis.what.clone()).collect()
+}
+
+#[test]
+fn what_a_returning_machine_sets_aside_is_counted_and_explained() {
+    let publish =
+        |board, payload| format!("console = 'mosquitto_pub -h {board} -q 1 -t jobs -m {payload}'");
+    let steps = [
+        "stop = { program = 'sensor' }",
+        "stop = { program = 'worker' }",
+        "kill = { broker = 'primary' }",
+        &publish("backup", "a"),
+        "kill = { broker = 'backup' }",
+        "start = { broker = 'primary' }",
+        &publish("primary", "b"),
+        &publish("primary", "c"),
+        "start = { broker = 'backup' }",
+    ];
+    let cx = view("primary-backup", &steps);
+    assert_eq!((cx.verdict.counts.lost, cx.verdict.counts.waiting), (1, 2));
+    let expected = "`primary` started alone, without the newest state of `backup`; the one that stepped down has set aside 1 \
+                    acknowledged message";
+    assert_eq!(causes(&cx), [expected]);
+}
+
+#[test]
+fn an_erased_disk_is_a_cause_only_if_it_has_cost_something() {
+    let cx = view("dual-board", &[&[CUT, CLICK][..], &ERASE].concat());
+    assert_eq!(
+        causes(&cx),
+        ["the disk of `board1` was erased, with its sessions and their queues"]
+    );
+    assert_eq!(causes(&view("dual-board", &ERASE)), [""; 0]);
+}
+
+#[test]
+fn a_message_that_a_new_node_cannot_forward_yet_has_a_cause() {
+    let join = ["cut = 'node2_from_node4'", "power_on = 'node4'"];
+    let publish = |topic| format!("console = 'mosquitto_pub -h node4 -q 1 -t {topic} -m m'");
+    let expected = "a message on test/a did not reach the subscribers at `node2`, because `node4` acknowledged it while the \
+                    bridge `node2_from_node4` had no subscription there";
+    assert_eq!(causes(&view("cluster", &[join[0], join[1], &publish("test/a")])), [expected]);
+    assert_eq!(causes(&view("cluster", &[join[0], join[1], &publish("status/a")])), [""; 0]);
 }

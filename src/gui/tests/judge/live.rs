@@ -9,7 +9,7 @@ use time::UtcOffset;
 use super::claims::{self, Falsehood, ensure};
 use super::schedule::{Action, Lab, Step};
 use super::truth::Truth;
-use super::{print_trace, seeds_or};
+use super::{generator, print_trace, seeds_or};
 use crate::gui::widgets::context::ViewContext;
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
@@ -89,9 +89,8 @@ fn what_is_called_queued_is_in_the_brokers_files() {
     for seed in seeds_or(4) {
         let (root, mut truth) = (tempfile::tempdir().expect("a folder"), Truth::new(&lab.system));
         run(&lab, root.path(), &[], &mut truth);
-        for steps in
-            lab.schedule(seed).split(|step| matches!(step.action, Action::RestartLab { .. }))
-        {
+        let steps = generator::schedule(&lab, seed).steps;
+        for steps in steps.split(|step| matches!(step.action, Action::RestartLab { .. })) {
             let cx = ViewContext::new(run(&lab, root.path(), steps, &mut truth));
             queued += compare(&lab, root.path(), &cx, &mut truth).unwrap_or_else(|found| {
                 // The seed does not repeat the timing, so the trace is the only evidence.

@@ -1,30 +1,35 @@
-//! Plays random schedules, and compares what the Lab says with what the brokers hold and the clients get.
+//! Plays random schedules, and asks two questions. Is what the Lab says true? Does the system work again after a repair?
 //!
 //! ```text
 //! schedule ---> world --+--> trace ---> ledger ---> journeys, counts, header --+
 //!                       |                                                      +--> claims: what is false
 //!                       '--> queues, disks, packets at their receivers: truth -+
+//!                                                                              +--> recovery: what does not happen
+//! the system's files ---> promises: who must get what -------------------------+
 //! ```
 //!
-//! `truth` shares no code with the ledger. `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system. With a
-//! single seed, a failure also prints its trace.
+//! `truth` and `promises` share no code with the ledger. `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system.
+//! With a single seed, a failure also prints its trace.
 
 mod claims;
 mod examples;
+mod generator;
 mod live;
+mod promises;
+mod recovery;
 mod schedule;
 mod truth;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::claims::{Claims, Falsehood};
-use self::schedule::{Action, Lab, Step};
+use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
-use crate::run::explore::repair_and_judge;
-use crate::system::Command;
+use crate::system::{Command, NodeName};
 use crate::testing::sample;
 use crate::text::listed;
 use crate::trace::EntryLog;
@@ -33,23 +38,31 @@ use crate::world::sim::World;
 /// With a delay on a busy cable, some packet is always in flight. Nothing is compared then.
 const REST_WITHIN: Duration = Duration::from_millis(500);
 
-/// One start of the lab.
+/// A world with its witnesses.
 struct Run {
     world: World,
     truth: Truth,
     claims: Claims,
+    /// The programs that must get each message that is published after the first wait.
+    subscribers: BTreeSet<NodeName>,
 }
 
 impl Run {
-    fn first(lab: &Lab, seed: u64) -> Self {
-        let world = World::new(Arc::clone(&lab.system), seed).expect("a built-in system");
-        Self::new(world, Truth::new(&lab.system))
+    fn new(lab: &Lab, seed: u64) -> Self {
+        let mut world = World::new(Arc::clone(&lab.system), seed).expect("a built-in system");
+        let mut truth = Truth::new(&lab.system);
+        truth.look(&mut world);
+        Self { world, truth, claims: Claims::default(), subscribers: BTreeSet::new() }
     }
 
-    fn new(world: World, truth: Truth) -> Self {
-        let mut run = Self { world, truth, claims: Claims::default() };
-        run.truth.look(&mut run.world);
-        run
+    /// Closes the lab (`cleanly`) or kills it, and starts it again.
+    fn restart(&mut self, cleanly: bool, seed: u64) {
+        let next = self.world.restarted(cleanly, seed);
+        self.truth.look(&mut self.world);
+        self.world = next;
+        self.truth = std::mem::take(&mut self.truth).for_next_start();
+        self.claims = Claims::default();
+        self.truth.look(&mut self.world);
     }
 
     fn wait(&mut self, pause: Duration) -> Result<(), Falsehood> {
@@ -69,17 +82,25 @@ impl Run {
     }
 }
 
-/// Returns the first false claim, and the trace of that start of the lab.
-fn play(lab: &Lab, seed: u64, steps: &[Step]) -> Result<(), (Falsehood, EntryLog)> {
-    let mut run = Run::first(lab, seed);
-    play_steps(&mut run, lab, seed, steps)
-        .and_then(|()| finish(&mut run, seed))
-        .map_err(|found| (found, run.world.ledger().entries().clone()))
+/// Returns the first failure, and the trace of that start of the lab.
+fn play(lab: &Lab, schedule: &Schedule) -> Result<(), (Falsehood, EntryLog)> {
+    let mut run = Run::new(lab, schedule.seed);
+    let played = catch_unwind(AssertUnwindSafe(|| {
+        play_steps(&mut run, lab, schedule.seed, &schedule.steps)?;
+        finish(&mut run, lab, schedule.seed)
+    }));
+    let result = played.unwrap_or_else(|panic| {
+        let details = panic.downcast_ref::<String>().cloned().unwrap_or_default();
+        Err(Falsehood { kind: "a panic", details })
+    });
+    result.map_err(|found| (found, run.world.ledger().entries().clone()))
 }
 
 fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(), Falsehood> {
     let mut starts = 0;
     run.wait(Duration::from_secs(2))?;
+    run.subscribers = recovery::lasting_subscribers(&run.world);
+    run.truth.begin_promises();
     for step in steps {
         match &step.action {
             Action::Script(text) => {
@@ -89,9 +110,7 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
             }
             Action::RestartLab { cleanly } => {
                 starts += 1;
-                let world = run.world.restarted(*cleanly, seed + starts);
-                run.truth.look(&mut run.world);
-                *run = Run::new(world, std::mem::take(&mut run.truth).for_next_start());
+                run.restart(*cleanly, seed + starts);
             }
         }
         run.wait(step.pause)?;
@@ -99,40 +118,33 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
     Ok(())
 }
 
-/// Repairs everything, and checks the final verdict.
-fn finish(run: &mut Run, seed: u64) -> Result<(), Falsehood> {
-    // It need not wait for empty queues: some clients of the console never come back.
-    let mut trace = Vec::new();
-    repair_and_judge(&mut run.world, &mut |entries| {
-        trace.extend(entries);
-        false
-    });
-    run.world.execute(Command::Reconnect);
-    run.wait(Duration::from_secs(15))?;
+/// Repairs everything, checks the final verdict, and then whether the system works.
+fn finish(run: &mut Run, lab: &Lab, seed: u64) -> Result<(), Falsehood> {
+    recovery::repair(run, lab)?;
+    run.wait(Duration::from_secs(3))?;
     run.world.execute(Command::Judge);
     claims::check_breaches(&run.world.verdict(), &run.truth)?;
     if seed.is_multiple_of(8) {
-        trace.extend(run.world.take_entries());
-        claims::check_saved_trace(&trace, &run.world.verdict())?;
+        claims::check_saved_trace(&run.world.take_entries(), &run.world.verdict())?;
     }
-    Ok(())
+    recovery::check_losses(run, lab)?;
+    recovery::check_retained(run, lab)?;
+    recovery::probe(run, lab)
 }
 
-/// Leaves out each step without which the same kind of claim is still false.
-fn shrink(lab: &Lab, seed: u64, (mut found, mut trace): (Falsehood, EntryLog)) -> String {
-    let mut steps = lab.schedule(seed);
-    for index in (0..steps.len()).rev() {
-        let step = steps.remove(index);
-        match play(lab, seed, &steps) {
+/// Leaves out each step without which the schedule still fails in the same way.
+fn shrink(lab: &Lab, mut schedule: Schedule, mut found: Falsehood, mut trace: EntryLog) -> String {
+    for index in (0..schedule.steps.len()).rev() {
+        let step = schedule.steps.remove(index);
+        match play(lab, &schedule) {
             Err(same) if same.0.kind == found.kind => (found, trace) = same,
-            _ => steps.insert(index, step),
+            _ => schedule.steps.insert(index, step),
         }
     }
     if seeds().count() == 1 {
         print_trace(&trace);
     }
-    let steps: String = steps.iter().map(|step| format!("\n    {step}")).collect();
-    format!("{}: {}{steps}", found.kind, found.details)
+    format!("{}: {}\n{schedule}", found.kind, found.details)
 }
 
 fn print_trace(trace: &EntryLog) {
@@ -152,57 +164,64 @@ fn seeds_or(count: u32) -> Range<u64> {
     range.expect("TWINBOARD_SCHEDULES is a range, such as 0..2000")
 }
 
-/// `rare` are seeds that reach what few others do, such as two CONNECTs that cross.
-fn judge(system: &str, rare: &[u64]) {
-    let (lab, mut by_kind) = (Lab::builtin(system), BTreeMap::new());
-    for seed in seeds().chain(rare.iter().copied().filter(|_| seeds().count() > 1)) {
-        if let Err(found) = play(&lab, seed, &lab.schedule(seed)) {
-            by_kind.entry(found.0.kind).or_insert((found, Vec::new())).1.push(seed);
+fn judge(system: &str) {
+    let lab = Lab::builtin(system);
+    let mut schedules: Vec<_> = seeds().map(|seed| generator::schedule(&lab, seed)).collect();
+    if schedules.len() != 1 {
+        schedules.extend(lab.kept_schedules());
+    }
+    let mut first_by_kind = BTreeMap::new();
+    let mut seeds_by_kind = BTreeMap::<_, Vec<_>>::new();
+    for schedule in schedules {
+        if let Err((found, trace)) = play(&lab, &schedule) {
+            seeds_by_kind.entry(found.kind).or_default().push(schedule.seed);
+            first_by_kind.entry(found.kind).or_insert((schedule, found, trace));
         }
     }
-    let report = by_kind.into_values().map(|(first, seeds)| {
-        format!("\nseeds {}: {}", listed(&seeds, 6), shrink(&lab, seeds[0], first))
-    });
-    let report: String = report.collect();
+    let mut report = String::new();
+    for (kind, (schedule, found, trace)) in first_by_kind {
+        let seeds = listed(&seeds_by_kind[kind], 12);
+        report += &format!("\nseeds {seeds}: {}", shrink(&lab, schedule, found, trace));
+    }
     assert!(report.is_empty(), "{system}{report}");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_dual_board() {
-    judge("dual-board", &[]);
+    judge("dual-board");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_redundant_tree() {
-    judge("redundant-tree", &[901, 968, 1141]);
+    judge("redundant-tree");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_cluster() {
-    judge("cluster", &[960]);
+    judge("cluster");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_primary_and_backup() {
-    judge("primary-backup", &[107, 989, 991, 1054, 1060, 1162]);
+    judge("primary-backup");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_gateway() {
-    judge("gateway", &[1086]);
+    judge("gateway");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_counting() {
-    judge("counting", &[655, 905]);
+    judge("counting");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_greenhouse() {
-    judge("greenhouse", &[]);
+    judge("greenhouse");
 }
 
 #[test]
 fn the_lab_tells_the_truth_about_the_backup_by_programs() {
-    judge("backup-by-programs", &[]);
+    judge("backup-by-programs");
 }

@@ -9,10 +9,12 @@ use bytes::Bytes;
 
 use crate::broker::durable::{Stage, StoredState};
 use crate::broker::status::SessionStatus;
+use crate::cable::{CableCommand, FaultKind};
 use crate::conf::scenario::PrivateStep;
 use crate::mqtt::QoS;
-use crate::mqtt::{ClientId, Message, Packet, PacketId};
+use crate::mqtt::{ClientId, Message, Packet, PacketId, Topic};
 use crate::system::{Command, HostName, System};
+use crate::verdict::Cause;
 use crate::world::sim::World;
 use crate::world::sim::witness::Sighting;
 
@@ -33,6 +35,17 @@ pub(super) struct Held {
     pub is_offline: bool,
     /// Whether it may be the retained copy for a later subscription.
     pub may_be_copy: bool,
+}
+
+/// A PUBLISH of a client.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Publication {
+    /// The broker or the balancer that got it.
+    pub node: HostName,
+    pub topic: Topic,
+    pub payload: Content,
+    pub qos: QoS,
+    pub user: Option<String>,
 }
 
 #[derive(Default)]
@@ -56,6 +69,22 @@ pub(super) struct Truth {
     /// What they have published with the retain flag since the start of the lab.
     pub retained: BTreeSet<Content>,
     acknowledged: BTreeSet<(HostName, Content)>,
+    /// What clients have published, in all starts of the lab.
+    publications: BTreeSet<Publication>,
+    /// The contents that were published before the programs had subscribed, or before the last start of the lab. A
+    /// verdict knows only its own start.
+    not_promised: BTreeSet<Content>,
+    /// When a broker has last read each content.
+    last_read: BTreeMap<Content, Duration>,
+    /// The clients whose sessions a step has ended.
+    ended_by_step: BTreeSet<ClientId>,
+    has_erased_disk: bool,
+    /// Whether a cable was told to repeat packets, so that an older message may have come after a newer one.
+    pub has_repeats: bool,
+    /// Whether the two machines of a broker may have had different states.
+    has_pair_diverged: bool,
+    /// The user name of each connection that has one.
+    users: BTreeMap<u64, String>,
     /// The queued messages with QoS 1 or 2 whose sessions had subscribed when they came.
     subscribed_for: BTreeSet<Item>,
     /// What a serving broker has had in a queue, after it had acknowledged it.
@@ -82,22 +111,38 @@ impl Truth {
 
     pub(super) fn for_next_start(mut self) -> Self {
         self.received_earlier.extend(self.received.keys().cloned());
-        let (received, retained, promised, clients, unacknowledged) = Default::default();
-        Self { received, retained, promised, clients, unacknowledged, ..self }
+        self.begin_promises();
+        self.received.clear();
+        self.retained.clear();
+        self.promised.clear();
+        self.clients.clear();
+        self.users.clear();
+        self.unacknowledged.clear();
+        self
+    }
+
+    /// Only what is published from now on must reach the programs.
+    pub(super) fn begin_promises(&mut self) {
+        self.not_promised.extend(self.published.keys().cloned());
     }
 
     pub(super) fn before(&mut self, command: &Command) {
         if let Command::EndSession { client, .. } = command {
             self.may_end.insert(client.clone());
+            self.ended_by_step.insert(client.clone());
         }
         let cuts_pair = |cable: &str| {
             let mut pairs =
                 self.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
             pairs.any(|standby| standby.cable == cable)
         };
-        self.may_have_lost_state |=
-            matches!(command.private_step(), Some(PrivateStep::EraseDisk(_)))
-                || matches!(command, Command::Cable { cable, .. } if cuts_pair(cable.as_str()));
+        self.has_pair_diverged |=
+            matches!(command, Command::Cable { cable, .. } if cuts_pair(cable.as_str()));
+        if let Command::Cable { command: CableCommand::Set(fault), .. } = command {
+            self.has_repeats |= matches!(fault.kind, FaultKind::Repeat(_));
+        }
+        self.has_erased_disk |= matches!(command.private_step(), Some(PrivateStep::EraseDisk(_)));
+        self.may_have_lost_state |= self.has_erased_disk || self.has_pair_diverged;
     }
 
     pub(super) fn look(&mut self, world: &mut World) {
@@ -124,7 +169,8 @@ impl Truth {
                 self.hold(&host.name, &session.client, message, state);
             }
         }
-        self.may_have_lost_state |= self.both_serve().is_some();
+        self.has_pair_diverged |= self.both_serve().is_some() || self.serves_old_state(world);
+        self.may_have_lost_state |= self.has_pair_diverged;
         for Held { broker, item, .. } in &self.held {
             if self.serving.contains(broker)
                 && self.subscribed_for.contains(item)
@@ -133,6 +179,18 @@ impl Truth {
                 self.promised.insert(item.clone());
             }
         }
+    }
+
+    /// Whether a machine serves clients although its partner has taken over from it.
+    fn serves_old_state(&self, world: &World) -> bool {
+        let role = |machine: &HostName| world.machine(machine).1.role;
+        let is_behind = |machine: &HostName, partner: &HostName| {
+            self.serving.contains(machine)
+                && !role(partner).is_standby
+                && role(partner).taken_over_after.is_some()
+        };
+        let pairs = self.system.standbys();
+        pairs.iter().any(|(first, second)| is_behind(first, second) || is_behind(second, first))
     }
 
     pub(super) fn read_disk(&mut self, broker: &HostName, disk: &StoredState) {
@@ -189,6 +247,7 @@ impl Truth {
     fn note(&mut self, sighting: Sighting) {
         let (connection, cable, from, to, is_from_dialer, packet) = match sighting {
             Sighting::Read { at, broker, publish, sessions } => {
+                self.last_read.insert(publish.payload.clone(), at);
                 let key = (broker, publish.payload.clone());
                 return self.read.entry(key).or_default().push((at, sessions));
             }
@@ -203,6 +262,7 @@ impl Truth {
                     self.release(&connect.client_id);
                 }
                 self.clients.insert(connection, connect.client_id.clone());
+                self.users.extend(connect.username.map(|user| (connection, user)));
             }
             Packet::Subscribe(request) => {
                 self.subscribing.entry(client).or_default().insert(request.id);
@@ -226,6 +286,13 @@ impl Truth {
                 let session = if from.is_none() {
                     *self.published.entry(content.clone()).or_default() += 1;
                     self.retained.extend(publish.retain.then(|| content.clone()));
+                    self.publications.insert(Publication {
+                        node: to.expect("a client publishes to a broker or a balancer"),
+                        topic: publish.topic.clone(),
+                        payload: content.clone(),
+                        qos: publish.qos,
+                        user: self.users.get(&connection).cloned(),
+                    });
                     None
                 } else if is_from_dialer {
                     let mut bridges =
@@ -261,6 +328,48 @@ impl Truth {
 
     pub(super) fn has_acknowledged(&self, broker: &HostName, content: &Content) -> bool {
         self.acknowledged.contains(&(broker.clone(), content.clone()))
+    }
+
+    /// What clients have published since [`Self::begin_promises`], and has been acknowledged to them.
+    pub(super) fn acknowledged_publications(&self) -> impl Iterator<Item = &Publication> {
+        self.publications.iter().filter(|publication| {
+            !self.not_promised.contains(&publication.payload)
+                && self.has_acknowledged(&publication.node, &publication.payload)
+        })
+    }
+
+    pub(super) fn was_published_at(&self, node: &HostName, topic: &Topic, payload: &Bytes) -> bool {
+        self.publications.iter().any(|publication| {
+            publication.node == *node
+                && publication.topic == *topic
+                && publication.payload == *payload
+        })
+    }
+
+    pub(super) fn has_qos0(&self, content: &Content) -> bool {
+        let mut publications = self.publications.iter();
+        publications.any(|publication| {
+            publication.payload == *content && publication.qos == QoS::AtMostOnce
+        })
+    }
+
+    /// When a broker has last read a message with this content; zero if none has.
+    pub(super) fn last_read(&self, content: &Content) -> Duration {
+        self.last_read.get(content).copied().unwrap_or_default()
+    }
+
+    pub(super) fn was_ended_by_step(&self, client: &ClientId) -> bool {
+        self.ended_by_step.contains(client)
+    }
+
+    /// False for a cause of losses that the schedule rules out.
+    pub(super) fn may_have_happened(&self, cause: Cause) -> bool {
+        match cause {
+            Cause::SplitBrain | Cause::Diverged => self.has_pair_diverged || self.has_erased_disk,
+            Cause::DiskErased => self.has_erased_disk,
+            Cause::NoDisk | Cause::CutHandshake => false,
+            _ => true,
+        }
     }
 
     pub(super) fn has_ever_received(&self, item: &Item) -> bool {

@@ -1,0 +1,301 @@
+//! Makes random schedules with every kind of step that a script can have, and with several failures at once.
+//!
+//! `run/explore` has a generator of its own, which cannot get further steps: saved runs store only their seeds.
+
+use std::time::Duration;
+
+use super::schedule::{Action, Lab, Schedule, Step};
+use crate::random::Random;
+use crate::system::Role;
+
+const STEPS: usize = 30;
+const PACKETS: [&str; 13] = [
+    "CONNECT",
+    "CONNACK",
+    "PUBLISH",
+    "PUBLISH",
+    "PUBLISH",
+    "PUBACK",
+    "PUBREC",
+    "PUBREL",
+    "PUBCOMP",
+    "SUBSCRIBE",
+    "SUBACK",
+    "UNSUBSCRIBE",
+    "DISCONNECT",
+];
+
+pub(super) fn schedule(lab: &Lab, seed: u64) -> Schedule {
+    let mut generator = Generator {
+        lab,
+        random: Random(seed),
+        steps: Vec::new(),
+        repairs: Vec::new(),
+        faulty_cables: Vec::new(),
+        // A loss with an innocent explanation at hand could hide another one, so half of the schedules destroy nothing.
+        may_destroy: seed % 2 == 1,
+    };
+    while generator.steps.len() < STEPS {
+        generator.add_any();
+    }
+    Schedule { seed, steps: generator.steps }
+}
+
+struct Generator<'a> {
+    lab: &'a Lab,
+    random: Random,
+    steps: Vec<Step>,
+    /// The steps that undo the present faults.
+    repairs: Vec<String>,
+    faulty_cables: Vec<String>,
+    /// Whether disks are erased, sessions are ended, and packets are dropped or repeated.
+    may_destroy: bool,
+}
+
+impl Generator<'_> {
+    fn below(&mut self, limit: usize) -> usize {
+        usize::try_from(self.random.next_u64() % limit as u64).expect("it is below the limit")
+    }
+
+    fn choose<T>(&mut self, all: impl IntoIterator<Item = T>) -> T {
+        let mut all: Vec<_> = all.into_iter().collect();
+        all.swap_remove(self.below(all.len()))
+    }
+
+    fn push(&mut self, action: Action) {
+        let limit_us = self.choose([6_000, 500_000, 500_000, 5_000_000]);
+        let pause = Duration::from_micros(self.below(limit_us) as u64);
+        self.steps.push(Step { action, pause });
+    }
+
+    fn add(&mut self, text: String) {
+        self.push(Action::Script(text));
+    }
+
+    fn add_fault(&mut self, fault: &str, repair: &str, target: &str) {
+        self.add(format!("{fault} = {target}"));
+        self.repairs.push(format!("{repair} = {target}"));
+    }
+
+    fn broker(&mut self) -> String {
+        self.choose(self.lab.system.brokers()).1.name.to_string()
+    }
+
+    fn add_any(&mut self) {
+        match self.below(32) {
+            0..3 => self.add_work(),
+            3..9 => self.add_message(),
+            9..11 => self.add_subscriber(),
+            11..15 => self.add_cable_fault(),
+            15..18 => self.add_node_fault(),
+            18..20 => self.add_broker_fault(),
+            20..22 => self.add_disk_fault(),
+            22 => self.add_spare(),
+            23 => {
+                let cleanly = self.choose([true, false]);
+                self.push(Action::RestartLab { cleanly });
+                self.repairs.clear();
+                self.faulty_cables.clear();
+            }
+            _ if self.repairs.is_empty() => {}
+            _ => {
+                let index = self.below(self.repairs.len());
+                let repair = self.repairs.swap_remove(index);
+                self.add(repair);
+            }
+        }
+    }
+
+    /// A program publishes something.
+    fn add_work(&mut self) {
+        let (_, name, program) = self.choose(self.lab.system.programs());
+        if program.setup.can("publish") {
+            let count = self.choose([1, 2, 5, 25]);
+            if self.below(8) == 0 {
+                self.add(format!("keep_counting = '{name}'"));
+            } else {
+                self.add(format!("publish = {{ program = '{name}', count = {count} }}"));
+            }
+        } else if program.setup.facts.buttons().next().is_none() {
+            let topic = self.choose(&self.lab.topics);
+            let qos = self.below(3);
+            let message = format!("topic = '{topic}', payload = 'm{}'", self.steps.len());
+            self.add(format!("message = {{ program = '{name}', {message}, qos = {qos} }}"));
+        } else {
+            let sensor = self.choose(program.setup.facts.buttons());
+            let target = format!("program = '{name}', sensor = '{sensor}'");
+            let set = format!("set = {{ {target}, ok = false }}");
+            // Only a sensor that is OK or KO can be set to KO.
+            if self.below(3) == 0 && self.lab.command(&set).is_ok() {
+                self.add(set);
+            } else {
+                self.add(format!("toggle = {{ {target} }}"));
+            }
+        }
+    }
+
+    /// The flags with which a client of the console connects to this broker.
+    fn flags(&mut self, broker: &str) -> String {
+        let login = self.lab.login().map(|(user, password)| format!(" -u {user} -P {password}"));
+        let topic = self.choose(&self.lab.topics);
+        let qos = self.choose([0, 1, 1, 2, 2]);
+        let version = self.choose(["", "", " -V 5"]);
+        format!("-h {broker}{} -t {topic} -q {qos}{version}", login.unwrap_or_default())
+    }
+
+    /// Each message has a payload of its own.
+    fn add_message(&mut self) {
+        let broker = self.broker();
+        let number = self.steps.len();
+        let flags = self.flags(&broker);
+        let retain = self.choose(["", "", " -r"]);
+        self.add(format!("console = 'mosquitto_pub {flags} -i p{number} -m m{number}{retain}'"));
+    }
+
+    fn add_subscriber(&mut self) {
+        let broker = self.broker();
+        let id = format!("s{}", self.steps.len());
+        let line = format!("console = 'mosquitto_sub {} -i {id}", self.flags(&broker));
+        let session = self.choose(["", " -c", " -c -E", " -c -E"]);
+        self.add(format!("{line}{session}'"));
+        if session.ends_with("-E") {
+            let end = format!("end_session = {{ board = '{broker}', client = '{id}' }}");
+            let later = self.choose([format!("{line} -c -C 1'"), end]);
+            self.repairs.push(later);
+        }
+    }
+
+    fn add_cable_fault(&mut self) {
+        // Faults that meet on one cable find more than faults that are spread.
+        let name = if !self.faulty_cables.is_empty() && self.below(2) == 0 {
+            self.choose(self.faulty_cables.clone())
+        } else {
+            self.choose(&self.lab.cables).clone()
+        };
+        let cable = format!("'{name}'");
+        self.faulty_cables.push(name);
+        match self.below(12) {
+            0..3 => self.add_fault("cut", "mend", &cable),
+            3..5 => self.add_fault("cut_silently", "mend", &cable),
+            5 => {
+                self.add_fault("hold", "mend", &cable);
+                let packets = 1 + self.below(4);
+                self.repairs.push(format!("release = {{ cable = {cable}, packets = {packets} }}"));
+            }
+            6 => self.add(format!("reset = {cable}")),
+            _ => {
+                let (kind, settings) = self.fault();
+                let direction = self.choose(["", "", "direction = 'in', ", "direction = 'out', "]);
+                self.add(format!("fault = {{ cable = {cable}, {direction}{kind} = {settings} }}"));
+                let clear = format!("clear = {{ cable = {cable}, fault = '{kind}' }}");
+                let repair = self.choose([clear, format!("mend = {cable}")]);
+                self.repairs.push(repair);
+            }
+        }
+    }
+
+    /// The name of a fault, and its settings.
+    fn fault(&mut self) -> (&'static str, String) {
+        let packet = self.choose(PACKETS);
+        let selector = format!("{{ packet = '{packet}', times = {} }}", 1 + self.below(3));
+        let mut faults = vec![
+            ("cut", "{}".to_owned()),
+            ("silent", "{}".to_owned()),
+            ("hold", "{}".to_owned()),
+            ("cut_before", selector.clone()),
+            ("cut_after", selector.clone()),
+            ("lose", format!("{{ chance = {} }}", self.choose(["0.05", "0.3", "1.0"]))),
+            ("delay", format!("{{ ms = {}, jitter_ms = 1 }}", self.choose([20, 50, 900]))),
+            ("bandwidth", format!("{{ bytes_per_s = {} }}", self.choose([100, 5_000]))),
+            ("slice", "{ bytes = 1 }".to_owned()),
+            ("slow_close", format!("{{ ms = {} }}", self.choose([10, 1_500]))),
+        ];
+        if self.may_destroy {
+            faults.push(("repeat", format!("{{ last = {} }}", 1 + self.below(3))));
+            faults.extend(vec![("drop", selector); 3]);
+        }
+        self.choose(faults)
+    }
+
+    fn add_node_fault(&mut self) {
+        let host = self.choose(&self.lab.system.hosts);
+        let node = self.choose(&host.nodes);
+        if self.below(6) == 0 {
+            return self.add_fault("power_off", "power_on", &format!("'{}'", host.name));
+        }
+        match &node.role {
+            Role::Broker(broker) if !broker.bridges.is_empty() && self.below(2) == 0 => {
+                let bridge = format!("{{ bridge = '{}' }}", self.choose(&broker.bridges).name);
+                let action = self.choose(["stop", "kill", "restart"]);
+                self.add_fault(action, "start", &bridge);
+            }
+            Role::Broker(_) => self.end_or_freeze(&format!("{{ broker = '{}' }}", host.name)),
+            Role::Program(_) => self.end_or_freeze(&format!("{{ program = '{}' }}", node.name)),
+            Role::Balancer(_) => self.end_or_freeze(&format!("{{ balancer = '{}' }}", node.name)),
+        }
+    }
+
+    fn add_broker_fault(&mut self) {
+        let broker = self.broker();
+        self.end_or_freeze(&format!("{{ broker = '{broker}' }}"));
+    }
+
+    fn end_or_freeze(&mut self, part: &str) {
+        match self.choose(["stop", "kill", "kill", "restart", "freeze"]) {
+            "restart" => self.add(format!("restart = {part}")),
+            "freeze" => self.add_fault("freeze", "thaw", part),
+            end => self.add_fault(end, "start", part),
+        }
+    }
+
+    /// A spare board joins, and leaves later.
+    fn add_spare(&mut self) {
+        let spares: Vec<_> = self.lab.system.hosts.iter().filter(|host| host.spare).collect();
+        if !spares.is_empty() {
+            let board = format!("'{}'", self.choose(spares).name);
+            self.add_fault("power_on", "power_off", &board);
+            self.repairs.push(format!("stop = {{ broker = {board} }}"));
+        }
+    }
+
+    fn add_disk_fault(&mut self) {
+        let board = format!("'{}'", self.broker());
+        match self.below(if self.may_destroy { 7 } else { 3 }) {
+            0..2 => {
+                self.add_fault("disk_full", "disk_ok", &board);
+                self.add_spare();
+            }
+            2 => {
+                let ms = self.choose([5, 300]);
+                self.add(format!("disk_slow = {{ board = {board}, ms = {ms} }}"));
+                self.repairs.push(format!("disk_ok = {board}"));
+            }
+            3 => {
+                let (.., program) = self.choose(self.lab.system.programs());
+                let client = &program.setup.facts.session.client_id;
+                self.add(format!("end_session = {{ board = {board}, client = '{client}' }}"));
+            }
+            _ => {
+                self.add_fault("kill", "start", &format!("{{ broker = {board} }}"));
+                self.add(format!("erase_disk = {board}"));
+            }
+        }
+    }
+}
+
+#[test]
+fn the_schedules_have_every_kind_of_step_and_fault() {
+    let mut text = String::new();
+    for system in ["dual-board", "counting"] {
+        let lab = Lab::builtin(system);
+        text.extend((0..100).map(|seed| schedule(&lab, seed).to_string()));
+    }
+    // The pauses take the place of `wait` and `wait_until`.
+    let steps = crate::conf::scenario::STEP_ACTIONS.iter().filter(|key| !key.starts_with("wait"));
+    for key in steps {
+        assert!(text.contains(&format!("    {key} = ")), "the step {key}");
+    }
+    for name in crate::cable::fault::NAMES {
+        assert!(text.contains(&format!(", {name} = {{")), "the fault {name}");
+    }
+}
