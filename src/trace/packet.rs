@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::secrets;
 use crate::cable::connection::DecodedPacket;
-use crate::cable::{Direction, PacketOutcome};
+use crate::cable::{Direction, PacketOutcome, frame};
 use crate::mqtt::codec::DecodeError;
 use crate::mqtt::packet::{Ack, Connect, FilterAck, ProtocolLevel, Publish};
 use crate::mqtt::{Packet, PacketKind, QoS, Reason, Topic, codec};
@@ -137,7 +137,7 @@ impl<'de> Deserialize<'de> for PacketEvent {
         let mut packet = codec::decode(&bytes, level);
         if let Err(error) = &mut packet
             && let Some((_, stored)) = written.text.split_once(BEFORE_ERROR)
-            && stored != error.to_string()
+            && stored != why_malformed(&bytes, error)
         {
             *error = stored_error(stored);
         }
@@ -154,6 +154,14 @@ impl<'de> Deserialize<'de> for PacketEvent {
             decoded: DecodedPacket { packet, topic: written.topic },
             bytes,
         })
+    }
+}
+
+/// The error in words. The decoder expects one whole packet, and blames the remaining length if it gets anything else.
+fn why_malformed(bytes: &[u8], error: &DecodeError) -> String {
+    match frame::first(bytes) {
+        Ok(Some(_)) => error.to_string(),
+        Ok(None) | Err(_) => "it is incomplete, or not MQTT".to_owned(),
     }
 }
 
@@ -198,7 +206,10 @@ impl PacketEvent {
             Err(error) => {
                 let kind = secrets::apparent_kind(&self.bytes).map_or("data", PacketKind::name);
                 let size = counted(self.bytes.len(), "byte");
-                return format!("{kind} of {size}{BEFORE_ERROR}{error}");
+                return format!(
+                    "{kind} of {size}{BEFORE_ERROR}{}",
+                    why_malformed(&self.bytes, error)
+                );
             }
         };
         let mut words = packet.name().to_owned();

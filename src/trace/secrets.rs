@@ -204,6 +204,10 @@ mod tests {
             recorded(&connect(b"MQTT", 4, b"status/#"))[0].describe(),
             "CONNECT of 50 bytes cannot be decoded: a topic that is published to must not contain + or #"
         );
+        assert_eq!(
+            recorded(&connect(b"MQTT", 4, b"gone")[..30])[0].describe(),
+            "CONNECT of 30 bytes cannot be decoded: it is incomplete, or not MQTT"
+        );
     }
 
     #[test]
