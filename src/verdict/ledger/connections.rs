@@ -461,13 +461,13 @@ impl Ledger {
             if reason.is_error() {
                 self.causes.subscription_refused(key, &filter, *reason);
             }
-            let Session { subscriptions, history, .. } = self.session(key);
+            let session = self.session(key);
+            if let Some(qos) = QoS::from_level(reason.code()) {
+                session.grant(&filter, qos);
+            }
+            let subscriptions = &mut session.subscriptions;
             match QoS::from_level(reason.code()) {
                 Some(qos) => {
-                    let mut periods = history.iter_mut().rev();
-                    if let Some(period) = periods.find(|period| period.filter == filter) {
-                        period.granted = Some(qos);
-                    }
                     let options = SubscribeOptions { qos, ..options };
                     let since = subscriptions
                         .get(&filter)

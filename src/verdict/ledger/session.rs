@@ -165,10 +165,13 @@ impl Session {
         let same = |period: &&mut SubscriptionPeriod| {
             period.filter == *filter && period.requested == requested && period.until.is_none()
         };
-        if let Some(period) = self.history.iter_mut().rev().find(same) {
+        let is_plain = self.has_one_period_per_subscription();
+        let is_new = is_plain && !self.subscriptions.contains_key(filter);
+        if !is_new && let Some(period) = self.history.iter_mut().rev().find(same) {
             period.renewed = at;
         } else {
             if self.history.len() >= MAX_PERIODS
+                && !is_plain
                 && let Some(ended) = self.history.iter().position(|period| period.until.is_some())
             {
                 self.history.remove(ended);
@@ -183,6 +186,28 @@ impl Session {
                 until: None,
             });
         }
+    }
+
+    /// Records the QoS that a SUBACK has granted.
+    pub(super) fn grant(&mut self, filter: &Filter, qos: QoS) {
+        // The answers come in the order of the requests.
+        let next = self.history.partition_point(|period| period.granted.is_some());
+        let is_next = self.has_one_period_per_subscription()
+            && self.history.get(next).is_some_and(|period| period.filter == *filter);
+        let period = if is_next {
+            self.history.get_mut(next)
+        } else {
+            self.history.iter_mut().rfind(|period| period.filter == *filter)
+        };
+        if let Some(period) = period {
+            period.granted = Some(qos);
+        }
+    }
+
+    /// Whether no subscription has ended or changed. Then the history need not be searched, which would take minutes
+    /// for a bridge with 100,000 rules.
+    fn has_one_period_per_subscription(&self) -> bool {
+        self.history.len() == self.subscriptions.len()
     }
 
     /// Whether a PUBLISH repeats the earlier one with the same packet id. A client that lost its
