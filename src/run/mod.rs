@@ -6,6 +6,8 @@ pub(crate) mod course;
 #[cfg(test)]
 mod defect_tests;
 #[cfg(test)]
+mod ending_tests;
+#[cfg(test)]
 mod experiment_tests;
 pub mod explore;
 pub mod lesson;

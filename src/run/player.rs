@@ -202,8 +202,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         }
     }
 
-    /// Waits at most `settle` for messages in flight, and again at most `settle` for the
-    /// expectations. Then lets the world judge the run.
+    /// Waits for messages in flight: for the time `settle`, and longer while their number falls quickly. Then waits at
+    /// most `settle` for the expectations, and lets the world judge the run.
     ///
     /// # Errors
     /// When the script cannot continue.
@@ -263,14 +263,23 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
     /// Waits for the messages in flight. If deliveries stall because a packet was dropped,
     /// reconnects the clients: MQTT sends such a packet again only on a new connection.
     fn settle(&mut self, settle: Duration) -> Result<(), S::Error> {
-        let until = self.target.now() + settle;
+        let mut until = self.target.now() + settle;
         let commands_sent = self.commands_sent;
         let is_settled = move |snapshot: &Snapshot| {
             snapshot.verdict.counts.under_way == 0 && snapshot.commands_done >= commands_sent
         };
-        self.wait_until(until, |snapshot| {
-            is_settled(snapshot) || snapshot.verdict.counts.stalled > 0
-        })?;
+        let is_over =
+            |snapshot: &Snapshot| is_settled(snapshot) || snapshot.verdict.counts.stalled > 0;
+        loop {
+            let before = backlog(&self.snapshot);
+            self.wait_until(until, is_over)?;
+            // A backlog that shrinks by less than a tenth would keep the user waiting for too long.
+            let is_shrinking = backlog(&self.snapshot) < before - before / 10;
+            if is_over(&self.snapshot) || !is_shrinking {
+                break;
+            }
+            until += settle;
+        }
         if self.snapshot.verdict.counts.stalled > 0 {
             self.send(Command::Reconnect)?;
             let commands_sent = self.commands_sent;
@@ -312,6 +321,13 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         self.snapshot = next.unwrap_or_else(|| Arc::clone(&self.snapshot));
         Ok(is_new)
     }
+}
+
+/// A measure of the messages that have not arrived. Brokers count, too, because the ledger forgets some of very many.
+fn backlog(snapshot: &Snapshot) -> u64 {
+    let queued: usize = snapshot.brokers().map(|(_, broker)| broker.counts.queued).sum();
+    let unsent = snapshot.programs().map(|(_, program)| program.state.shown.unsent);
+    unsent.fold(snapshot.verdict.counts.under_way + queued as u64, u64::saturating_add)
 }
 
 /// For each expectation the reason why it is not met.

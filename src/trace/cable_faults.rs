@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{Event, PacketEvent};
-use crate::cable::{Cable, CableState, Direction, Fault, FaultKind};
+use crate::cable::{Cable, CableState, Fault, FaultKind};
 use crate::mqtt::ClientId;
 
 #[derive(Debug, Clone, Default)]
@@ -68,24 +68,14 @@ impl CableFaults {
         self.cables.get(cable).map_or(CableState::Whole, |cable| cable.now.state())
     }
 
-    /// Whether a packet in this direction may wait in the cable now, and arrive later.
-    #[cfg_attr(not(test), expect(dead_code, reason = "the verdict does not ask this yet"))]
-    pub(crate) fn may_keep_back(&self, cable: &str, direction: Direction) -> bool {
-        self.of(cable).iter().filter(|fault| fault.applies_to(direction)).any(|fault| {
-            matches!(
-                fault.kind,
-                FaultKind::Silent(_)
-                    | FaultKind::Hold(_)
-                    | FaultKind::Delay(_)
-                    | FaultKind::Bandwidth(_)
-            )
-        })
-    }
-
     /// Whether a cable has a fault that no command has ended. A fault that has used itself up still counts, because the
     /// packet that it has dropped may still be missed.
     pub(crate) fn is_disturbed(&self, cable: &str) -> bool {
         self.cables.contains_key(cable)
+    }
+
+    pub(crate) fn is_any_disturbed(&self) -> bool {
+        !self.cables.is_empty()
     }
 
     /// Of the faults that last until they are cleared, the one that lets the least pass. Of equal ones, it is the oldest.
@@ -139,22 +129,6 @@ mod tests {
             assert_eq!(faults.worst("up").map(|fault| fault.kind.name()), worst, "{commands:?}");
             assert_eq!(faults.is_disturbed("up"), worst.is_some(), "{commands:?}");
             assert!(!faults.is_disturbed("down"));
-        }
-    }
-
-    #[test]
-    fn packets_are_kept_back_only_in_the_direction_of_the_fault() {
-        for (fault, outwards, inwards) in [
-            ("silent = {}", true, true),
-            ("hold = {}\ndirection = 'in'", false, true),
-            ("delay = { ms = 5 }\ndirection = 'out'", true, false),
-            ("bandwidth = { bytes_per_s = 5 }", true, true),
-            ("cut = {}", false, false),
-            ("drop = {}", false, false),
-        ] {
-            let faults = after([set(fault)]);
-            assert_eq!(faults.may_keep_back("up", Direction::Out), outwards, "{fault}");
-            assert_eq!(faults.may_keep_back("up", Direction::In), inwards, "{fault}");
         }
     }
 }

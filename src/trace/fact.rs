@@ -91,7 +91,7 @@ pub(crate) struct Attempts {
 /// What was found at the end of a run by asking its brokers, programs and cables.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Conclusion {
-    /// Whether no more packets were expected.
+    /// Whether the cables were known to hold no packet.
     pub is_settled: bool,
     pub breaches: Vec<(BreachKind, String)>,
     pub notes: Vec<String>,

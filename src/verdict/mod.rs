@@ -29,6 +29,8 @@ mod tracker;
 mod outside_broker_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod transit_tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -41,7 +43,7 @@ pub(crate) use clients::Client;
 pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 
-use self::ledger::{DeliveryStatus, Ledger};
+use self::ledger::{Delivery, DeliveryStatus, Ledger, Message, Transit};
 use crate::broker::event::DropReason;
 use crate::compat::markers::cause_note;
 use crate::conf::scenario::BreachKind;
@@ -136,6 +138,37 @@ impl Verdict {
 /// Judges a ledger. `settled` says that no more packets are expected: an owed delivery to a
 /// connected session is then lost.
 pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
+    judge_deliveries(ledger, settled, |message, delivery| {
+        if settled {
+            ledger.final_delivery_status(message, delivery)
+        } else {
+            ledger.delivery_status(message, delivery)
+        }
+    })
+}
+
+/// Gives the final verdict of a run. An owed delivery to a connected session is lost, unless it may still be on its way.
+/// `settled` says that no cable holds a packet.
+fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
+    let transit = Transit::of(ledger, !settled);
+    let mut verdict = judge_deliveries(ledger, settled, |message, delivery| {
+        transit.final_status(message, delivery)
+    });
+    if verdict.counts.under_way > 0 {
+        let deliveries = count_with_verb(verdict.counts.under_way, "delivery");
+        verdict.notes.push(format!(
+            "{deliveries} still in flight at the end; that does not count as a loss"
+        ));
+    }
+    verdict
+}
+
+/// Judges a ledger in which each owed delivery has the status that `status_of` gives it.
+fn judge_deliveries(
+    ledger: &Ledger,
+    settled: bool,
+    status_of: impl Fn(&Message, &Delivery) -> DeliveryStatus,
+) -> Verdict {
     let mut verdict = Verdict { counts: initial_counts(ledger), ..Verdict::default() };
     let mut dropped: BTreeMap<DropReason, u64> = BTreeMap::new();
     for (message, index) in &ledger.anomalies().lost.kept {
@@ -145,12 +178,7 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
     }
     for message in ledger.unfulfilled() {
         for delivery in message.deliveries.iter().filter(|delivery| delivery.owed) {
-            let status = if settled {
-                ledger.final_delivery_status(message, delivery)
-            } else {
-                ledger.delivery_status(message, delivery)
-            };
-            match status {
+            match status_of(message, delivery) {
                 DeliveryStatus::Fulfilled => {}
                 DeliveryStatus::Waiting => verdict.counts.waiting += 1,
                 DeliveryStatus::UnderWay => verdict.counts.under_way += 1,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::breach::Breach;
-use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message};
+use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet};
 use crate::trace::{BridgeFacts, Endpoint, payload_preview};
@@ -24,6 +24,7 @@ pub type RetainedTopics = BTreeMap<Endpoint, BTreeMap<Topic, Bytes>>;
 pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breach>, Vec<String>) {
     let (mut breaches, mut notes) = (Vec::new(), Vec::new());
     let messages = LazyCell::new(|| by_topic(ledger.messages()));
+    let transit = LazyCell::new(|| Transit::of(ledger, true));
     let indexes: BTreeMap<_, _> =
         inspection.iter().map(|(broker, retained)| (broker, index(retained))).collect();
     for bridge in ledger.bridges() {
@@ -47,7 +48,11 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
                 bridge.remote,
                 describe(&remote, theirs.as_ref()),
             );
-            if let Some(why) = harmless_reason(ledger, &messages, bridge, rule, &local, &remote) {
+            let why =
+                harmless_reason(ledger, &messages, bridge, rule, &local, &remote).or_else(|| {
+                    reason_in_transit(ledger, &transit, &messages, bridge, &local, &remote)
+                });
+            if let Some(why) = why {
                 notes.push(format!("{differ}: {why}"));
             } else {
                 let description =
@@ -105,9 +110,7 @@ fn harmless_reason(
     if rule.qos() == QoS::AtMostOnce && !session.peer {
         return Some("the rule has QoS 0, which does not guarantee delivery".to_owned());
     }
-    let messages = |broker: &Endpoint, topic: &Topic| {
-        messages.get(broker).and_then(|topics| topics.get(topic)).into_iter().flatten()
-    };
+    let messages = |broker, topic| messages_on(messages, broker, topic).iter();
     let used_qos0 = |broker, topic| {
         messages(broker, topic).any(|message| message.retain && message.qos == QoS::AtMostOnce)
     };
@@ -131,10 +134,7 @@ fn harmless_reason(
         );
     }
     if session.connection.is_none() {
-        return Some(format!(
-            "{} is not connected; it sends the missing messages when it connects",
-            bridge.cable
-        ));
+        return Some(not_connected(bridge));
     }
     if session.peer {
         return None;
@@ -151,6 +151,61 @@ fn harmless_reason(
         );
     }
     (!here && !there).then(|| "no client published it since the trace began".to_owned())
+}
+
+fn not_connected(bridge: &BridgeFacts) -> String {
+    format!("{} is not connected; it sends the missing messages when it connects", bridge.cable)
+}
+
+/// Why the message that would end a difference may still be on its way; none if nothing is on its way.
+fn reason_in_transit(
+    ledger: &Ledger,
+    transit: &Transit<'_>,
+    messages: &ByTopic<'_>,
+    bridge: &BridgeFacts,
+    local: &Topic,
+    remote: &Topic,
+) -> Option<String> {
+    let session_of =
+        |link: &BridgeFacts| ledger.broker(&link.local)?.sessions.get(&link.local_session);
+    let is_peer = |link: &BridgeFacts| session_of(link).is_some_and(|session| session.peer);
+    let mut links = vec![bridge];
+    // A peer does not pass a message on. So each end gets it over its own link to the broker at which it was published.
+    if is_peer(bridge) {
+        let ends = [&bridge.local, &bridge.remote];
+        let known = messages_on(messages, &bridge.local, local).iter().chain(messages_on(
+            messages,
+            &bridge.remote,
+            remote,
+        ));
+        let sources: BTreeSet<_> =
+            known.filter_map(|message| transit.came_from(message)).chain(ends).collect();
+        let joins =
+            |end: &Endpoint, source: &Endpoint| ends.contains(&end) && sources.contains(source);
+        links.extend(ledger.bridges().iter().filter(|link| {
+            is_peer(link) && (joins(&link.local, &link.remote) || joins(&link.remote, &link.local))
+        }));
+    }
+    for link in links {
+        if session_of(link).is_some_and(|session| session.connection.is_none()) {
+            return Some(not_connected(link));
+        }
+        let mut known = messages_on(messages, &link.local, local).iter().chain(messages_on(
+            messages,
+            &link.remote,
+            remote,
+        ));
+        if known.any(|message| message.retain && transit.is_crossing(message, link)) {
+            return Some(format!("a message on this topic is still in flight over {}", link.cable));
+        }
+        if transit.is_bridge_held_up(link) {
+            return Some(format!(
+                "a fault holds up {}, so a message may still be in flight",
+                link.cable
+            ));
+        }
+    }
+    None
 }
 
 /// Whether a client other than the bridge published a retained message to this topic.
@@ -197,6 +252,7 @@ pub fn stale_retained(
     if !ledger.is_complete() || inspection.is_empty() {
         return breaches;
     }
+    let transit = LazyCell::new(|| Transit::of(ledger, true));
     let writes =
         by_topic(ledger.messages().filter(|message| message.retain && !message.topic.is_dollar()));
     for (broker, retained) in inspection.iter().filter(|(broker, _)| !ledger.is_diverged(broker)) {
@@ -204,7 +260,9 @@ pub fn stale_retained(
         for (&topic, all) in writes.get(broker).into_iter().flatten() {
             let Some(allowed) = allowed(ledger, broker, topic, all) else { continue };
             let found = retained.get(topic).cloned().unwrap_or_default();
-            if !allowed.contains(&found) {
+            if !allowed.contains(&found)
+                && !all.iter().any(|message| transit.awaits_pubrel(message))
+            {
                 let last =
                     allowed.last().map_or_else(String::new, |payload| payload_preview(payload));
                 let found = describe(topic, Some(&found).filter(|found| !found.is_empty()));
@@ -232,6 +290,14 @@ fn by_topic<'a>(messages: impl Iterator<Item = &'a Message>) -> ByTopic<'a> {
         all.entry(&message.broker).or_default().entry(&message.topic).or_default().push(message);
     }
     all
+}
+
+fn messages_on<'a>(
+    messages: &'a ByTopic<'a>,
+    broker: &Endpoint,
+    topic: &Topic,
+) -> &'a [&'a Message] {
+    messages.get(broker).and_then(|topics| topics.get(topic)).map_or(&[], Vec::as_slice)
 }
 
 /// The payloads that a broker may retain for a topic; empty means no message. Returns none if this

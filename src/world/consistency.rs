@@ -9,7 +9,7 @@ use crate::conf::scenario::{BreachKind, Condition};
 use crate::program::{Origin, ProgramState, SensorName};
 use crate::system::name::NodeName;
 use crate::verdict::Breach;
-use crate::verdict::ledger::Ledger;
+use crate::verdict::ledger::{Ledger, Transit};
 
 /// A sensor may change by itself just before the verdict. No cable has seen that message yet.
 const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
@@ -17,18 +17,21 @@ const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
 /// Finds programs that show different states of a sensor although all nodes are connected and
 /// nothing is under way, false acknowledgements, and lost sensor states.
 pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
+    let mut breaches = Vec::new();
     // An unknown sensor is no breach: its board may not be part of the scenario.
-    let shows = is_at_rest(snapshot)
-        .then(|| disagreement(snapshot, false, |id| format!("`{id}`")))
-        .flatten();
-    let shows = shows.map(|difference| {
+    if is_at_rest(snapshot)
+&& let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
+// Nobody owes a message with QoS 0, or one that has not reached its first broker, so only its cable tells of it.
+&& !Transit::of(ledger, snapshot.cables.iter().any(|cable| !cable.held.is_empty())).is_any_connection_held_up()
+    {
         let description =
             format!("everything is connected and no message is in flight, but {difference}");
-        Breach::without_entries(BreachKind::Shows, description)
-    });
+        breaches.push(Breach::without_entries(BreachKind::Shows, description));
+    }
     let states = snapshot.programs().map(|(_, program)| (&program.name, &program.state));
-    let shows = shows.into_iter().chain(false_claims(ledger, states));
-    shows.chain(lost_sensor_states(ledger, snapshot)).collect()
+    breaches.extend(false_claims(ledger, states));
+    breaches.extend(lost_sensor_states(ledger, snapshot));
+    breaches
 }
 
 /// Whether all nodes run and are connected, and no message waits.

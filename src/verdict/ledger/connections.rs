@@ -131,14 +131,16 @@ impl Ledger {
         let has_left = self.unread.is_unread_publish(packet.entry)
             && matches!(&packet.entry.event, Event::Packet(event) if event.received_at == packet.entry.at);
         if !packet.arrived && packet.publish.qos == QoS::AtMostOnce && !has_left {
-            self.counts.lost_on_the_way += 1;
+            self.count_lost_on_the_way(packet.topic);
         }
     }
 
     /// Records a packet that was lost between a client and a balancer.
     fn lost_before_balancer(&mut self, packet: &Packet) {
-        if matches!(packet, Packet::Publish(publish) if publish.qos == QoS::AtMostOnce) {
-            self.counts.lost_on_the_way += 1;
+        if let Packet::Publish(publish) = packet
+            && publish.qos == QoS::AtMostOnce
+        {
+            self.count_lost_on_the_way(&publish.topic);
         }
     }
 
@@ -147,6 +149,7 @@ impl Ledger {
         let Some(connection) = self.protocol.tracker.connection(number) else { return };
         let open = !connection.dropped && !self.protocol.may_be_delayed(&connection.ends);
         let ends = [Some(&connection.session), connection.bridge.as_ref()];
+        let open = open && !ends.iter().flatten().any(|key| self.awaits_standby(&key.broker));
         for key in ends.into_iter().flatten() {
             if let Some(session) = self.brokers.find_session_mut(key)
                 && session.connection == Some(number)
@@ -398,6 +401,10 @@ impl Ledger {
             } else {
                 self.lose_unsaved(key);
             }
+        }
+        // The broker no longer waits for a standby at the other end of this connection.
+        if self.is_standby_link(connection) {
+            self.update_all_queues();
         }
     }
 

@@ -12,7 +12,7 @@ use crate::text::counted;
 use crate::trace::fact::{Attempts, Conclusion, Fact};
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::causes::{Cause, Causes};
-use crate::verdict::{Breach, Verdict, judge};
+use crate::verdict::{Breach, Verdict, conclude};
 
 /// What is only counted, for the whole run.
 #[derive(Debug, Clone, Default)]
@@ -62,7 +62,7 @@ impl Ledger {
                 self.journeys.follow_forward(client.as_ref(), payload);
             }
             Fact::Concluded(Conclusion { is_settled, breaches, notes }) => {
-                let mut verdict = judge(self, is_settled);
+                let mut verdict = conclude(self, is_settled);
                 verdict.add(
                     breaches.into_iter().map(|(kind, text)| Breach::without_entries(kind, text)),
                 );

@@ -119,7 +119,13 @@ impl Journeys {
                 .collect(),
             open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
             connecting: ledger.tracker().connecting().cloned().collect(),
-            awaiting_standby: ledger.awaiting_standby().collect(),
+            awaiting_standby: ledger
+                .pairs
+                .iter()
+                .map(|(broker, _)| broker)
+                .filter(|broker| ledger.awaits_standby(broker))
+                .cloned()
+                .collect(),
             now: ledger.now,
         }
     }

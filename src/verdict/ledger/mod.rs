@@ -42,6 +42,7 @@ mod restarts;
 mod routing;
 mod session;
 mod subscribers;
+mod transit;
 mod unread;
 mod wrong_delivery;
 
@@ -59,6 +60,7 @@ pub use wrong_delivery::WrongDeliveryKind;
 
 pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
+pub(crate) use self::transit::Transit;
 
 use self::anomalies::CappedList;
 use self::bridges::Bridges;
@@ -74,8 +76,10 @@ use self::unread::UnreadPackets;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::acl::Action;
 use crate::broker::event::DropReason;
+use crate::broker::http::is_for_bridge;
 use crate::mqtt::{Reason, Topic};
 use crate::program;
+use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
 use crate::verdict::Counts;
@@ -371,7 +375,10 @@ impl Ledger {
                 }
             }
             BrokerEvent::Dropped { reason: DropReason::Away, client, topic, .. } => {
-                self.counts.lost_on_the_way += u64::from(self.is_wanted(&session(client), topic));
+                let receiver = session(client);
+                if self.is_wanted(&receiver, topic) {
+                    self.count_lost_on_the_way(topic);
+                }
             }
             // MQTT allows it: the settings of the broker do not let this client publish this.
             BrokerEvent::Dropped {
@@ -401,6 +408,14 @@ impl Ledger {
             }
             BrokerEvent::SessionExpired { client } => self.session_ended(board, client, entry),
             _ => {}
+        }
+    }
+
+    /// Counts a message with QoS 0 that has not arrived, unless brokers or programs have sent it for their own purposes.
+    fn count_lost_on_the_way(&mut self, topic: &Topic) {
+        let is_internal = is_brokers_own(topic) || is_fence(topic.as_str());
+        if !is_internal || is_for_bridge(topic) {
+            self.counts.lost_on_the_way += 1;
         }
     }
 

@@ -10,8 +10,9 @@ use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::QoS;
 use crate::system::{Action, HostName, NodeName};
 
-use crate::trace::{Endpoint, Entry};
+use crate::trace::{Connection, Endpoint, Entry};
 use crate::verdict::journey::Loss;
+use crate::verdict::tracker::TrackedConnection;
 
 impl Ledger {
     pub(in crate::verdict) fn is_diverged(&self, broker: &Endpoint) -> bool {
@@ -98,16 +99,27 @@ impl Ledger {
         elsewhere.filter(is_missing).collect()
     }
 
-    /// The brokers with a fault on the open connection between their machines.
-    pub(super) fn awaiting_standby(&self) -> impl Iterator<Item = Endpoint> {
-        let is_delayed = |broker: &&Endpoint| {
-            self.tracker().connections().any(|link| {
-                link.session.broker == **broker
-                    && self.broker_of(&link.ends.dialer) == **broker
-                    && self.protocol.may_be_delayed(&link.ends)
-            })
-        };
-        self.pairs.iter().map(|(broker, _)| broker).filter(is_delayed).cloned()
+    /// Whether a connection is between the two machines of one broker.
+    pub(super) fn is_standby_link(&self, connection: &TrackedConnection) -> bool {
+        let broker = &connection.session.broker;
+        self.pairs.get(broker).is_some() && self.broker_of(&connection.ends.dialer) == *broker
+    }
+
+    /// The open connections between the two machines of a broker.
+    pub(super) fn standby_links(&self, broker: &Endpoint) -> Vec<&Connection> {
+        if self.pairs.get(broker).is_none() {
+            return Vec::new();
+        }
+        let connections = self.tracker().connections();
+        let links =
+            connections.filter(|link| link.session.broker == *broker && self.is_standby_link(link));
+        links.map(|link| &*link.ends).collect()
+    }
+
+    /// Whether a broker's packets may wait for its standby, because the open connection between them has a fault.
+    pub(super) fn awaits_standby(&self, broker: &Endpoint) -> bool {
+        self.protocol.has_faults()
+            && self.standby_links(broker).into_iter().any(|link| self.protocol.may_be_delayed(link))
     }
 
     /// A frozen machine serves nobody.

@@ -120,6 +120,11 @@ impl Queue {
         self.connected_at
     }
 
+    /// Whether a message of this connection has an unfinished handshake, so that the broker may have no room for more.
+    pub(super) fn awaits_acknowledgement(&self) -> bool {
+        !self.in_flight.is_empty()
+    }
+
     /// Whether the window may have been full at or after `since`.
     pub fn was_busy(&self, since: Duration) -> bool {
         self.busy_at.is_some_and(|at| at >= since)

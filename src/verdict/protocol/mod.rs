@@ -13,7 +13,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use super::tracker::{TrackedConnection, Tracker, Transition};
 use crate::broker;
 use crate::cable::Direction;
 use crate::conf::scenario::BreachKind;
-use crate::system::command::Action;
+use crate::system::command::{Action, DiskFault};
 use crate::system::name::CableName;
 use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
@@ -52,8 +52,9 @@ pub struct ProtocolChecker {
     /// The ledger reads it, too.
     pub(super) tracker: Tracker,
     cables: CableFaults,
-    /// The names of boards, programs and balancers that cannot answer, each with a cause.
-    paused: BTreeSet<(String, PauseCause)>,
+    /// The names of boards, programs and balancers that cannot answer at once, each with a cause and with the time that
+    /// an answer takes.
+    paused: BTreeMap<(String, PauseCause), Duration>,
     violations: Vec<ProtocolViolation>,
 }
 
@@ -82,7 +83,12 @@ impl ProtocolChecker {
                 self.set_paused(node.as_str(), PauseCause::Frozen, *action == Action::Freeze);
             }
             Event::Disk { board, fault } => {
-                self.set_paused(board.as_str(), PauseCause::Disk, fault.is_some());
+                if let Some(DiskFault::Slow { ms }) = fault {
+                    self.paused
+                        .insert((board.to_string(), PauseCause::Disk), Duration::from_millis(*ms));
+                } else {
+                    self.set_paused(board.as_str(), PauseCause::Disk, fault.is_some());
+                }
             }
             Event::Broker { board, event: broker::Event::StoreFails { .. } } => {
                 self.set_paused(board.as_str(), PauseCause::Store, true);
@@ -124,7 +130,7 @@ impl ProtocolChecker {
 
     /// Whether a fault, a frozen process or a disk may delay the packets of a connection.
     pub fn may_be_delayed(&self, connection: &Connection) -> bool {
-        let is_paused = |name: &str| self.paused.iter().any(|(paused, _)| paused == name);
+        let is_paused = |name: &str| self.paused.keys().any(|(paused, _)| paused == name);
         // A fault that has used itself up still matters to a connection on which it has dropped a packet.
         let is_stalled =
             self.tracker.connection(connection.number).is_some_and(|tracked| tracked.dropped);
@@ -142,9 +148,27 @@ impl ProtocolChecker {
             || is_paused(connection.target.name())
     }
 
+    pub(super) fn cables(&self) -> &CableFaults {
+        &self.cables
+    }
+
+    /// Whether any cable, process or disk has a fault.
+    pub(super) fn has_faults(&self) -> bool {
+        !self.paused.is_empty() || self.cables.is_any_disturbed()
+    }
+
+    /// How much longer than usual the ends of a connection take to answer; [`Duration::MAX`] if one does not answer.
+    pub(super) fn pause_of_ends(&self, connection: &Connection) -> Duration {
+        let balancer = connection.balancer.as_ref().map(|(balancer, _)| balancer.as_str());
+        let ends = [Some(connection.dialer.name()), Some(connection.target.name()), balancer];
+        let pauses =
+            self.paused.iter().filter(|((name, _), _)| ends.contains(&Some(name.as_str())));
+        pauses.map(|(_, pause)| *pause).fold(Duration::ZERO, Duration::saturating_add)
+    }
+
     fn set_paused(&mut self, name: &str, cause: PauseCause, paused: bool) {
         if paused {
-            self.paused.insert((name.to_owned(), cause));
+            self.paused.insert((name.to_owned(), cause), Duration::MAX);
         } else {
             self.paused.remove(&(name.to_owned(), cause));
         }
