@@ -169,7 +169,7 @@ impl Program for Client {
         }
         match input {
             Input::Connected { session_present } => {
-                outputs.extend(self.connected(now, session_present))
+                outputs.extend(self.connected(now, session_present));
             }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Subscribed => self.state.shown.subscribed = true,

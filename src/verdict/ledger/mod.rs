@@ -310,11 +310,6 @@ impl Ledger {
             broker: board.clone(),
             client: client.clone(),
         };
-        if let BrokerEvent::Dropped { message: None, client, topic, reason, .. } = event
-            && !is_brokers_own(topic)
-        {
-            self.causes.dropped(&session(client), topic, *reason);
-        }
         match event {
             BrokerEvent::StoreFails { reason } => {
                 self.causes.store_fails(board, reason);
@@ -374,25 +369,35 @@ impl Ledger {
                     Recorder::of(self).tag_with_message(entry, key);
                 }
             }
-            BrokerEvent::Dropped { reason: DropReason::Away, client, topic, .. } => {
-                let receiver = session(client);
-                if self.is_wanted(&receiver, topic) {
+            BrokerEvent::Dropped { .. } => self.record_drop(board, event, entry),
+            BrokerEvent::Outdated { client, topic, newest } => {
+                self.outdated(board, client, topic, *newest);
+            }
+            BrokerEvent::SessionExpired { client } => self.session_ended(board, client, entry),
+            _ => {}
+        }
+    }
+
+    /// A native broker has not accepted a message, or does not give it to one session.
+    fn record_drop(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
+        let BrokerEvent::Dropped { message, client, topic, reason, .. } = event else { return };
+        let session = SessionKey { broker: board.clone(), client: client.clone() };
+        if message.is_none() && !is_brokers_own(topic) {
+            self.causes.dropped(&session, topic, *reason);
+        }
+        match (message, reason) {
+            (_, DropReason::Away) => {
+                if self.is_wanted(&session, topic) {
                     self.count_lost_on_the_way(topic);
                 }
             }
             // MQTT allows it: the settings of the broker do not let this client publish this.
-            BrokerEvent::Dropped {
-                message: None,
-                client,
-                topic,
-                reason: DropReason::NotAllowed | DropReason::ReservedTopic | DropReason::Service,
-                ..
-            } => {
+            (None, DropReason::NotAllowed | DropReason::ReservedTopic | DropReason::Service) => {
                 self.reject_published(board, client, topic, Some(Reason::NotAuthorized));
             }
-            BrokerEvent::Dropped { message, client, topic, reason, .. } => {
+            _ => {
                 if message.is_some() && *reason == DropReason::TooLarge {
-                    self.causes.add(Cause::TooLarge, &session(client), || {
+                    self.causes.add(Cause::TooLarge, &session, || {
                         format!("`{client}` did not get a message on {topic}: it is too large for its Maximum Packet Size")
                     });
                 }
@@ -403,11 +408,6 @@ impl Ledger {
                     self.count_no_forward(key);
                 }
             }
-            BrokerEvent::Outdated { client, topic, newest } => {
-                self.outdated(board, client, topic, *newest);
-            }
-            BrokerEvent::SessionExpired { client } => self.session_ended(board, client, entry),
-            _ => {}
         }
     }
 

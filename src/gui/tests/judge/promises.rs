@@ -53,10 +53,11 @@ pub(super) fn reach(
     let mut reached = BTreeMap::new();
     let mut next = vec![(broker_name(system, origin), topic.clone())];
     while let Some((broker, topic)) = next.pop() {
-        if !reached.contains_key(&broker) {
-            next.extend(neighbours(system, &broker, &topic));
-            reached.insert(broker, topic);
+        if reached.contains_key(&broker) {
+            continue;
         }
+        next.extend(neighbours(system, &broker, &topic));
+        reached.insert(broker, topic);
     }
     reached
 }
