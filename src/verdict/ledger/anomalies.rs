@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::message::{Message, MessageKey};
-use super::wrong_delivery::WrongDeliveryKind;
+use super::outgoing::wrong_delivery::WrongDeliveryKind;
 use crate::mqtt::Topic;
 use crate::system::name::NodeName;
 use crate::trace::{Endpoint, Entry};

@@ -12,7 +12,7 @@ use super::bridges::Bridges;
 use super::brokers::Brokers;
 use super::message::{Delivery, Message, MessageKey, Messages, RECENT};
 use super::outgoing::PublishPacket;
-use super::restart_log::RestartLog;
+use super::restarts::log::RestartLog;
 use super::{Ledger, SessionKey};
 use crate::broker::event::{DropReason, WaitReason};
 use crate::broker::inventory::PayloadDigest;

@@ -1,7 +1,7 @@
 //! Names what has made brokers lose or repeat messages: an erased disk, no persistence, a pair with two states, or a bridge
 //! without its subscription. It counts no loss itself.
 
-use super::restart_log::Wipe;
+use super::restarts::log::Wipe;
 use super::{DeliveryProgress, Ledger, MessageKey, SessionKey};
 use crate::mqtt::{ClientId, Direction, Topic};
 use crate::trace::Endpoint;

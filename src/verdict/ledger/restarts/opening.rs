@@ -6,15 +6,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Delivery, Message, MessageKey, Publisher, SessionKey, is_brokers_own};
 use crate::broker::MessageId;
 use crate::broker::inventory::{Inventory, MessageDigest, PayloadDigest};
 use crate::mqtt::{ClientId, QoS, Topic};
 use crate::trace::{Endpoint, Entry};
+use crate::verdict::ledger::{
+    Delivery, Message, MessageKey, Publisher, SessionKey, is_brokers_own,
+};
 
 /// What a broker has restored, besides the sessions and messages that the ledger has taken over.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Opening {
+pub(in crate::verdict::ledger) struct Opening {
     is_complete: bool,
     /// The queued messages that have not been sent yet, so that their payloads are not known.
     digests: BTreeMap<MessageKey, PayloadDigest>,
@@ -24,7 +26,7 @@ pub(super) struct Opening {
 }
 
 impl Opening {
-    pub(super) fn of(inventory: &Inventory) -> Self {
+    pub(in crate::verdict::ledger) fn of(inventory: &Inventory) -> Self {
         let sessions = &inventory.sessions.items;
         let retained = &inventory.retained.items;
         let mut contents = BTreeSet::new();
@@ -42,41 +44,49 @@ impl Opening {
     }
 
     /// Whether the ledger knows all sessions and subscriptions of the broker.
-    pub(super) fn is_complete(&self) -> bool {
+    pub(in crate::verdict::ledger) fn is_complete(&self) -> bool {
         self.is_complete
     }
 
-    pub(super) fn set_complete(&mut self) {
+    pub(in crate::verdict::ledger) fn set_complete(&mut self) {
         self.is_complete = true;
     }
 
     /// Whether the broker retained the message with this number.
-    pub(super) fn has_retained(&self, number: MessageId) -> bool {
+    pub(in crate::verdict::ledger) fn has_retained(&self, number: MessageId) -> bool {
         self.retained.contains(&number)
     }
 
     /// Whether the broker may have this message from before the trace, and publish it by itself.
-    pub(super) fn may_explain(&self, topic: &Topic, payload: &Bytes) -> bool {
+    pub(in crate::verdict::ledger) fn may_explain(&self, topic: &Topic, payload: &Bytes) -> bool {
         !self.is_complete || self.contents.contains(&(topic.clone(), PayloadDigest::of(payload)))
     }
 
     /// Notes a queued message of which only the digest of the payload is known.
-    pub(super) fn await_payload(&mut self, message: MessageKey, digest: PayloadDigest) {
+    pub(in crate::verdict::ledger) fn await_payload(
+        &mut self,
+        message: MessageKey,
+        digest: PayloadDigest,
+    ) {
         self.digests.insert(message, digest);
     }
 
-    pub(super) fn awaits_payloads(&self) -> bool {
+    pub(in crate::verdict::ledger) fn awaits_payloads(&self) -> bool {
         !self.digests.is_empty()
     }
 
     /// Whether this is the awaited payload of a queued message. That is asked only once for each message.
-    pub(super) fn confirm_payload(&mut self, message: MessageKey, payload: &Bytes) -> bool {
+    pub(in crate::verdict::ledger) fn confirm_payload(
+        &mut self,
+        message: MessageKey,
+        payload: &Bytes,
+    ) -> bool {
         self.digests.remove(&message).is_some_and(|digest| digest == PayloadDigest::of(payload))
     }
 }
 
 /// The messages in the queues of an inventory, oldest first: each as it is listed, and as a message without a payload.
-pub(super) fn queued_messages<'a>(
+pub(in crate::verdict::ledger) fn queued_messages<'a>(
     broker: &Endpoint,
     inventory: &'a Inventory,
     entry: &Arc<Entry>,

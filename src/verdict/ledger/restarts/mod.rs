@@ -1,12 +1,15 @@
 //! The ends and the later starts of brokers. The ledger does not take over what a broker has restored then: it compares that
 //! with what it expects, so that a broker which forgets something is caught at once.
 
+pub(super) mod log;
+pub(super) mod opening;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::log::Wipe;
+use self::opening::{Opening, queued_messages};
 use super::loss_causes::whole;
-use super::opening::{Opening, queued_messages};
-use super::restart_log::Wipe;
 use super::session::{DeliveryKey, Subscription};
 use super::{DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};

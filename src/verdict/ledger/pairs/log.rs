@@ -1,20 +1,20 @@
 //! The machines of brokers that have a standby: which are frozen or empty, how long both have served clients, and what
-//! that has cost. `pairs.rs` decides from the messages what a machine lacks.
+//! that has cost. `pairs/mod.rs` decides from the messages what a machine lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::Message;
-use super::anomalies::CappedList;
 use crate::system::HostName;
 use crate::text::{counted, joined};
 use crate::trace::Endpoint;
+use crate::verdict::ledger::Message;
+use crate::verdict::ledger::anomalies::CappedList;
 
 /// A primary that is thawed after a takeover steps down within this time. That is worth no word if it has cost nothing.
 const BRIEF_SPLIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct PairLog {
+pub(in crate::verdict::ledger) struct PairLog {
     pairs: BTreeMap<Endpoint, Pair>,
     /// The retained messages that a split brain has cost, besides those with a lost delivery.
     retained_set_aside: CappedList<Message>,
@@ -22,7 +22,7 @@ pub(super) struct PairLog {
 
 /// The two machines of one broker.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Pair {
+pub(in crate::verdict::ledger) struct Pair {
     frozen: BTreeSet<HostName>,
     /// The machines whose disks were erased, until they have a state again.
     empty: BTreeSet<HostName>,
@@ -50,27 +50,27 @@ struct OldStart {
 }
 
 impl PairLog {
-    pub(super) fn get(&self, broker: &Endpoint) -> Option<&Pair> {
+    pub(in crate::verdict::ledger) fn get(&self, broker: &Endpoint) -> Option<&Pair> {
         self.pairs.get(broker)
     }
 
-    pub(super) fn get_mut(&mut self, broker: &Endpoint) -> Option<&mut Pair> {
+    pub(in crate::verdict::ledger) fn get_mut(&mut self, broker: &Endpoint) -> Option<&mut Pair> {
         self.pairs.get_mut(broker)
     }
 
-    pub(super) fn get_or_add(&mut self, broker: &Endpoint) -> &mut Pair {
+    pub(in crate::verdict::ledger) fn get_or_add(&mut self, broker: &Endpoint) -> &mut Pair {
         self.pairs.entry(broker.clone()).or_default()
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Endpoint, &Pair)> {
+    pub(in crate::verdict::ledger) fn iter(&self) -> impl Iterator<Item = (&Endpoint, &Pair)> {
         self.pairs.iter()
     }
 
-    pub(super) fn set_retained_aside(&mut self, message: Message) {
+    pub(in crate::verdict::ledger) fn set_retained_aside(&mut self, message: Message) {
         self.retained_set_aside.push(message);
     }
 
-    pub(super) fn retained_set_aside(&self) -> &CappedList<Message> {
+    pub(in crate::verdict::ledger) fn retained_set_aside(&self) -> &CappedList<Message> {
         &self.retained_set_aside
     }
 }
@@ -78,7 +78,7 @@ impl PairLog {
 impl Pair {
     /// Notes that a machine begins to serve clients, so it is neither frozen nor empty. Returns whether it does so without
     /// the newest state of the other machine.
-    pub(super) fn serves(&mut self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn serves(&mut self, machine: &HostName) -> bool {
         self.frozen.remove(machine);
         self.empty.remove(machine);
         let Some(other) = self.ahead.replace(machine.clone()) else { return false };
@@ -91,33 +91,33 @@ impl Pair {
         true
     }
 
-    pub(super) fn freeze(&mut self, machine: HostName) {
+    pub(in crate::verdict::ledger) fn freeze(&mut self, machine: HostName) {
         self.frozen.insert(machine);
     }
 
-    pub(super) fn thaw(&mut self, machine: &HostName) {
+    pub(in crate::verdict::ledger) fn thaw(&mut self, machine: &HostName) {
         self.frozen.remove(machine);
     }
 
-    pub(super) fn is_frozen(&self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn is_frozen(&self, machine: &HostName) -> bool {
         self.frozen.contains(machine)
     }
 
-    pub(super) fn erase(&mut self, machine: &HostName) {
+    pub(in crate::verdict::ledger) fn erase(&mut self, machine: &HostName) {
         self.empty.insert(machine.clone());
     }
 
     /// Whether the disk of a machine was erased, and it has had no state since.
-    pub(super) fn is_empty(&self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn is_empty(&self, machine: &HostName) -> bool {
         self.empty.contains(machine)
     }
 
-    pub(super) fn count_empty(&self) -> usize {
+    pub(in crate::verdict::ledger) fn count_empty(&self) -> usize {
         self.empty.len()
     }
 
     /// Notes that both machines have the same state after this entry, which has cost `set_aside` acknowledged messages.
-    pub(super) fn copied(&mut self, entry: u64, set_aside: u64) {
+    pub(in crate::verdict::ledger) fn copied(&mut self, entry: u64, set_aside: u64) {
         self.empty.clear();
         self.copied_at = entry;
         self.ahead = None;
@@ -131,12 +131,12 @@ impl Pair {
     }
 
     /// The number of the entry after which both machines last had the same state.
-    pub(super) fn copied_at(&self) -> u64 {
+    pub(in crate::verdict::ledger) fn copied_at(&self) -> u64 {
         self.copied_at
     }
 
     /// Notes whether both machines serve clients from now on.
-    pub(super) fn set_split(&mut self, is_split: bool, now: Duration) {
+    pub(in crate::verdict::ledger) fn set_split(&mut self, is_split: bool, now: Duration) {
         if is_split {
             self.split_since.get_or_insert(now);
         } else if let Some(since) = self.split_since.take() {
@@ -145,7 +145,7 @@ impl Pair {
     }
 
     /// The sentence about a split brain of these machines, if they have had one that is worth telling.
-    pub(super) fn describe_split(
+    pub(in crate::verdict::ledger) fn describe_split(
         &self,
         machines: &[HostName],
         is_diverged: bool,
@@ -163,7 +163,7 @@ impl Pair {
     }
 
     /// The sentence about a start without the other machine's newest state, if that has done harm or still may.
-    pub(super) fn describe_old_start(
+    pub(in crate::verdict::ledger) fn describe_old_start(
         &self,
         is_diverged: bool,
         has_duplicates: bool,

@@ -2,9 +2,11 @@
 //! brain), or one takes over with an old state, they have diverged: then nothing is lost or violated for certain, until
 //! one machine has replaced its state with that of the other.
 
+pub(super) mod log;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::pair_log::Pair;
+use self::log::Pair;
 use super::{DeliveryProgress, Ledger, Message};
 use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::QoS;

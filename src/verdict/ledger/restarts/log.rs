@@ -1,15 +1,15 @@
 //! What the starts and ends of brokers have left: who runs, what each broker had at first, and what it has lost since.
-//! It knows no messages; `restarts.rs` compares those with what a broker has restored.
+//! It knows no messages; `restarts/mod.rs` compares those with what a broker has restored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::SessionKey;
 use super::opening::Opening;
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
+use crate::verdict::ledger::SessionKey;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct RestartLog {
+pub(in crate::verdict::ledger) struct RestartLog {
     /// The brokers that have reported what they had at their first start.
     openings: BTreeMap<Endpoint, Opening>,
     /// The machines that have reported a start, and serve clients now.
@@ -26,50 +26,53 @@ pub(super) struct RestartLog {
 
 /// Why a machine has lost its whole state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wipe {
+pub(in crate::verdict::ledger) enum Wipe {
     Erased,
     /// It has no persistence, and has ended.
     InMemory,
 }
 
 impl RestartLog {
-    pub(super) fn opening(&self, broker: &Endpoint) -> Option<&Opening> {
+    pub(in crate::verdict::ledger) fn opening(&self, broker: &Endpoint) -> Option<&Opening> {
         self.openings.get(broker)
     }
 
-    pub(super) fn opening_mut(&mut self, broker: &Endpoint) -> Option<&mut Opening> {
+    pub(in crate::verdict::ledger) fn opening_mut(
+        &mut self,
+        broker: &Endpoint,
+    ) -> Option<&mut Opening> {
         self.openings.get_mut(broker)
     }
 
-    pub(super) fn set_opening(&mut self, broker: &Endpoint, opening: Opening) {
+    pub(in crate::verdict::ledger) fn set_opening(&mut self, broker: &Endpoint, opening: Opening) {
         self.openings.insert(broker.clone(), opening);
     }
 
     /// Whether a client that the ledger does not know as a subscriber at this broker is none.
-    pub(super) fn knows_all_subscriptions(&self, broker: &Endpoint) -> bool {
+    pub(in crate::verdict::ledger) fn knows_all_subscriptions(&self, broker: &Endpoint) -> bool {
         self.opening(broker).is_some_and(Opening::is_complete)
     }
 
     /// Notes that a broker has no state at all, so the ledger knows every subscription that follows.
-    pub(super) fn emptied(&mut self, broker: &Endpoint) {
+    pub(in crate::verdict::ledger) fn emptied(&mut self, broker: &Endpoint) {
         self.openings.entry(broker.clone()).or_default().set_complete();
     }
 
-    pub(super) fn started(&mut self, machine: &HostName) {
+    pub(in crate::verdict::ledger) fn started(&mut self, machine: &HostName) {
         self.running.insert(machine.clone());
     }
 
     /// Notes the end of a machine. Returns whether it was running.
-    pub(super) fn stopped(&mut self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn stopped(&mut self, machine: &HostName) -> bool {
         self.running.remove(machine)
     }
 
-    pub(super) fn is_running(&self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn is_running(&self, machine: &HostName) -> bool {
         self.running.contains(machine)
     }
 
     /// Follows a command of the user or of a script.
-    pub(super) fn follow_command(&mut self, command: &Event) {
+    pub(in crate::verdict::ledger) fn follow_command(&mut self, command: &Event) {
         self.restarting = match command {
             Event::Node { node, action: Action::Restart } => Some(node.clone()),
             _ => None,
@@ -77,52 +80,70 @@ impl RestartLog {
     }
 
     /// Whether the last command restarts the broker of this machine.
-    pub(super) fn is_restarting(&self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn is_restarting(&self, machine: &HostName) -> bool {
         self.restarting.as_ref().is_some_and(|node| node.as_str() == machine.as_str())
     }
 
     /// Notes that a broker has lost a session with this number of further messages.
-    pub(super) fn lose_session(&mut self, session: SessionKey, messages: usize) {
+    pub(in crate::verdict::ledger) fn lose_session(
+        &mut self,
+        session: SessionKey,
+        messages: usize,
+    ) {
         *self.lost_sessions.entry(session).or_default() += messages;
     }
 
-    pub(super) fn is_session_lost(&self, session: &SessionKey) -> bool {
+    pub(in crate::verdict::ledger) fn is_session_lost(&self, session: &SessionKey) -> bool {
         self.lost_sessions.contains_key(session)
     }
 
     /// Forgets that a session was lost. If it was, returns the number of messages that were lost with it.
-    pub(super) fn take_lost_session(&mut self, session: &SessionKey) -> Option<usize> {
+    pub(in crate::verdict::ledger) fn take_lost_session(
+        &mut self,
+        session: &SessionKey,
+    ) -> Option<usize> {
         self.lost_sessions.remove(session)
     }
 
-    pub(super) fn forget_lost_sessions(&mut self, broker: &Endpoint) {
+    pub(in crate::verdict::ledger) fn forget_lost_sessions(&mut self, broker: &Endpoint) {
         self.lost_sessions.retain(|session, _| session.broker != *broker);
     }
 
     /// Notes that a broker's disk was erased, or its state was replaced, after the entry with this number.
-    pub(super) fn erased(&mut self, broker: &Endpoint, after: u64) {
+    pub(in crate::verdict::ledger) fn erased(&mut self, broker: &Endpoint, after: u64) {
         self.erased_after.insert(broker.clone(), after);
     }
 
     /// Notes that a machine has lost its whole state. Without persistence, an erased disk makes no difference.
-    pub(super) fn wiped(&mut self, broker: &Endpoint, machine: &HostName, wipe: Wipe) {
+    pub(in crate::verdict::ledger) fn wiped(
+        &mut self,
+        broker: &Endpoint,
+        machine: &HostName,
+        wipe: Wipe,
+    ) {
         self.wipes.entry((broker.clone(), machine.clone())).or_insert(wipe);
     }
 
-    pub(super) fn wipes(&self) -> impl Iterator<Item = (&Endpoint, &HostName, Wipe)> {
+    pub(in crate::verdict::ledger) fn wipes(
+        &self,
+    ) -> impl Iterator<Item = (&Endpoint, &HostName, Wipe)> {
         self.wipes.iter().map(|((broker, machine), wipe)| (broker, machine, *wipe))
     }
 
     /// Whether what a broker got with the entry of this number has been erased or replaced since.
-    pub(super) fn is_erased_since(&self, broker: &Endpoint, entry: u64) -> bool {
+    pub(in crate::verdict::ledger) fn is_erased_since(
+        &self,
+        broker: &Endpoint,
+        entry: u64,
+    ) -> bool {
         self.erased_after.get(broker).is_some_and(|after| entry <= *after)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::brokers::tests::{board, session};
     use super::*;
+    use crate::verdict::ledger::brokers::tests::{board, session};
 
     #[test]
     fn a_machine_restarts_only_until_the_next_command() {

@@ -4,12 +4,12 @@
 //! It reports only what is certain. Messages from before the trace, wills, equal messages and
 //! packets that cross on two connections can explain much.
 
-use super::Ledger;
-use super::message::{Message, MessageKey};
-use super::outgoing::{PublishMatch, PublishPacket};
-use super::session::{Session, SubscriptionPeriod};
+use super::{PublishMatch, PublishPacket};
 use crate::broker::cluster::all_retained;
 use crate::broker::event::Cause;
+use crate::verdict::ledger::Ledger;
+use crate::verdict::ledger::message::{Message, MessageKey};
+use crate::verdict::ledger::session::{Session, SubscriptionPeriod};
 
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
@@ -38,16 +38,16 @@ pub enum WrongDeliveryKind {
 
 /// What a native broker reported of a PUBLISH.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ReportedPublish {
+pub(in crate::verdict::ledger) struct ReportedPublish {
     /// The reason why it is sent.
-    pub(super) cause: Cause,
+    pub(in crate::verdict::ledger) cause: Cause,
     /// The message, if it came to the broker in a packet.
-    pub(super) message: Option<MessageKey>,
+    pub(in crate::verdict::ledger) message: Option<MessageKey>,
 }
 
 impl Ledger {
     /// Returns what is wrong with a PUBLISH that is sent for the first time.
-    pub(super) fn check_publish(
+    pub(in crate::verdict::ledger) fn check_publish(
         &self,
         to: &SessionKey,
         sent: &PublishPacket<'_>,
@@ -248,7 +248,7 @@ impl Ledger {
 
     /// Finds a QoS 2 message that a bridge sends again as retained, although the remote broker has
     /// it and has kept the session.
-    pub(super) fn needlessly_resent_retained(
+    pub(in crate::verdict::ledger) fn needlessly_resent_retained(
         &self,
         to: &SessionKey,
         sent: &PublishPacket<'_>,

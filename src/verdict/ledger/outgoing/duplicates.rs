@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{BrokerState, Message, Session};
 use crate::mqtt::QoS;
 use crate::trace::Entry;
+use crate::verdict::ledger::{BrokerState, Message, Session};
 
 /// What it means that a session gets a message once more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Repeat {
+pub(in crate::verdict::ledger) enum Repeat {
     /// It may be the copy for another subscription, or another message with the same content.
     Copy,
     /// Its QoS allows that it comes again.
@@ -17,7 +17,7 @@ pub(super) enum Repeat {
 }
 
 /// A PUBLISH that has arrived for a delivery which was sent before.
-pub(super) struct RepeatedPublish<'a> {
+pub(in crate::verdict::ledger) struct RepeatedPublish<'a> {
     pub broker: &'a BrokerState,
     pub session: &'a Session,
     pub message: &'a Message,
@@ -29,7 +29,7 @@ pub(super) struct RepeatedPublish<'a> {
 }
 
 impl RepeatedPublish<'_> {
-    pub(super) fn judge(&self) -> Repeat {
+    pub(in crate::verdict::ledger) fn judge(&self) -> Repeat {
         let Self { broker, session, message, index, qos, is_exact } = *self;
         let delivery = &message.deliveries[index];
         // With several subscriptions, only the broker knows how many copies are correct, and with

@@ -1,16 +1,19 @@
 //! Finds for each PUBLISH that a broker sends the delivery that it belongs to.
 
+pub(super) mod duplicates;
+pub(super) mod wrong_delivery;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
+use self::duplicates::{Repeat, RepeatedPublish};
+use self::wrong_delivery::ReportedPublish;
 use super::Ledger;
-use super::duplicates::{Repeat, RepeatedPublish};
 use super::journey_log::Recorder;
 use super::message::{DeliveryProgress, Message, MessageKey};
 use super::session::{Content, DeliveryKey, ExpectedPublish, Session};
-use super::wrong_delivery::ReportedPublish;
 use crate::broker::MessageId;
 use crate::broker::event::Cause;
 use crate::mqtt::packet::Publish;
