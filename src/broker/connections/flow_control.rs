@@ -44,6 +44,9 @@ const READ_AHEAD_BYTES: usize = 16 * 1024;
 const READ_AHEAD_OF_CONGESTED_BYTES: usize = 16 << 20;
 /// A stalled connection is not read after this many packets were sent to it.
 const MAX_SENT_WHILE_STALLED: usize = 10_000;
+/// A connection is not read while this many of its packets wait for a commit. Deliveries pause much earlier, but answers
+/// cannot, because they must be sent in order. An answer takes about ten bytes.
+const MAX_HELD_PACKETS: usize = 50_000;
 /// After this many bytes the caller gets control: only it knows which connections stall.
 const TURN_BYTES: usize = 64 * 1024;
 
@@ -286,13 +289,20 @@ impl Broker {
         self.update_paused(conn);
     }
 
+    /// Stops reading a connection whose client keeps sending while its answers wait for the store.
+    pub(in crate::broker) fn limit_held_packets(&mut self, conn: ConnId) {
+        if self.connections.get(&conn).map_or(0, Connection::held_packets) > MAX_HELD_PACKETS {
+            self.update_paused(conn);
+        }
+    }
+
     fn update_session_paused(&mut self, key: SessionKey) {
         if let Some(conn) = self.sessions[key].conn {
             self.update_paused(conn);
         }
     }
 
-    /// Stops reading a connection while many of its packets are blocked. A congested subscriber is
+    /// Stops reading a connection while many of its packets are blocked, or many answers wait. A congested subscriber is
     /// read nevertheless: two clients that flood each other would wait for ever.
     pub(super) fn update_paused(&mut self, conn: ConnId) {
         let Some(connection) = self.connections.get(&conn).filter(|connection| !connection.closed)
@@ -312,6 +322,7 @@ impl Broker {
             connection.peer == PeerKind::Unidentified && connection.blocked.is_some();
         let paused = awaits_session
             || connection.sent_while_stalled > MAX_SENT_WHILE_STALLED
+            || connection.held_packets() > MAX_HELD_PACKETS
             || congested.is_none() && bytes > limit;
         let now = self.now;
         if let Some(connection) = self.connections.get_mut(&conn)

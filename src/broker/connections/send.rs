@@ -1,28 +1,15 @@
 //! Packets on their way out. One that depends on a commit is held back until that commit is durable.
 
-use super::connection::{Connection, TracedPacket};
+use super::connection::TracedPacket;
 use super::mount_point;
 use crate::broker::Broker;
 use crate::broker::event::Event;
 use crate::broker::io::{ConnId, Output};
 use crate::defect;
 use crate::defect::Defect;
-use crate::mqtt::{Packet, Reason};
-
-/// Limit of packets on one connection that wait for a commit. An answer takes about ten bytes.
-const MAX_HELD_PACKETS: usize = 100_000;
+use crate::mqtt::Packet;
 
 impl Broker {
-    /// Closes the connection of a client that keeps sending while its answers wait for the store.
-    /// Deliveries pause much earlier; acknowledgements cannot, because they must be sent in order.
-    pub(in crate::broker) fn limit_held_packets(&mut self, conn: ConnId) {
-        let held_packets = self.connections.get(&conn).map_or(0, Connection::held_packets);
-        if held_packets > MAX_HELD_PACKETS {
-            let text = "too many answers wait for the store";
-            self.close_with_reason(conn, Reason::QuotaExceeded, text);
-        }
-    }
-
     /// Sends `packet` now or, with `after_commit`, when all changes made so far are durable.
     pub(in crate::broker) fn send(&mut self, conn: ConnId, packet: Packet, after_commit: bool) {
         self.send_with_event(conn, packet, None, after_commit);
@@ -99,8 +86,13 @@ impl Broker {
             while let Some((packet, event)) = self.pop_durable(conn) {
                 self.send_now(conn, packet, event);
             }
-            if self.connections.get(&conn).is_some_and(|connection| connection.held_packets() > 0) {
-                self.awaiting_commit.insert(conn);
+            if let Some(connection) = self.connections.get(&conn) {
+                if connection.held_packets() > 0 {
+                    self.awaiting_commit.insert(conn);
+                }
+                if connection.paused {
+                    self.update_paused(conn);
+                }
             }
             if let Some(key) = self.session_of(conn) {
                 // Deliveries pause while too many packets are held back.

@@ -163,3 +163,21 @@ fn disk_can_still_be_full_when_commits_work_again() {
     bench.input(Input::StoreFull { reason: None });
     assert_eq!(bench.events.last(), Some(&Event::StoreWorks));
 }
+
+/// Mosquitto's bridge sends one SUBSCRIBE for each of its rules, all at once.
+#[test]
+fn a_client_with_very_many_waiting_answers_is_not_read_until_the_commit() {
+    let mut bench = TestBench::new();
+    let a = bench.connect("a", false);
+    bench.hold_commits();
+    bench.send(a, subscribe(1, &[("t", Q1)]));
+    let mut requests = 1;
+    while !bench.paused.contains(&a) {
+        bench.send(a, Packet::PingReq);
+        requests += 1;
+        assert!(requests < 100_000, "the answers take more and more memory");
+    }
+    bench.commit();
+    assert!(bench.is_open(a) && !bench.paused.contains(&a));
+    assert_eq!(bench.take_sent(a).len(), requests);
+}
