@@ -164,7 +164,7 @@ impl Replica {
         }
     }
 
-    /// Whether it accepts connections. The ports of a standby are closed.
+    /// Whether it accepts connections. The ports of a standby are closed, unless it must let another standby find it.
     pub fn listens(&self) -> bool {
         match self {
             Self::Single(_) => true,

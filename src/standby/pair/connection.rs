@@ -76,6 +76,9 @@ impl Pair {
         self.forward(Input::Closed { conn, reason: "it is the other machine".to_owned() });
         let own = self.state.role.start_count;
         let is_primary = other.claim != Claim::Standby;
+        if matches!(self.phase, Phase::Standby { .. }) {
+            return self.other_connects_to_standby(conn, other);
+        }
         if self.must_give_way_to(other) {
             self.close(conn, "the other machine is the primary");
             return self.give_way();
@@ -118,6 +121,19 @@ impl Pair {
             link.push(LinkMessage::State(StoredRole { is_standby: true, ..self.state.role }));
         (self.link, self.silent_checks, self.has_sent_state) = (Some(link), 0, true);
         self.say("sends its state to the other machine");
+    }
+
+    /// Of two standbys, the one with the newer copy takes over.
+    fn other_connects_to_standby(&mut self, conn: ConnId, other: Introduction) {
+        if other.claim != Claim::Standby {
+            self.close(conn, "a standby connects to its primary");
+        } else if other.start_count >= self.state.role.start_count {
+            // The other machine takes over, and closes the connection.
+            self.outputs.push(Output::Send { conn, packet: self.introduction().to_connack() });
+        } else {
+            self.close(conn, "this machine takes over");
+            self.take_over("the other machine is a standby, too, and has an older state");
+        }
     }
 
     fn link_packet(&mut self, conn: ConnId, packet: Packet) {

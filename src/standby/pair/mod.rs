@@ -205,7 +205,12 @@ impl Pair {
     }
 
     pub(super) fn listens(&self) -> bool {
-        matches!(self.phase, Phase::Starting | Phase::Primary { .. })
+        match self.phase {
+            Phase::Starting | Phase::Primary { .. } => true,
+            // The other machine may be a standby, too, as after the loss of its disk. Then one of them must be reachable.
+            Phase::Standby { can_take_over: false } => !self.options.is_standby && self.is_silent(),
+            Phase::Standby { can_take_over: true } | Phase::Stopping => false,
+        }
     }
 
     pub(super) fn reload(&mut self, new: &Settings) {

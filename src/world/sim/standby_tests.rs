@@ -270,6 +270,31 @@ fn a_primary_without_its_newest_state_follows_its_standby() {
     }
 }
 
+/// The machine that has taken over comes back with an empty disk, so its config file makes it a standby again.
+#[test]
+fn of_two_standbys_the_one_with_a_copy_takes_over() {
+    for refuse_alone in [false, true] {
+        let mut test = PairTest::new(refuse_alone);
+        test.sim.leave(test.reader);
+        test.fail(Failure::Dies(0));
+        test.run(10);
+        test.repair(Failure::Dies(0));
+        test.publish(3);
+        test.run(10);
+        for machine in [0, 1] {
+            test.sim.power_off(test.machines[machine]);
+        }
+        test.sim.empty_disk(test.machines[1]);
+        for machine in [0, 1] {
+            test.repair(Failure::Dies(machine));
+        }
+        test.run(10);
+        assert_eq!(test.role(0), Some(Role::Primary { is_copied: true }));
+        test.check_losses(refuse_alone, 0);
+        assert_eq!(test.received(), test.published);
+    }
+}
+
 #[test]
 fn two_failures_at_random_times_lose_nothing_with_refuse() {
     let all = [Failure::Dies(0), Failure::Dies(1), Failure::LinkIsCut, Failure::LinkIsSilent];
