@@ -10,6 +10,9 @@ pub(super) struct Resubscribe {
     is_online: bool,
     /// Whether the session at the broker is certain to be the one in which a SUBSCRIBE was granted.
     is_granted: bool,
+    /// Whether a connection has ended before its SUBSCRIBE was granted. That session may come back at any time, because
+    /// each machine of a split brain has one of its own.
+    has_failed: bool,
 }
 
 impl Resubscribe {
@@ -19,10 +22,13 @@ impl Resubscribe {
             Input::Connected { session_present } => {
                 self.is_online = true;
                 self.is_granted &= *session_present || defect::is_planted(Defect::SubscribesOnce);
-                return !self.is_granted;
+                return !self.is_granted || self.has_failed;
             }
             Input::Subscribed => self.is_granted = true,
-            Input::Disconnected { .. } if self.is_online => self.is_online = false,
+            Input::Disconnected { .. } if self.is_online => {
+                self.is_online = false;
+                self.has_failed |= !self.is_granted;
+            }
             // A CONNECT whose answer was lost may have begun a new session, which the next CONNACK calls present.
             Input::Disconnected { .. } => {
                 self.is_granted &= defect::is_planted(Defect::SubscribesOnce);
@@ -61,6 +67,8 @@ mod tests {
         assert!(subscribes_after(&[NEW]));
         assert!(subscribes_after(&[NEW, ended(), RESUMED]), "the SUBSCRIBE was refused or lost");
         assert!(subscribes_after(&[ended(), RESUMED]), "a CONNACK was lost");
+        let on_two_machines = [NEW, ended(), NEW, Input::Subscribed, ended(), RESUMED];
+        assert!(subscribes_after(&on_two_machines), "only one machine has granted it");
         assert!(!subscribes_after(&[NEW, Input::Subscribed, ended(), RESUMED]));
     }
 }
