@@ -218,8 +218,10 @@ impl Follower<'_> {
             .filter(|reader| !(is_from_peer && reader.is_peer))
             .filter(|reader| {
                 let is_served = |hop: &Hop| {
-                    hop.to.session() == reader.to.session()
-                        && (!hop.is_retained || hop.delay.is_some())
+                    // The retained copy may have followed a live one that was lost on its way.
+                    let mut packets = hop.publishes().filter_map(|(_, packet)| packet.publish());
+                    let was_live = !hop.is_retained || packets.any(|publish| !publish.retain);
+                    hop.to.session() == reader.to.session() && (was_live || hop.delay.is_some())
                 };
                 reader.to.cable() != came_by && !journey.hops_from(index).any(is_served)
             });
