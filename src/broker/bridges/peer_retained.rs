@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use super::bridge::Link;
+use super::cluster::all_retained;
 use super::peer::{Version, without_version};
 use crate::broker::Broker;
-use crate::broker::event::Event;
+use crate::broker::event::{Cause, Event};
 use crate::broker::ids::SessionKey;
 use crate::broker::routing::retained::RetainedMessage;
 use crate::broker::routing::route::Publisher;
+use crate::broker::sessions::pending_delivery::DeliveryOptions;
 use crate::defect;
 use crate::defect::Defect;
-use crate::mqtt::{ClientId, Message, Properties};
+use crate::mqtt::{ClientId, Filter, Message, Properties, Topic};
 
 /// Old deletions are forgotten after all peers were connected for this time.
 const KEEP_DELETIONS: Duration = Duration::from_hours(1);
@@ -74,8 +76,7 @@ impl Broker {
         }
         let known = self.retained.newest(&message.topic).cloned();
         let Some(RetainedMessage { numbered: known, .. }) = known else {
-            self.publish_message(message, Some(origin));
-            return;
+            return self.publish_newest(message, origin);
         };
         // The payloads decide if two brokers have the same name.
         let known_version = (Version::of(&known.message.properties), &known.message.payload);
@@ -87,8 +88,7 @@ impl Broker {
             return self.emit_outdated(origin, &message, None);
         }
         if !is_older {
-            self.publish_message(message, Some(origin));
-            return;
+            return self.publish_newest(message, origin);
         }
         self.emit_outdated(origin, &message, Some(known.id));
         let properties = without_version(&message.properties);
@@ -96,6 +96,39 @@ impl Broker {
         let again = self.assign_id(Message::clone(&known.message));
         self.emit_published(&again, None);
         self.deliver_to_subscribers(&again, Some(origin));
+    }
+
+    /// Publishes a retained message of a peer that is newer than the one here.
+    fn publish_newest(&mut self, message: Message, origin: &Publisher) {
+        let version = Version::of(&message.properties);
+        let was_published_here =
+            version.is_some_and(|version| version.broker == self.peer_name().as_str());
+        let topic = message.topic.clone();
+        self.publish_message(message, Some(origin));
+        if was_published_here {
+            self.send_to_peers_again(&topic);
+        }
+    }
+
+    /// This broker has lost its state, and has got one of its own retained messages back. It may have lost the copies for
+    /// some peers, too, and no other broker forwards it to them.
+    fn send_to_peers_again(&mut self, topic: &Topic) {
+        let Some(retained) = self.retained.newest(topic).cloned() else { return };
+        let brings_topic =
+            |filter: &Filter| all_retained(filter).as_ref().unwrap_or(filter).matches(topic);
+        let peers = self.sessions.iter().filter(|session| {
+            session.outgoing.for_peer && session.subscriptions.keys().any(brings_topic)
+        });
+        let peers: Vec<_> =
+            peers.filter_map(|session| self.sessions.find(&session.client)).collect();
+        for peer in peers {
+            let options = DeliveryOptions::retained(
+                retained.numbered.message.qos,
+                Cause::BridgeConnected,
+                None,
+            );
+            self.deliver(peer, &retained.numbered, options);
+        }
     }
 
     fn emit_outdated(

@@ -108,6 +108,17 @@ fn only_peers_see_the_version_of_a_retained_message() {
     assert_eq!(retained(&mut bench), ["t=y"]);
 }
 
+/// The name of this broker in versions is `host.link`.
+#[test]
+fn a_broker_that_gets_its_own_retained_message_back_sends_it_to_all_peers() {
+    let (mut bench, link, other) = between_peers();
+    bench.publish(link, versioned(retain(publish("a", "of another", Q1, 1)), "50 1 another"));
+    bench.publish(link, versioned(retain(publish("b", "its own", Q1, 2)), "50 1 host.link"));
+    bench.expect(other, [versioned(retain(publish("b", "its own", Q1, 1)), "50 1 host.link")]);
+    bench.publish(link, versioned(retain(publish("b", "its own", Q1, 3)), "50 1 host.link"));
+    bench.expect(other, []);
+}
+
 /// [`Version`] is the order of time, then of the brokers' names, then of the payloads.
 #[test]
 fn the_newest_retained_message_wins() {
