@@ -28,7 +28,7 @@ use crate::broker::event::Event;
 use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::io::Output;
 use crate::broker::timers::Timer;
-use crate::mqtt::{ClientId, Direction, Packet, QoS};
+use crate::mqtt::{ClientId, Direction, Packet, QoS, Reason};
 
 /// How long a congested subscriber may make no progress.
 const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -289,9 +289,14 @@ impl Broker {
         self.update_paused(conn);
     }
 
-    /// Stops reading a connection whose client keeps sending while its answers wait for the store.
+    /// Stops reading a connection whose client keeps sending while its answers wait for the store. Packets that were
+    /// read before the pause still come, so a second limit closes the connection.
     pub(in crate::broker) fn limit_held_packets(&mut self, conn: ConnId) {
-        if self.connections.get(&conn).map_or(0, Connection::held_packets) > MAX_HELD_PACKETS {
+        let Some(connection) = self.connections.get(&conn) else { return };
+        if connection.paused && connection.held_packets() > 2 * MAX_HELD_PACKETS {
+            let text = "too many answers wait for the store";
+            self.close_with_reason(conn, Reason::QuotaExceeded, text);
+        } else if connection.held_packets() > MAX_HELD_PACKETS {
             self.update_paused(conn);
         }
     }
