@@ -243,7 +243,7 @@ mod tests {
         client.handle(secs(21), Input::Acknowledged(Token(1)));
         client.handle(secs(21), Input::Subscribed);
         let outputs = client.handle(secs(22), Input::Connected { session_present: true });
-        assert!(outputs.is_empty(), "{outputs:?}");
+        assert_eq!(topics(&outputs), ["SUBSCRIBE"], "its first session had no subscription");
         assert_eq!((client.published, client.waiting.len()), (4, 0));
     }
 

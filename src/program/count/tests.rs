@@ -201,12 +201,13 @@ fn a_tally_subscribes_once_per_session() {
     let subscribe = || vec![Output::Subscribe(vec![(filter.clone(), QoS::AtLeastOnce)])];
     // A new process subscribes even if an earlier one left a session.
     assert_eq!(tally.handle(ms(0), connected(true)), subscribe());
+    tally.handle(ms(1), Input::Subscribed);
+    tally.handle(ms(2), disconnected());
+    assert_eq!(tally.handle(ms(3), connected(true)), []);
+    assert_eq!(tally.handle(ms(4), connected(false)), subscribe());
     // The connection ended before SUBACK, so it subscribes again.
-    tally.handle(ms(1), disconnected());
-    assert_eq!(tally.handle(ms(2), connected(true)), subscribe());
-    tally.handle(ms(3), Input::Subscribed);
-    assert_eq!(tally.handle(ms(4), connected(true)), []);
-    assert_eq!(tally.handle(ms(5), connected(false)), subscribe());
+    tally.handle(ms(5), disconnected());
+    assert_eq!(tally.handle(ms(6), connected(true)), subscribe());
     assert!(matches!(tally.state().connection, ConnectionState::Online { .. }));
 }
 
