@@ -305,6 +305,7 @@ impl Broker {
     /// Ends the empty session of a bridge that may not know of it, because the CONNACK that called it new was lost. The
     /// bridge would take it for an earlier session, and never subscribe again. A peer always has a subscription, so its
     /// session is recognized after a restart, too. Mosquitto's bridges subscribe on each connection, and need none of this.
+    /// A broker may discard a session under conditions of its own. [MQTT 3.1.1, section 4.1]
     fn end_unknown_session(&mut self, client: &ClientId) {
         let Some(key) = self.sessions.find(client) else { return };
         let session = &self.sessions[key];

@@ -21,6 +21,8 @@ pub(super) struct Brokers {
     /// The packet ids of QoS 2 messages that a broker has forwarded before the trace began, or before their senders lost
     /// their state. The broker takes the next PUBLISH with such an id for a repeat, and ignores it.
     used_ids: BTreeSet<(SessionKey, PacketId)>,
+    /// The new sessions of bridges that have sent nothing since their CONNECT. A broker may discard those.
+    unused_sessions: BTreeSet<SessionKey>,
 }
 
 impl Brokers {
@@ -117,6 +119,15 @@ impl Brokers {
         let Some(acl) = self.access_lists.get(&client.broker) else { return true };
         let user = self.find_session(client).and_then(|session| session.user.as_deref());
         acl.allows(action, topic, &client.client, user)
+    }
+
+    pub(super) fn add_unused_session(&mut self, session: &SessionKey) {
+        self.unused_sessions.insert(session.clone());
+    }
+
+    /// Whether [`Self::add_unused_session`] has noted this session. From now on it counts as used.
+    pub(super) fn take_unused_session(&mut self, session: &SessionKey) -> bool {
+        self.unused_sessions.remove(session)
     }
 
     /// Notes that the broker takes the next QoS 2 message of this session with this packet id for a repeat.

@@ -66,6 +66,12 @@ impl Ledger {
         if let Some(end) = &receiver {
             self.session(&end.session).queue.packet_received(packet);
         }
+        if event.direction == Direction::Out
+            && event.outcome.arrived()
+            && !matches!(packet, Packet::Connect(_))
+        {
+            self.brokers.take_unused_session(&key);
+        }
         match (packet, transition) {
             (Packet::Connect(connect), Some(Transition::Connect)) => {
                 self.connect(&key, &event.connection, connect);
@@ -216,8 +222,13 @@ impl Ledger {
         // The other machine may have the session. And one that the broker has lost is new, even if an unanswered CONNECT has begun it.
         let may_be_elsewhere = self.is_diverged(&key.broker) && !connect.clean_start;
         let session_present = (session_present || may_be_elsewhere) && lost.is_none();
+        let was_unused = self.brokers.take_unused_session(key);
+        if !session_present && (connect.bridge || peer::is_peer(&connect.properties)) {
+            self.brokers.add_unused_session(key);
+        }
         let session = self.session(key);
         let forgotten = !connect.clean_start
+            && !was_unused
             && !session_present
             && session.persistent
             && !session.has_expired(entry.at);
