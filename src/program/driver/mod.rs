@@ -182,10 +182,11 @@ impl ProgramHost {
         }
         let (before, after) = (self.state.borrow().clone(), self.program.state());
         let is_finished = self.program.is_finished();
-        if self.is_finished.swap(is_finished, Ordering::Release) != is_finished || *before != *after
-        {
+        if self.is_finished.load(Ordering::Relaxed) != is_finished || *before != *after {
             let after = Arc::new(after.clone());
             self.state.send_replace(after.clone());
+            // The world stops a finished program at once and keeps its state, so the state must be there first.
+            self.is_finished.store(is_finished, Ordering::Release);
             for event in Event::between(&before, &after) {
                 (self.report)(Report::Event { at, event });
             }
