@@ -223,12 +223,16 @@ impl Ledger {
         let may_be_elsewhere = self.is_diverged(&key.broker) && !connect.clean_start;
         let session_present = (session_present || may_be_elsewhere) && lost.is_none();
         let was_unused = self.brokers.take_unused_session(key);
-        if !session_present && (connect.bridge || peer::is_peer(&connect.properties)) {
+        let peer = peer::is_peer(&connect.properties);
+        if !session_present && (connect.bridge || peer) {
             self.brokers.add_unused_session(key);
         }
+        // A peer without persistence comes back as a new one. That does no harm unless it has owed a message.
+        let is_new_peer = peer && lost == Some(0) && self.is_in_memory(&key.broker);
         let session = self.session(key);
         let forgotten = !connect.clean_start
             && !was_unused
+            && !is_new_peer
             && !session_present
             && session.persistent
             && !session.has_expired(entry.at);
@@ -253,7 +257,6 @@ impl Ledger {
                 }
             }
         }
-        let peer = peer::is_peer(&connect.properties);
         let max_packet_size = connect.properties.maximum_packet_size();
         let expires_s = answer.properties.session_expiry_s();
         let expires_s = expires_s.or_else(|| connect.properties.session_expiry_s());

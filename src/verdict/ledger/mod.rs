@@ -222,6 +222,10 @@ impl Ledger {
         self.brokers.session(key)
     }
 
+    fn is_in_memory(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.clients.lab.without_persistence.contains(board))
+    }
+
     fn is_rumqttd(&self, broker: &Endpoint) -> bool {
         broker.as_board().is_some_and(|board| self.clients.lab.rumqttd.contains(board))
     }

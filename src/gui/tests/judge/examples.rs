@@ -224,6 +224,25 @@ fn nodes_that_join_and_leave_lose_nothing() {
 }
 
 #[test]
+fn a_node_without_a_disk_breaks_a_promise_only_if_it_loses_a_message() {
+    let restart = "restart = { broker = 'node4' }";
+    let unnoticed = ["power_on = 'node4'", "cut_silently = 'node2_from_node4'"];
+    let crash = ["kill = { broker = 'node4' }", "start = { broker = 'node4' }"];
+    let mend = ["mend = 'node2_from_node4'"];
+    for steps in [vec![unnoticed[0], restart], [&unnoticed[..], &crash, &mend].concat()] {
+        let cx = view("cluster", &steps);
+        assert!(cx.verdict.is_kept(), "{:?}", cx.verdict.counts);
+    }
+    let publish = ["console = 'mosquitto_pub -h node4 -q 1 -t test/a -m m'"];
+    let hold = [unnoticed[0], "cut = 'node2_from_node4'"];
+    let cx = view("cluster", &[&hold[..], &publish, &crash, &mend].concat());
+    assert_eq!(cx.verdict.counts.lost, 1);
+    let expected =
+        "`node4` has no persistence, and lost its sessions and their queues when it ended";
+    assert_eq!(causes(&cx), [expected]);
+}
+
+#[test]
 fn a_copy_for_a_dead_peer_is_missing_only_if_a_client_there_wants_it() {
     for (topic, missing) in [("test/topic", 0), ("local/x", 1)] {
         let publish = format!("console = 'mosquitto_pub -h child1 -t {topic} -m hello'");

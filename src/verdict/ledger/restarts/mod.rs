@@ -101,8 +101,7 @@ impl Ledger {
                 format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk")
             });
         }
-        let is_in_memory =
-            self.clients.lab.without_persistence.contains(board) && self.brokers.reports(&broker);
+        let is_in_memory = self.is_in_memory(&broker) && self.brokers.reports(&broker);
         if is_in_memory {
             self.restarts.wiped(&broker, board, Wipe::InMemory);
         }
