@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Ledger;
 use super::journey_log::Recorder;
-use super::message::DeliveryProgress;
+use super::message::{DeliveryProgress, Message};
 use super::outgoing::PublishPacket;
 use super::session::DeliveryKey;
 use super::session::{Content, Session, Subscription};
@@ -506,19 +506,30 @@ impl Ledger {
                         .is_some_and(|refused| refused.since.take().is_none())
                     {
                         subscriptions.remove(&filter);
-                        self.withdraw_deliveries(key);
+                        self.withdraw_deliveries(key, |_| true);
                     }
                 }
             }
         }
     }
 
-    /// Ends the deliveries that were expected for a subscription which the broker has refused.
-    fn withdraw_deliveries(&mut self, key: &SessionKey) {
+    /// A native broker has read an UNSUBSCRIBE. Its UNSUBACK may still wait for a commit, while the broker already reads
+    /// further messages, also those that a cable has shown earlier.
+    pub(super) fn unsubscribed(&mut self, key: &SessionKey, filter: &Filter) {
+        if let Some(session) = self.brokers.find_session_mut(key) {
+            session.subscriptions.remove(filter);
+            self.withdraw_deliveries(key, |message| message.number.is_none());
+        }
+    }
+
+    /// Ends the deliveries of these messages that were expected for a subscription which the broker does not have.
+    fn withdraw_deliveries(&mut self, key: &SessionKey, is_affected: impl Fn(&Message) -> bool) {
         let Some(session) = self.find_session(key) else { return };
         let is_void = |(message, index): &&DeliveryKey| {
             self.messages.get(*message).is_some_and(|message| {
-                !message.deliveries[*index].owed && session.count_matching(&message.topic) == 0
+                is_affected(message)
+                    && !message.deliveries[*index].owed
+                    && session.count_matching(&message.topic) == 0
             })
         };
         for delivery in session.pending.iter().filter(is_void).copied().collect::<Vec<_>>() {

@@ -348,11 +348,8 @@ impl Ledger {
             BrokerEvent::Subscribed { client, .. } => {
                 self.unread.clear_subscriptions(&session(client));
             }
-            // Its UNSUBACK may still wait for a commit, while the broker already reads further messages.
             BrokerEvent::Unsubscribed { client, filter } => {
-                if let Some(session) = broker.sessions.get_mut(client) {
-                    session.subscriptions.remove(filter);
-                }
+                self.unsubscribed(&session(client), filter)
             }
             BrokerEvent::Connected { client, .. } => {
                 // The last PUBLISH of the connection before may not have been sent.
