@@ -62,6 +62,10 @@ impl Run {
         self.world = next;
         self.truth = std::mem::take(&mut self.truth).for_next_start();
         self.claims = Claims::default();
+        // A verdict knows only its own start, and so cannot explain a session that was lost before.
+        if self.truth.may_have_lost_sessions() {
+            self.subscribers.clear();
+        }
         self.truth.look(&mut self.world);
     }
 

@@ -362,10 +362,15 @@ impl Truth {
         self.ended_by_step.contains(client)
     }
 
+    /// Whether a broker with a disk may have lost sessions.
+    pub(super) fn may_have_lost_sessions(&self) -> bool {
+        self.has_erased_disk || self.has_pair_diverged
+    }
+
     /// False for a cause of losses that the schedule rules out.
     pub(super) fn may_have_happened(&self, cause: Cause) -> bool {
         match cause {
-            Cause::SplitBrain | Cause::Diverged => self.has_pair_diverged || self.has_erased_disk,
+            Cause::SplitBrain | Cause::Diverged => self.may_have_lost_sessions(),
             Cause::DiskErased => self.has_erased_disk,
             Cause::NoDisk | Cause::CutHandshake => false,
             _ => true,
