@@ -56,6 +56,7 @@ impl Claims {
         }
         let (mut said, mut known) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
         let mut copied = BTreeSet::new();
+        let mut refused = BTreeSet::new();
         for journey in journeys(&cx) {
             let content = journey.payload.clone();
             for (hop, visit) in
@@ -74,6 +75,9 @@ impl Claims {
                 }
                 said.entry(item).or_default().push(hop.state.clone());
             }
+            if journey.hops.iter().any(|hop| matches!(hop.state, HopState::Refused(_))) {
+                refused.insert(content.clone());
+            }
             if truth.is_unique(&content)
                 && journey
                     .hops
@@ -89,6 +93,11 @@ impl Claims {
             }
         }
         for (item, flags) in truth.received.iter().filter(|(item, _)| known.contains(&item.1)) {
+            // A broker that was handed a message and refused it does not have it.
+            let is_lost = said.get(item).is_some_and(|all| all.iter().any(HopState::is_loss));
+            if is_lost && refused.contains(&item.1) {
+                continue;
+            }
             let is_said = said.get(item).is_some_and(|all| all.contains(&HopState::Delivered));
             ensure(is_said, "received, but not called delivered", (item, said.get(item)))?;
             let is_copy = copied.contains(item) || flags.iter().all(|retain| *retain);

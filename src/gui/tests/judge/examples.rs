@@ -319,3 +319,17 @@ fn a_message_that_a_new_node_cannot_forward_yet_has_a_cause() {
     assert_eq!(causes(&view("cluster", &[join[0], join[1], &publish("test/a")])), [expected]);
     assert_eq!(causes(&view("cluster", &[join[0], join[1], &publish("status/a")])), [""; 0]);
 }
+
+#[test]
+fn a_message_that_a_full_disk_has_refused_is_lost_with_its_sender() {
+    let publish = "console = 'mosquitto_pub -h board1 -q 2 -t count -m m'";
+    let refused = ["stop = { program = 'tally1' }", "disk_full = 'board2'", publish];
+    let restart = ["kill = { broker = 'board1' }", "start = { broker = 'board1' }"];
+    assert_eq!(view("counting", &[&refused[..], &restart].concat()).verdict.counts.lost, 0);
+    // One copy is for the stopped tally, and one for the bridge.
+    assert_eq!(view("counting", &[&refused[..], &ERASE].concat()).verdict.counts.lost, 2);
+
+    let publish = "console = 'mosquitto_pub -h node4 -q 1 -t test/a -m m'";
+    let steps = ["power_on = 'node4'", "disk_full = 'node2'", publish, "power_off = 'node4'"];
+    assert_eq!(view("cluster", &steps).verdict.counts.lost, 1);
+}

@@ -181,7 +181,7 @@ pub(super) fn check_losses(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
     }
     for publication in run.truth.acknowledged_publications() {
         for client in missing_receivers(run, lab, publication) {
-            let is_counted = counts.lost + counts.forgot > 0 && has_cause;
+            let is_counted = counts.lost > 0 && has_cause;
             let is_named = causes.contains(&Cause::NotSubscribed);
             let kind = "an acknowledged message is missing without a word";
             ensure(is_counted || is_named, kind, (client, publication))?;

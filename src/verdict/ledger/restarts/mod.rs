@@ -11,7 +11,7 @@ use self::log::Wipe;
 use self::opening::{Opening, queued_messages};
 use super::loss_causes::whole;
 use super::session::{DeliveryKey, Subscription};
-use super::{DeliveryProgress, Ledger, Message, SessionKey};
+use super::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
 use crate::mqtt::QoS;
 use crate::mqtt::packet::SubscribeOptions;
@@ -134,9 +134,21 @@ impl Ledger {
             let message = self.messages.get(key.0)?;
             let delivery = &message.deliveries[key.1];
             let is_alive = message.expires_at.is_none_or(|at| at > self.now);
-            (delivery.progress.is_open() && delivery.qos > QoS::AtMostOnce && is_alive)
-                .then_some((*key, message))
+            let is_open = delivery.progress.is_open() || self.was_refused_on_arrival(delivery);
+            (is_open && delivery.qos > QoS::AtMostOnce && is_alive).then_some((*key, message))
         })
+    }
+
+    /// Whether a delivery has crossed its bridge, but the broker there has not accepted it, as with a full disk. Then only
+    /// its sender has it.
+    fn was_refused_on_arrival(&self, delivery: &Delivery) -> bool {
+        let Some(copy) = delivery.child.and_then(|key| self.messages.get(key)) else {
+            return false;
+        };
+        delivery.progress == DeliveryProgress::Arrived
+            && !copy.promised
+            && copy.number.is_none()
+            && copy.passed_on == 0
     }
 
     /// One for each session that should outlive a connection, unless the inventory may have left it out.
