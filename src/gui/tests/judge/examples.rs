@@ -333,3 +333,20 @@ fn a_message_that_a_full_disk_has_refused_is_lost_with_its_sender() {
     let steps = ["power_on = 'node4'", "disk_full = 'node2'", publish, "power_off = 'node4'"];
     assert_eq!(view("cluster", &steps).verdict.counts.lost, 1);
 }
+
+#[test]
+fn the_machine_that_starts_alone_with_an_empty_disk_is_the_one_that_is_named() {
+    let steps = [
+        "stop = { program = 'sensor' }",
+        "kill = { broker = 'backup' }",
+        "kill = { broker = 'primary' }",
+        "erase_disk = 'primary'",
+        "start = { broker = 'primary' }",
+        "stop = { program = 'worker' }",
+        "console = 'mosquitto_pub -h primary -q 1 -t jobs -m m'",
+        "start = { broker = 'backup' }",
+    ];
+    let causes = causes(&view("primary-backup", &steps));
+    let expected = "`primary` started alone, without the newest state of `backup`";
+    assert!(causes.iter().any(|cause| cause.starts_with(expected)), "{causes:?}");
+}

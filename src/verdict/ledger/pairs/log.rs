@@ -38,7 +38,7 @@ pub(in crate::verdict::ledger) struct Pair {
     old_start: Option<OldStart>,
 }
 
-/// A machine has begun to serve clients although the other one had served some since their last copy.
+/// A machine has begun to serve clients with an empty disk, or although the other one had served some since their last copy.
 #[derive(Debug, Clone)]
 struct OldStart {
     machine: HostName,
@@ -78,16 +78,26 @@ impl PairLog {
 impl Pair {
     /// Notes that a machine begins to serve clients, so it is neither frozen nor empty. Returns whether it does so without
     /// the newest state of the other machine.
-    pub(in crate::verdict::ledger) fn serves(&mut self, machine: &HostName) -> bool {
+    pub(in crate::verdict::ledger) fn serves(
+        &mut self,
+        machine: &HostName,
+        other: &HostName,
+    ) -> bool {
         self.frozen.remove(machine);
-        self.empty.remove(machine);
-        let Some(other) = self.ahead.replace(machine.clone()) else { return false };
-        if other == *machine || self.is_empty(&other) {
+        let was_empty = self.empty.remove(machine);
+        let was_behind = self.ahead.replace(machine.clone()).as_ref() == Some(other);
+        if self.is_empty(other) || !(was_empty || was_behind) {
             return false;
         }
-        let set_aside = self.old_start.as_ref().map_or(0, |earlier| earlier.set_aside);
-        let machine = machine.clone();
-        self.old_start = Some(OldStart { machine, other, has_ended: false, set_aside });
+        // Until the machines meet, further starts only follow from the first one.
+        if self.old_start.as_ref().is_none_or(|earlier| earlier.has_ended) {
+            self.old_start = Some(OldStart {
+                machine: machine.clone(),
+                other: other.clone(),
+                has_ended: false,
+                set_aside: self.old_start.as_ref().map_or(0, |earlier| earlier.set_aside),
+            });
+        }
         true
     }
 

@@ -40,7 +40,7 @@ impl Ledger {
             return;
         };
         let pair = self.pairs.get_or_add(&broker);
-        let is_old_start = pair.serves(board);
+        let is_old_start = pair.serves(board, &other);
         if pair.is_empty(&other) {
             if self.is_diverged(&broker) {
                 self.reunite(&broker, board, inventory, Loss::QueueGone);
