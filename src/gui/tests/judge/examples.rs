@@ -350,3 +350,10 @@ fn the_machine_that_starts_alone_with_an_empty_disk_is_the_one_that_is_named() {
     let expected = "`primary` started alone, without the newest state of `backup`";
     assert!(causes.iter().any(|cause| cause.starts_with(expected)), "{causes:?}");
 }
+
+#[test]
+fn a_retained_copy_that_is_repeated_on_each_connection_is_no_duplicate() {
+    let full = ["disk_full = 'board2'", "toggle = { program = 'card2_monitor', sensor = 5 }"];
+    let steps = [&full[..], &ERASE, &["start = { broker = 'board1' }", "disk_ok = 'board2'"]];
+    assert_eq!(view("dual-board", &steps.concat()).verdict.counts.doubled, 0);
+}

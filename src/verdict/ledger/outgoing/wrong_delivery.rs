@@ -259,6 +259,8 @@ impl Ledger {
         if !keeps_session
             || !self.tracker().connection(sent.connection)?.may_be_resumed()
             || sent.publish.qos != QoS::ExactlyOnce
+            // It repeats a copy whose handshake was cut.
+            || sent.publish.dup
         {
             return None;
         }

@@ -245,8 +245,11 @@ impl Ledger {
     /// Takes over a session and those of its subscriptions that no SUBACK has shown, from the entry `since` on.
     fn adopt_session(&mut self, key: &SessionKey, listed: &SessionInventory, since: u64) {
         let now = self.now;
+        let is_connecting = self.tracker().connecting().any(|connecting| **connecting == *key);
         let session = self.session(key);
         if !session.persistent {
+            // The CONNACK that calls this session new may still be in its cable.
+            session.may_be_forgotten |= is_connecting;
             (session.persistent, session.expires_s) = (true, listed.expires_in_s);
             session.away_since = session.connection.is_none().then_some(now);
         }
