@@ -11,7 +11,7 @@ use super::breach::Breach;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet};
-use crate::trace::{BridgeFacts, Endpoint, payload_preview};
+use crate::trace::{BridgeFacts, Endpoint, Event, payload_preview};
 
 /// Messages that were acknowledged within this time may be missing in the brokers' answers.
 const RECENT: Duration = Duration::from_secs(1);
@@ -119,6 +119,19 @@ fn harmless_reason(
             "some messages were published with QoS 0, which does not guarantee delivery".to_owned(),
         );
     }
+    let was_overwritten = |broker, topic| {
+        let retained: Vec<&Message> =
+            messages(broker, topic).copied().filter(|message| message.retain).collect();
+        is_repeated_after_newest(&retained)
+    };
+    if !session.peer
+        && (was_overwritten(&bridge.local, local) || was_overwritten(&bridge.remote, remote))
+    {
+        return Some(
+            "an older message with QoS 1 came again after the newest one, which QoS 1 allows"
+                .to_owned(),
+        );
+    }
     let refused = |broker, client: &ClientId, topic| {
         let mut deliveries = messages(broker, topic)
             .flat_map(|message| &message.deliveries)
@@ -206,6 +219,24 @@ fn reason_in_transit(
         }
     }
     None
+}
+
+/// Whether a broker has got one of these messages again after the last one. Only with QoS 2 would it recognize that.
+fn is_repeated_after_newest(oldest_first: &[&Message]) -> bool {
+    let last_publish = |message: &Message| {
+        let mut entries = message.incoming_packets.iter();
+        let last = entries.rfind(
+            |entry| matches!(&entry.event, Event::Packet(event) if event.publish().is_some()),
+        );
+        last.map(|entry| entry.number)
+    };
+    let Some((newest, older)) = oldest_first.split_last() else { return false };
+    // A repeat of the newest message counts only if it has QoS 1, too.
+    let newest_at = match newest.qos {
+        QoS::ExactlyOnce => Some(newest.accepted_between().0),
+        QoS::AtMostOnce | QoS::AtLeastOnce => last_publish(newest),
+    };
+    older.iter().any(|message| message.qos == QoS::AtLeastOnce && last_publish(message) > newest_at)
 }
 
 /// Whether a client other than the bridge published a retained message to this topic.

@@ -251,7 +251,9 @@ pub(super) fn check_retained(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
                 }
                 let details = (&topic, &origin, &payload, &other, &there);
                 // Peers send each other retained messages with QoS 1, and keep the newest.
-                let may_differ = run.truth.has_qos0(&payload) || run.truth.has_repeats;
+                let may_differ = run.truth.has_qos0(&payload)
+                    || run.truth.has_repeats
+                    || there.as_ref().is_some_and(|older| run.truth.was_read_again(&other, older));
                 ensure(may_differ && !has_peers, "brokers retain different messages", details)?;
                 let is_named =
                     findings.iter().any(|finding| finding.contains(&format!("retains {topic} = ")));

@@ -346,6 +346,14 @@ impl Truth {
         })
     }
 
+    /// Whether a broker has read a message with QoS 1 more than once.
+    pub(super) fn was_read_again(&self, broker: &HostName, content: &Content) -> bool {
+        let mut publications = self.publications.iter();
+        publications.any(|publication| {
+            publication.payload == *content && publication.qos == QoS::AtLeastOnce
+        }) && self.read.get(&(broker.clone(), content.clone())).is_some_and(|reads| reads.len() > 1)
+    }
+
     pub(super) fn has_qos0(&self, content: &Content) -> bool {
         let mut publications = self.publications.iter();
         publications.any(|publication| {
