@@ -349,7 +349,7 @@ impl Ledger {
                 self.unread.clear_subscriptions(&session(client));
             }
             BrokerEvent::Unsubscribed { client, filter } => {
-                self.unsubscribed(&session(client), filter)
+                self.unsubscribed(&session(client), filter);
             }
             BrokerEvent::Connected { client, .. } => {
                 // The last PUBLISH of the connection before may not have been sent.
