@@ -166,6 +166,10 @@ impl ProtocolChecker {
         pauses.map(|(_, pause)| *pause).fold(Duration::ZERO, Duration::saturating_add)
     }
 
+    pub(super) fn is_frozen(&self, name: &str) -> bool {
+        self.paused.contains_key(&(name.to_owned(), PauseCause::Frozen))
+    }
+
     fn set_paused(&mut self, name: &str, cause: PauseCause, paused: bool) {
         if paused {
             self.paused.insert((name.to_owned(), cause), Duration::MAX);

@@ -75,7 +75,9 @@ impl Claims {
                 }
                 said.entry(item).or_default().push(hop.state.clone());
             }
-            if journey.hops.iter().any(|hop| matches!(hop.state, HopState::Refused(_))) {
+            if journey.hops.iter().any(|hop| matches!(hop.state, HopState::Refused(_)))
+                || journey.visits.iter().any(|visit| !visit.is_accepted)
+            {
                 refused.insert(content.clone());
             }
             if truth.is_unique(&content)

@@ -145,10 +145,19 @@ impl Ledger {
         let Some(copy) = delivery.child.and_then(|key| self.messages.get(key)) else {
             return false;
         };
-        delivery.progress == DeliveryProgress::Arrived
-            && !copy.promised
-            && copy.number.is_none()
-            && copy.passed_on == 0
+        if delivery.progress != DeliveryProgress::Arrived
+            || copy.promised
+            || copy.number.is_some()
+            || !self.brokers.reports(&copy.broker)
+        {
+            return false;
+        }
+        // With MQTT 3.1.1, a broker can refuse only by closing the connection. A frozen one may still read the message.
+        let has_hung_up = copy.last_publish().is_some_and(|packet| {
+            self.tracker().connection(packet.connection.number).is_none()
+                && !self.protocol.is_frozen(packet.receiver().name())
+        });
+        copy.passed_on == 0 || has_hung_up
     }
 
     /// One for each session that should outlive a connection, unless the inventory may have left it out.
