@@ -181,7 +181,10 @@ pub(super) fn check_losses(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
     }
     for publication in run.truth.acknowledged_publications() {
         for client in missing_receivers(run, lab, publication) {
-            let is_counted = counts.lost > 0 && has_cause;
+            // A client whose session was lost also misses what comes until it has subscribed again.
+            let mut forgotten = run.world.ledger().anomalies().forgotten_sessions.kept.iter();
+            let has_lost_session = forgotten.any(|anomaly| anomaly.session.client == *client);
+            let is_counted = (counts.lost > 0 || has_lost_session) && has_cause;
             let is_named = causes.contains(&Cause::NotSubscribed);
             let kind = "an acknowledged message is missing without a word";
             ensure(is_counted || is_named, kind, (client, publication))?;
