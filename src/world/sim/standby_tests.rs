@@ -360,7 +360,7 @@ fn a_machine_that_returns_follows_its_serving_partner_in_every_order_of_failures
 }
 
 impl PairTest {
-    /// Starts a machine. If its partner is serving clients, it must become the standby.
+    /// Starts a machine. If its partner is serving clients, it must become the standby, and the partner must keep its state.
     fn check_return(mut self, machine: usize) {
         let partner = 1 - machine;
         // After ten seconds, a machine no longer returns to the role in its config file.
@@ -376,6 +376,10 @@ impl PairTest {
                 "{events:?}"
             );
             assert_eq!(self.role(partner), Some(Role::Primary { is_copied: true }));
+            self.sim.client(self.reader).is_stopped = false;
+            self.sim.dial_soon(self.reader);
+            self.run(2);
+            assert_eq!(self.received().last(), self.published.last());
         }
     }
 
