@@ -6,12 +6,13 @@ use super::client::Client;
 use super::{ClientNumber, NodeNumber, Sim};
 use crate::broker::settings::Restart;
 use crate::broker::status::Role;
-use crate::broker::{Address, BridgeSettings, Event, Settings, Standby};
+use crate::broker::{Address, BridgeSettings, Event, Input, Settings, Standby, StoredState};
 use crate::cable::fault::Delay;
 use crate::cable::{CableCommand, Fault};
 use crate::defect::{self, Defect};
 use crate::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 use crate::random::next_simple;
+use crate::standby::Replica;
 use crate::testing::sample;
 use crate::trace;
 
@@ -552,5 +553,18 @@ fn machines_that_start_together_have_the_roles_of_their_conf_files() {
             (Role::Primary { is_copied: true }, Role::Standby { can_take_over: true });
         let expected = if dies == Some(0) { [standby, primary] } else { [primary, standby] };
         assert_eq!(roles, expected.map(Some), "{dies:?}");
+    }
+}
+
+/// A stop can last as long as a slow disk takes. A deadline that stays due would halt the simulated clock.
+#[test]
+fn a_machine_that_stops_leaves_no_deadline_due() {
+    for is_standby in [true, false] {
+        let settings = settings(PRIMARY, is_standby, false);
+        let mut machine = Replica::new(Duration::ZERO, settings, StoredState::default(), 1);
+        machine.handle(Duration::ZERO, Input::Shutdown, &mut Vec::new());
+        let later = Duration::from_secs(2);
+        machine.handle(later, Input::DeadlineReached, &mut Vec::new());
+        assert!(machine.deadline().is_none_or(|at| at > later), "{:?}", machine.deadline());
     }
 }
