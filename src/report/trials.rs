@@ -20,6 +20,8 @@ fn is_judged(cause: Cause, results: &Results) -> bool {
         | Cause::CleanSession
         | Cause::Qos0Subscription
         | Cause::StaleWill
+        | Cause::DiskErased
+        | Cause::InMemory
         | Cause::Refused => true,
         // A program falls silent when a payload has ended its network loop.
         Cause::Unacknowledged | Cause::KeepAlive => results
