@@ -14,6 +14,9 @@ use crate::mqtt::{ClientId, Packet};
 
 pub use super::ids::{BridgeNumber, ConnId};
 
+/// The reason that a broker shows while its disk is full. The checksums of saved runs depend on these words.
+pub(crate) const DISK_FULL: &str = "the disk is full";
+
 /// What the caller reports to a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {

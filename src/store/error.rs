@@ -10,9 +10,7 @@ use rusqlite::{ErrorCode, ffi};
 use thiserror::Error;
 
 use super::schema;
-
-/// The reason that a broker gives while its disk has no space.
-pub(super) const DISK_FULL: &str = "the disk is full";
+use crate::broker::io::DISK_FULL;
 
 /// Why a store cannot be opened. The file was not changed.
 #[derive(Debug, Error)]

@@ -13,8 +13,8 @@ use crossbeam_channel::{
 use thiserror::Error;
 
 use super::Store;
-use super::error::DISK_FULL;
 use crate::broker::Commit;
+use crate::broker::io::DISK_FULL;
 
 /// After this time without a commit the log is flushed to the tables.
 const IDLE_TIME: Duration = Duration::from_millis(50);

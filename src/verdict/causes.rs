@@ -7,7 +7,7 @@ use std::fmt;
 use super::ledger::Message;
 use super::tracker::SessionKey;
 use crate::broker::event::DropReason;
-use crate::mqtt::{ClientId, Filter, Reason, Topic};
+use crate::mqtt::{Filter, Reason, Topic};
 use crate::trace::Endpoint;
 
 /// More of one kind would not help the reader.
@@ -173,8 +173,7 @@ impl Causes {
     /// A broker accepts no new messages, because it cannot save them.
     pub(super) fn store_fails(&mut self, broker: &Endpoint, why: &str) {
         self.store_failures.insert(broker.clone(), why.to_owned());
-        let session = SessionKey { broker: broker.clone(), client: ClientId::default() };
-        self.add(Cause::StoreFails, &session, || {
+        self.add(Cause::StoreFails, &SessionKey::of_whole_broker(broker), || {
             format!("`{broker}` could not save new messages: {why}")
         });
     }

@@ -182,15 +182,15 @@ fn reason_in_transit(
     let session_of =
         |link: &BridgeFacts| ledger.broker(&link.local)?.sessions.get(&link.local_session);
     let is_peer = |link: &BridgeFacts| session_of(link).is_some_and(|session| session.peer);
+    let messages_at_ends = |link: &BridgeFacts| {
+        let at_local = messages_on(messages, &link.local, local);
+        at_local.iter().chain(messages_on(messages, &link.remote, remote))
+    };
     let mut links = vec![bridge];
     // A peer does not pass a message on. So each end gets it over its own link to the broker at which it was published.
     if is_peer(bridge) {
         let ends = [&bridge.local, &bridge.remote];
-        let known = messages_on(messages, &bridge.local, local).iter().chain(messages_on(
-            messages,
-            &bridge.remote,
-            remote,
-        ));
+        let known = messages_at_ends(bridge);
         let sources: BTreeSet<_> =
             known.filter_map(|message| transit.came_from(message)).chain(ends).collect();
         let joins =
@@ -203,12 +203,9 @@ fn reason_in_transit(
         if session_of(link).is_some_and(|session| session.connection.is_none()) {
             return Some(not_connected(link));
         }
-        let mut known = messages_on(messages, &link.local, local).iter().chain(messages_on(
-            messages,
-            &link.remote,
-            remote,
-        ));
-        if known.any(|message| message.retain && transit.is_crossing(message, link)) {
+        if messages_at_ends(link)
+            .any(|message| message.retain && transit.is_crossing(message, link))
+        {
             return Some(format!("a message on this topic is still in flight over {}", link.cable));
         }
         if transit.is_bridge_held_up(link) {

@@ -20,9 +20,8 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     let mut breaches = Vec::new();
     // An unknown sensor is no breach: its board may not be part of the scenario.
     if is_at_rest(snapshot)
-&& let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
-// Nobody owes a message with QoS 0, or one that has not reached its first broker, so only its cable tells of it.
-&& !Transit::of(ledger, snapshot.cables.iter().any(|cable| !cable.held.is_empty())).is_any_connection_held_up()
+        && let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
+        && !may_keep_message_back(ledger, snapshot)
     {
         let description =
             format!("everything is connected and no message is in flight, but {difference}");
@@ -32,6 +31,13 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     breaches.extend(false_claims(ledger, states));
     breaches.extend(lost_sensor_states(ledger, snapshot));
     breaches
+}
+
+/// Whether a fault may keep a message back. The verdict does not count one with QoS 0 as in flight, nor one that has not
+/// reached its first broker.
+fn may_keep_message_back(ledger: &Ledger, snapshot: &Snapshot) -> bool {
+    let holds_packets = snapshot.cables.iter().any(|cable| !cable.held.is_empty());
+    Transit::of(ledger, holds_packets).is_any_connection_held_up()
 }
 
 /// Whether all nodes run and are connected, and no message waits.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use time::OffsetDateTime;
 
+use crate::broker::io::DISK_FULL;
 pub use crate::broker::status::BridgeState;
 use crate::broker::status::{Role, WaitingMessage};
 pub use crate::cable::CableState;
@@ -381,7 +382,7 @@ impl HostView {
         let trouble = self.broker()?.store_trouble.as_deref();
         // The status of a standby does not tell of its disk.
         if trouble.is_none() && self.disk == Some(DiskFault::Full) {
-            return Some("the disk is full");
+            return Some(DISK_FULL);
         }
         trouble
     }

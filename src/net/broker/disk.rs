@@ -20,10 +20,8 @@ use tokio::time::timeout;
 
 use super::durable_store::{DurableStore, OpenStore, StoreReporter};
 use crate::broker::Commit;
+use crate::broker::io::DISK_FULL;
 use crate::store::WriterEvent;
-
-/// The reason that a broker shows while its disk is full.
-const FULL: &str = "the disk is full";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DiskState {
@@ -137,7 +135,7 @@ async fn report_full(mut disk_state: watch::Receiver<DiskState>, reporter: Store
     loop {
         let full = *disk_state.borrow_and_update() == DiskState::Full;
         if full != was_full {
-            reporter.report(WriterEvent::Full { reason: full.then(|| FULL.to_owned()) });
+            reporter.report(WriterEvent::Full { reason: full.then(|| DISK_FULL.to_owned()) });
             was_full = full;
         }
         if disk_state.changed().await.is_err() {

@@ -153,9 +153,10 @@ impl Ledger {
     /// Updates whether the brokers at both ends could send more.
     fn update_queues(&mut self, number: u64) {
         let Some(connection) = self.protocol.tracker.connection(number) else { return };
-        let open = !connection.dropped && !self.protocol.may_be_delayed(&connection.ends);
         let ends = [Some(&connection.session), connection.bridge.as_ref()];
-        let open = open && !ends.iter().flatten().any(|key| self.awaits_standby(&key.broker));
+        let open = !connection.dropped
+            && !self.protocol.may_be_delayed(&connection.ends)
+            && !ends.iter().flatten().any(|key| self.awaits_standby(&key.broker));
         for key in ends.into_iter().flatten() {
             if let Some(session) = self.brokers.find_session_mut(key)
                 && session.connection == Some(number)
@@ -483,9 +484,6 @@ impl Ledger {
                 self.causes.subscription_refused(key, &filter, *reason);
             }
             let session = self.session(key);
-            if let Some(qos) = QoS::from_level(reason.code()) {
-                session.grant(&filter, qos);
-            }
             let subscriptions = &mut session.subscriptions;
             match QoS::from_level(reason.code()) {
                 Some(qos) => {
@@ -494,6 +492,7 @@ impl Ledger {
                         .get(&filter)
                         .and_then(|subscription| subscription.since)
                         .or(Some(at));
+                    session.grant(&filter, qos);
                     self.brokers.set_subscription(key, &filter, Subscription { options, since });
                 }
                 // The other machine still has what it has granted.

@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use super::{Ledger, SessionKey};
 use crate::broker::StateChange;
-
-use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName};
 use crate::text::counted;
 use crate::trace::fact::{Attempts, Conclusion, Fact};
@@ -25,8 +23,7 @@ pub(crate) struct Totals {
 impl Totals {
     pub(super) fn add_causes(&self, causes: &mut Causes) {
         for (board, count) in &self.dropped_lines {
-            let session =
-                SessionKey { broker: Endpoint::Board(board.clone()), client: ClientId::default() };
+            let session = SessionKey::of_whole_broker(&Endpoint::Board(board.clone()));
             causes.add(Cause::LinesDropped, &session, || {
                 let messages = counted(count, "message");
                 format!("`{board}` dropped {messages} of text clients without an ACK: it was the standby, and did not take over")

@@ -122,8 +122,7 @@ impl Ledger {
         };
         if !promised.is_empty() || session.persistent && session.outgoing.values().any(has_arrived)
         {
-            let broker =
-                SessionKey { broker: key.broker.clone(), client: crate::mqtt::ClientId::default() };
+            let broker = SessionKey::of_whole_broker(&key.broker);
             self.causes.add(Cause::CutHandshake, &broker, || format!("a connection of `{}` ended during a handshake of QoS 2, and rumqttd can then lose or duplicate that message", key.broker));
         }
         let session = self.session(key);

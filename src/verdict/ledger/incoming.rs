@@ -382,7 +382,7 @@ impl Ledger {
             self.lose_if_unsaved(key);
             self.note_unsubscribed_bridges(key);
         } else {
-            if self.brokers.get(&message.broker).is_none_or(|broker| !broker.reports_refusals) {
+            if !self.brokers.reports(&message.broker) {
                 self.causes.message_refused(message, reason);
             }
             self.reject_message(key, Some(reason));

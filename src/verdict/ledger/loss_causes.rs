@@ -3,7 +3,7 @@
 
 use super::restarts::log::Wipe;
 use super::{DeliveryProgress, Ledger, MessageKey, SessionKey};
-use crate::mqtt::{ClientId, Direction, Topic};
+use crate::mqtt::{Direction, Topic};
 use crate::trace::Endpoint;
 use crate::verdict::causes::{Cause, Causes};
 
@@ -12,12 +12,13 @@ impl Ledger {
         let has_duplicates =
             self.anomalies.duplicates.count + self.anomalies.out_of_order.count > 0;
         for (broker, pair) in self.pairs.iter() {
+            let whole_broker = SessionKey::of_whole_broker(broker);
             let is_diverged = self.is_diverged(broker);
             if let Some(what) = pair.describe_split(&self.machines(broker), is_diverged) {
-                causes.add(Cause::SplitBrain, &whole(broker), || what);
+                causes.add(Cause::SplitBrain, &whole_broker, || what);
             }
             if let Some(what) = pair.describe_old_start(is_diverged, has_duplicates) {
-                causes.add(Cause::Diverged, &whole(broker), || what);
+                causes.add(Cause::Diverged, &whole_broker, || what);
             }
         }
         for (broker, machine, wipe) in self.restarts.wipes() {
@@ -25,11 +26,12 @@ impl Ledger {
             if !has_duplicates && !self.has_lost_something(broker) {
                 continue;
             }
+            let whole_broker = SessionKey::of_whole_broker(broker);
             match wipe {
-                Wipe::Erased => causes.add(Cause::DiskErased, &whole(broker), || {
+                Wipe::Erased => causes.add(Cause::DiskErased, &whole_broker, || {
                     format!("the disk of `{machine}` was erased, with its sessions and their queues")
                 }),
-                Wipe::InMemory => causes.add(Cause::InMemory, &whole(broker), || {
+                Wipe::InMemory => causes.add(Cause::InMemory, &whole_broker, || {
                     format!("`{machine}` has no persistence, and lost its sessions and their queues when it ended")
                 }),
             }
@@ -54,18 +56,21 @@ impl Ledger {
     /// yet, never will. Only a retained message comes with the later subscription.
     pub(super) fn note_unsubscribed_bridges(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        let publisher = message.publisher_key();
-        let is_from_peer = self.find_session(&publisher).is_some_and(|session| session.peer);
         if message.retain
             || message.refused.is_some()
             || !self.restarts.knows_all_subscriptions(&message.broker)
         {
             return;
         }
-        for client in self.bridges.remotes.get(&message.broker).into_iter().flatten() {
+        let Some(bridge_clients) = self.bridges.remotes.get(&message.broker) else { return };
+        let publisher = message.publisher_key();
+        if self.find_session(&publisher).is_some_and(|session| session.peer) {
+            return;
+        }
+        for client in bridge_clients {
             let session = SessionKey { broker: message.broker.clone(), client: client.clone() };
             let is_forwarded = message.deliveries.iter().any(|delivery| delivery.to == session);
-            if is_forwarded || is_from_peer || session == publisher {
+            if is_forwarded || session == publisher {
                 continue;
             }
             for bridge in self.bridges.of(&session) {
@@ -94,9 +99,4 @@ impl Ledger {
                 && session.count_matching(topic) > 0
         })
     }
-}
-
-/// A cause that is about a broker as a whole has a session without a client id.
-pub(super) fn whole(broker: &Endpoint) -> SessionKey {
-    SessionKey { broker: broker.clone(), client: ClientId::default() }
 }

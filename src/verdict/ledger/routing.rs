@@ -1,14 +1,12 @@
 //! Which sessions should get a message that has come to a broker.
 
 use std::collections::BTreeMap;
-
 use std::time::Duration;
 
 use super::session::DeliveryKey;
 use super::{Delivery, DeliveryProgress, Ledger, Message, MessageKey, SessionKey};
 use crate::broker::acl::Action;
 use crate::broker::cluster::all_retained;
-
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::verdict::journey::{HopState, Loss};
 

@@ -87,7 +87,7 @@ impl<'a> Transit<'a> {
         self.may_deliver(connection, came)
             || self.awaits_pubrel(message)
             // A receiver may stop acknowledging because its own subscribers are held up.
-            || session.queue.awaits_acknowledgement() && self.is_anything_held_up()
+            || session.queue.awaits_acknowledgement() && self.may_block_acknowledgements()
     }
 
     /// Whether the broker waits for the PUBREL of a message, and the publisher has not had the chance to send it.
@@ -150,7 +150,8 @@ impl<'a> Transit<'a> {
         delay >= LONG_DELAY || self.ledger.now < self.last_packet(&connection.ends) + delay
     }
 
-    fn is_anything_held_up(&self) -> bool {
+    /// Whether a fault, a dropped packet or a stuck client anywhere may keep a broker from acknowledging messages.
+    fn may_block_acknowledgements(&self) -> bool {
         let Ledger { clients, now, .. } = self.ledger;
         let mut connections = self.ledger.tracker().connections();
         connections.any(|connection| connection.dropped || self.is_held_up(connection))

@@ -15,6 +15,11 @@ pub struct SessionKey {
 }
 
 impl SessionKey {
+    /// The key of a cause that is about a broker as a whole. It has no client id.
+    pub(crate) fn of_whole_broker(broker: &Endpoint) -> Self {
+        Self { broker: broker.clone(), client: ClientId::default() }
+    }
+
     /// The session of a connection at its target broker. A connection without a client id has its
     /// own session.
     pub fn of(connection: &Connection, same_brokers: &SameBrokers) -> Self {

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use crate::broker::io::DISK_FULL;
 use crate::broker::{Commit, Record, StoredState};
 use crate::defect::{self, Defect};
 use crate::system::DiskFault;
@@ -74,7 +75,7 @@ impl Disk {
     /// Why the broker must refuse new messages, if the disk is full. Commits still succeed, as in a
     /// store that has a reserve.
     pub(super) fn full(&self) -> Option<String> {
-        (self.fault == Some(DiskFault::Full)).then(|| "the disk is full".to_owned())
+        (self.fault == Some(DiskFault::Full)).then(|| DISK_FULL.to_owned())
     }
 
     pub(super) fn fault(&self) -> Option<DiskFault> {

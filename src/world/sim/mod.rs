@@ -115,6 +115,7 @@ pub struct Sim {
     record: Option<watch::Recorded>,
     #[cfg(test)]
     sightings: Option<Vec<witness::Sighting>>,
+    /// The number of events since the time last advanced. The judge finds endless loops by it.
     #[cfg(test)]
     events_at_once: u32,
 }

@@ -73,6 +73,11 @@ impl PairTest {
         self.sim.send_pending(self.writer);
     }
 
+    fn reconnect_reader(&mut self) {
+        self.sim.client(self.reader).is_stopped = false;
+        self.sim.dial_soon(self.reader);
+    }
+
     fn received(&mut self) -> Vec<String> {
         let payloads = self.sim.client(self.reader).payloads("news");
         payloads.iter().map(|payload| String::from_utf8_lossy(payload).into_owned()).collect()
@@ -264,8 +269,7 @@ fn a_primary_without_its_newest_state_follows_its_standby() {
         test.run(20);
         assert_eq!(test.role(1), Some(Role::Primary { is_copied: true }), "{:?}", test.events(1));
         assert_eq!(test.role(0), Some(Role::Standby { can_take_over: true }));
-        test.sim.client(test.reader).is_stopped = false;
-        test.sim.dial_soon(test.reader);
+        test.reconnect_reader();
         test.run(5);
         assert_eq!(test.received(), test.published);
     }
@@ -377,8 +381,7 @@ impl PairTest {
                 "{events:?}"
             );
             assert_eq!(self.role(partner), Some(Role::Primary { is_copied: true }));
-            self.sim.client(self.reader).is_stopped = false;
-            self.sim.dial_soon(self.reader);
+            self.reconnect_reader();
             self.run(2);
             assert_eq!(self.received().last(), self.published.last());
         }
@@ -386,8 +389,7 @@ impl PairTest {
 
     /// The pair works, and a message is missing only if a machine says that it has set it aside.
     fn check_losses(&mut self, refuse_alone: bool, order: usize) {
-        self.sim.client(self.reader).is_stopped = false;
-        self.sim.dial_soon(self.reader);
+        self.reconnect_reader();
         self.publish(1);
         self.run(5);
         let received = self.received();

@@ -9,6 +9,7 @@ use crate::random::Random;
 use crate::system::Role;
 
 const STEPS: usize = 30;
+/// The packets that a fault may select. PUBLISH is listed three times, so that it is chosen most often.
 const PACKETS: [&str; 13] = [
     "CONNECT",
     "CONNACK",

@@ -1,5 +1,5 @@
 //! The judge's second question: does the system work again once everything is repaired? What must hold is taken from
-//! `promises`, and what is the case from the brokers and from `truth`. Only the causes are taken from the ledger.
+//! `promises`, and what is the case from the brokers and from `truth`. The ledger only says what it has counted and explained.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -168,7 +168,8 @@ pub(super) fn lasting_subscribers(world: &World) -> BTreeSet<NodeName> {
     lasting.map(|(_, name, _)| name.clone()).collect()
 }
 
-/// Each acknowledged message has arrived, or the verdict counts it as lost and names a cause.
+/// Each acknowledged message has arrived, or the verdict explains why not. It must count a loss or the receiver's lost session
+/// and name a cause, or name a bridge without a subscription. Losses are not matched message by message.
 pub(super) fn check_losses(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
     let counts = run.world.verdict().counts;
     let diagnoses = run.world.ledger().diagnoses();

@@ -7,12 +7,11 @@
 use super::{PublishMatch, PublishPacket};
 use crate::broker::cluster::all_retained;
 use crate::broker::event::Cause;
+use crate::mqtt::packet::Publish;
+use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::ledger::message::{Message, MessageKey};
 use crate::verdict::ledger::session::{Session, SubscriptionPeriod};
-
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::verdict::tracker::SessionKey;
 
 /// Why a broker should not have sent a message, or not in this way.

@@ -11,7 +11,6 @@ use super::{DeliveryProgress, Ledger, Message};
 use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::QoS;
 use crate::system::{Action, HostName, NodeName};
-
 use crate::trace::{Connection, Endpoint, Entry};
 use crate::verdict::journey::Loss;
 use crate::verdict::tracker::TrackedConnection;

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use self::log::Wipe;
 use self::opening::{Opening, queued_messages};
-use super::loss_causes::whole;
 use super::session::{DeliveryKey, Subscription};
 use super::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
@@ -97,7 +96,7 @@ impl Ledger {
         let is_restart = self.restarts.is_restarting(board);
         let is_rumqttd = self.is_rumqttd(&broker);
         if is_rumqttd {
-            self.causes.add(Cause::NoDisk, &whole(&broker), || {
+            self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
                 format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk")
             });
         }
