@@ -138,7 +138,7 @@ pub(crate) fn open_with(
         Ok(Box::new(DesktopApp { app, platform }))
     });
     platform.run(native_options, create).map_err(|error| DisplayError::from_eframe(&error))?;
-    // On Linux, eframe only logs why no window opened.
+    // eframe only logs why no window opened.
     if !has_opened.get() {
         return Err(DisplayError::no_opengl());
     }

@@ -1,19 +1,31 @@
-//! eframe's event loop on Linux, which paints two kinds of frames that eframe would not:
+//! The event loop of the windows on a desktop. It paints three kinds of frames that eframe would not:
 //!
-//! - A window that has got a click or a key is painted before all others. If a window has to wait 250 ms for its frame,
-//!   eframe 0.37 takes it for hidden, and drops its input or gives it to another window. That happens on a busy machine.
+//! - Each click and each key gets a frame of its own, at once. egui applies all clicks of a frame to the last position of
+//!   the pointer. And if a window has to wait 250 ms for its frame, eframe 0.37 takes it for hidden, and drops its input
+//!   or gives it to another window. Both happen on a busy machine.
+//! - Windows paints only the topmost window that needs it. While that one is animated, the others would get no frame.
 //! - A Wayland compositor asks a window that is out of sight for no frames. But egui opens and closes the other windows only
 //!   in a frame of the first one, the Lab.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use eframe::{AppCreator, EframeWinitApplication, NativeOptions, UserEvent};
+use egui::{Context, ViewportId};
 use winit::application::ApplicationHandler;
 use winit::error::EventLoopError;
 use winit::event::{DeviceEvent, DeviceId, StartCause, WindowEvent};
 use winit::event_loop::{ActiveEventLoop, EventLoop};
 use winit::platform::run_on_demand::EventLoopExtRunOnDemand;
 use winit::window::WindowId;
+
+/// Whether the system can leave a visible window without its frame.
+const STARVES_WINDOWS: bool = cfg!(windows);
+/// There, a window is painted without waiting for the system when its frame is so late.
+const OVERDUE: Duration = Duration::from_millis(100);
+/// The debug log names each frame that takes longer.
+const LONG_FRAME: Duration = Duration::from_millis(50);
 
 /// Runs the windows, as [`eframe::run_native`] does. The window that is put into `needs_frame` gets one frame.
 pub(crate) fn run<'a>(
@@ -33,25 +45,131 @@ pub(crate) fn run<'a>(
         Err(EventLoopError::RecreationAttempt) => return eframe::run_native(name, options, create),
         built => built?,
     };
-    let eframe = eframe::create_native(name, options, create, &event_loop);
-    let result =
-        event_loop.run_app_on_demand(&mut Handler { eframe, needs_frame, has_input: None });
+    let ctx = OnceCell::new();
+    let create: AppCreator<'_> = Box::new(|creation| {
+        ctx.get_or_init(|| creation.egui_ctx.clone());
+        create(creation)
+    });
+    let mut handler = Handler {
+        eframe: eframe::create_native(name, options, create, &event_loop),
+        ctx: &ctx,
+        needs_frame,
+        press: None,
+        windows: BTreeSet::new(),
+        requested: BTreeMap::new(),
+    };
+    let result = event_loop.run_app_on_demand(&mut handler);
+    drop(handler);
     EVENT_LOOP.set(Some(event_loop));
     Ok(result?)
 }
 
+/// What an event means for the order of frames.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Input {
+    Press,
+    /// It also stands for each part of a touch.
+    Release,
+    /// Anything that may share a frame, or be lost.
+    Other,
+}
+
+impl Input {
+    fn of(event: &WindowEvent) -> Self {
+        let state = match event {
+            WindowEvent::MouseInput { state, .. } => state,
+            WindowEvent::KeyboardInput { event, .. } if !event.repeat => &event.state,
+            WindowEvent::Touch(touch) if touch.phase != winit::event::TouchPhase::Moved => {
+                return Self::Release;
+            }
+            _ => return Self::Other,
+        };
+        if state.is_pressed() { Self::Press } else { Self::Release }
+    }
+}
+
+/// A frame that egui has asked for.
+#[derive(Debug, Clone, Copy)]
+struct RequestedFrame {
+    due: Instant,
+    /// How many passes its window had at that time.
+    passes: u64,
+}
+
 struct Handler<'a> {
     eframe: EframeWinitApplication<'a>,
+    /// It is there when the first window is open.
+    ctx: &'a OnceCell<Context>,
     needs_frame: &'a Cell<Option<WindowId>>,
-    /// The window with a click or a key that no frame has seen.
-    has_input: Option<WindowId>,
+    /// A press that eframe has not got yet. If its release is the next event, both share a frame.
+    press: Option<(WindowId, WindowEvent)>,
+    /// All open windows. eframe does not tell which viewport each has.
+    windows: BTreeSet<WindowId>,
+    /// Only where [`STARVES_WINDOWS`] is true.
+    requested: BTreeMap<ViewportId, RequestedFrame>,
+}
+
+impl Handler<'_> {
+    fn paint(&mut self, event_loop: &ActiveEventLoop, window: WindowId) {
+        let began = Instant::now();
+        self.eframe.window_event(event_loop, window, WindowEvent::RedrawRequested);
+        if began.elapsed() > LONG_FRAME {
+            tracing::debug!(ms = began.elapsed().as_millis(), "a long frame");
+        }
+    }
+
+    /// Gives a window a frame with these events.
+    fn paint_with(
+        &mut self,
+        event_loop: &ActiveEventLoop,
+        window: WindowId,
+        events: impl IntoIterator<Item = WindowEvent>,
+    ) {
+        // If the window's time is up already, eframe must notice that before it gets the input.
+        self.eframe.new_events(event_loop, StartCause::Poll);
+        for event in events {
+            self.eframe.window_event(event_loop, window, event);
+        }
+        self.paint(event_loop, window);
+    }
+
+    fn paint_press(&mut self, event_loop: &ActiveEventLoop) {
+        if let Some((window, press)) = self.press.take() {
+            self.paint_with(event_loop, window, [press]);
+        }
+    }
+
+    fn note_request(&mut self, viewport: ViewportId, due: Instant) {
+        let Some(ctx) = self.ctx.get() else { return };
+        let new = RequestedFrame { due, passes: ctx.cumulative_pass_nr_for(viewport) };
+        let known = self.requested.entry(viewport).or_insert(new);
+        if known.passes < new.passes || due < known.due {
+            *known = new;
+        }
+    }
+
+    /// Paints all windows if one of them has waited too long.
+    fn paint_overdue(&mut self, event_loop: &ActiveEventLoop) {
+        let Some(ctx) = self.ctx.get() else { return };
+        self.requested
+            .retain(|viewport, frame| ctx.cumulative_pass_nr_for(*viewport) == frame.passes);
+        let waiting = self.requested.len();
+        self.requested.retain(|_, frame| frame.due.elapsed() < OVERDUE);
+        if self.requested.len() < waiting {
+            for window in self.windows.clone() {
+                self.paint(event_loop, window);
+            }
+        }
+    }
 }
 
 impl ApplicationHandler<UserEvent> for Handler<'_> {
     fn about_to_wait(&mut self, event_loop: &ActiveEventLoop) {
-        for window in [self.has_input.take(), self.needs_frame.take()].into_iter().flatten() {
-            self.eframe.window_event(event_loop, window, WindowEvent::RedrawRequested);
+        self.paint_press(event_loop);
+        if let Some(window) = self.needs_frame.take() {
+            self.paint(event_loop, window);
         }
+        self.paint_overdue(event_loop);
         self.eframe.about_to_wait(event_loop);
     }
 
@@ -64,28 +182,31 @@ impl ApplicationHandler<UserEvent> for Handler<'_> {
     }
 
     fn user_event(&mut self, event_loop: &ActiveEventLoop, event: UserEvent) {
+        if STARVES_WINDOWS && let UserEvent::RequestRepaint { viewport_id, when, .. } = &event {
+            self.note_request(*viewport_id, *when);
+        }
         self.eframe.user_event(event_loop, event);
     }
 
     fn window_event(&mut self, event_loop: &ActiveEventLoop, window: WindowId, event: WindowEvent) {
-        let is_frame = event == WindowEvent::RedrawRequested;
-        let is_input = matches!(
-            event,
-            WindowEvent::MouseInput { .. }
-                | WindowEvent::KeyboardInput { .. }
-                | WindowEvent::Touch(_)
-        );
-        if let Some(other) =
-            self.has_input.take_if(|_| is_frame || is_input).filter(|other| *other != window)
+        if event == WindowEvent::Destroyed {
+            self.windows.remove(&window);
+        } else {
+            self.windows.insert(window);
+        }
+        let input = Input::of(&event);
+        if input == Input::Release
+            && let Some((_, press)) = self.press.take_if(|(pressed_in, _)| *pressed_in == window)
         {
-            self.eframe.window_event(event_loop, other, WindowEvent::RedrawRequested);
+            return self.paint_with(event_loop, window, [press, event]);
         }
-        if is_input {
-            // If the window's time is up already, eframe must notice that before it gets the input.
-            self.eframe.new_events(event_loop, StartCause::Poll);
-            self.has_input = Some(window);
+        self.paint_press(event_loop);
+        match input {
+            Input::Press => self.press = Some((window, event)),
+            Input::Release => self.paint_with(event_loop, window, [event]),
+            Input::Other if event == WindowEvent::RedrawRequested => self.paint(event_loop, window),
+            Input::Other => self.eframe.window_event(event_loop, window, event),
         }
-        self.eframe.window_event(event_loop, window, event);
     }
 
     fn device_event(&mut self, event_loop: &ActiveEventLoop, device: DeviceId, event: DeviceEvent) {

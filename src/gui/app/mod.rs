@@ -13,7 +13,7 @@ pub(super) mod arrangement;
 pub(super) mod desktop;
 #[cfg(target_os = "linux")]
 mod display_server;
-#[cfg(target_os = "linux")]
+#[cfg(not(target_arch = "wasm32"))]
 mod event_loop;
 mod feed;
 pub(super) mod geometries;

@@ -109,7 +109,7 @@ impl Platform {
     pub(crate) fn size_lab(&self, _: &mut ViewportBuilder) {}
 
     pub(crate) fn run(&self, options: NativeOptions, create: AppCreator<'_>) -> eframe::Result {
-        eframe::run_native(NAME, options, create)
+        super::event_loop::run(NAME, options, create, &Cell::default())
     }
 
     pub(crate) fn is_unscaled(&self) -> bool {

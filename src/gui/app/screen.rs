@@ -5,8 +5,11 @@ use thiserror::Error;
 const OPENGL_ADVICE: &str = if cfg!(target_os = "linux") {
     "OpenGL does not start. It needs libEGL.so.1 or libGL.so.1, and a driver; on Debian and Ubuntu: \
      `sudo apt install libegl1 libgl1 libgl1-mesa-dri`"
+} else if cfg!(windows) {
+    "OpenGL 2 does not start. Install the driver of the graphics card. A virtual machine often has no such driver: \
+     put Mesa's opengl32.dll beside twinboard.exe, or open the Lab in a browser with `twinboard web`"
 } else {
-    "OpenGL 2 does not start; install the driver of the graphics card"
+    "OpenGL 2 does not start. `twinboard web` opens the Lab in a browser"
 };
 
 /// Why no window could be opened.

@@ -80,15 +80,8 @@ fn show(mut content: impl FnMut(&mut Ui) -> bool + 'static) -> Result<(), Displa
         has_opened = true;
         Ok(Box::new(StartApp(show)))
     });
-    #[cfg(target_os = "linux")]
-    let result = super::event_loop::run(
-        "twinboard start",
-        native_options,
-        create,
-        &std::cell::Cell::default(),
-    );
-    #[cfg(not(target_os = "linux"))]
-    let result = eframe::run_native("twinboard start", native_options, create);
+    let needs_frame = std::cell::Cell::default();
+    let result = super::event_loop::run("twinboard start", native_options, create, &needs_frame);
     result.map_err(|error| DisplayError::from_eframe(&error))?;
     if has_opened { Ok(()) } else { Err(DisplayError::no_opengl()) }
 }

@@ -38,6 +38,8 @@ pub(crate) fn install(ctx: &Context) {
     ctx.add_plugin(Finish);
     // For systems that have no preference.
     ctx.options_mut(|options| options.fallback_theme = Theme::Light);
+    // egui measures a click by the times of its frames, so a late frame would turn it into a long press.
+    ctx.options_mut(|options| options.input_options.max_click_duration = f64::INFINITY);
 }
 
 /// For a window that has no code before its first frame. That frame installs the look, returns false, and must stay

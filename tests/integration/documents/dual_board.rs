@@ -144,3 +144,42 @@ fn card_2_restores_all_states_with_twinboards_brokers() {
 fn card_2_restores_all_states_with_mosquitto() {
     in_own_network(|| restart_card2("mosquitto"));
 }
+
+/// The program is paused, so that all input waits for one late frame.
+#[test]
+#[ignore = "needs user namespaces, Xvfb, xdotool, ImageMagick and mosquitto's clients"]
+fn each_click_and_key_acts_once_although_its_frame_is_late() {
+    in_own_network(|| {
+        let desk = Desk::new();
+        let _broker =
+            Job::start(desk.command("twinboard broker -c board1.conf").stderr(Stdio::null()));
+        let (program, window) = desk.open("twinboard --program card1_monitor", "Card.1", 0);
+        desk.wait_for_tiles(window, "ooo");
+        let mut witness = desk.command("mosquitto_sub -t sensors/card1 -q 2 -C 9 -W 60");
+        let mut witness = Job::start(witness.stdout(Stdio::piped()));
+        let mut states = witness.lines().map(|payload| {
+            let payload: serde_json::Value = serde_json::from_str(&payload).expect("JSON");
+            let letter = |key| if payload[key] == true { 'o' } else { 'x' };
+            String::from_iter(["sensor_1", "sensor_2", "sensor_3"].map(letter))
+        });
+        assert_eq!(states.next().as_deref(), Some("ooo"));
+        let id = desk.output("xdotool search --onlyvisible --name Card.1");
+        desk.output(&format!("xdotool windowfocus --sync {id}"));
+
+        desk.output(&format!("kill -STOP {}", program.id()));
+        for tile in [0, 1, 1, 1, 0] {
+            let (x, y) = window.point(tile);
+            desk.output(&format!("xdotool mousemove {x} {y} click 1"));
+        }
+        desk.output("xdotool key 3 3");
+        // The button of the last click stays down for longer than egui allows by default.
+        let (x, y) = window.point(1);
+        desk.output(&format!("xdotool mousemove {x} {y} mousedown 1"));
+        desk.output(&format!("kill -CONT {}", program.id()));
+        let expected = ["xoo", "xxo", "xoo", "xxo", "oxo", "oxx", "oxo"];
+        assert_eq!(states.by_ref().take(expected.len()).collect::<Vec<_>>(), expected);
+        let (x, y) = window.point(2);
+        desk.output(&format!("xdotool sleep 1 mouseup 1 mousemove {x} {y}"));
+        assert_eq!(states.next().as_deref(), Some("ooo"));
+    });
+}

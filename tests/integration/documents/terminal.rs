@@ -48,6 +48,10 @@ impl Job {
         self.0.wait().expect("a child process").success()
     }
 
+    pub fn id(&self) -> u32 {
+        self.0.id()
+    }
+
     /// The lines of its standard output, which must be a pipe.
     pub fn lines(&mut self) -> impl Iterator<Item = String> + use<> {
         BufReader::new(self.0.stdout.take().expect("a pipe")).lines().map_while(Result::ok)
