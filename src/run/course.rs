@@ -2,6 +2,7 @@
 //! system, so it is the same for all learners and for `lesson --check`.
 
 use super::lesson::{self, system};
+use super::slices::finish;
 use super::story::{Focus, HANDSHAKE, Story};
 use crate::conf::scenario::lesson::{
     Answer, Extras, LESSON_FILE, Lesson, Otherwise, Solution, Task, replace_in_steps,
@@ -25,14 +26,12 @@ impl Course {
     }
 
     /// The story of the last question among the first `parts` parts, after the earlier ones.
-    pub(crate) fn story(&self, parts: usize) -> Result<Story, String> {
+    pub(crate) async fn story(&self, parts: usize) -> Result<Story, String> {
         let tasks = (0..parts).filter_map(|part| self.task(part));
-        play(
-            &self.folder,
-            &tasks
-                .filter(|task| task.engine.is_none() && !matches!(task.answer, Answer::Change(_)))
-                .collect::<Vec<_>>(),
-        )
+        let questions: Vec<_> = tasks
+            .filter(|task| task.engine.is_none() && !matches!(task.answer, Answer::Change(_)))
+            .collect();
+        play(&self.folder, &questions).await
     }
 
     /// The lesson with the other possibility of this part.
@@ -74,8 +73,8 @@ impl Course {
     /// # Errors
     /// When it cannot be played, or shows nothing new.
     pub(crate) fn compare(&self, part: usize, otherwise: &Otherwise) -> Result<String, String> {
-        let (first, other) =
-            (self.story(part + 1)?, self.otherwise(part, otherwise)?.story(part + 1)?);
+        let first = finish(self.story(part + 1))?;
+        let other = finish(self.otherwise(part, otherwise)?.story(part + 1))?;
         let states = other.own_states(&first);
         if !states.is_empty() {
             return Ok(states.join("; "));
@@ -95,9 +94,10 @@ impl Course {
 }
 
 /// Plays these tasks in a new system, and tells the last one.
-pub(crate) fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, String> {
+pub(crate) async fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, String> {
     let acts: Vec<_> = tasks.iter().map(|task| (&*task.steps, &*task.expectations)).collect();
-    Story::play(system(folder)?, &acts, &tasks.last().copied().map(focus).unwrap_or_default())
+    let focus = tasks.last().copied().map(focus).unwrap_or_default();
+    Story::play(system(folder)?, &acts, &focus).await
 }
 
 fn focus(task: &Task) -> Focus {
@@ -161,7 +161,7 @@ mod tests {
             ("passwords", 2, "board", Tone::Lost),
             ("renamed", 2, "bridge", Tone::Ends),
         ] {
-            let story = course(name).story(parts).expect("a run");
+            let story = finish(course(name).story(parts)).expect("a run");
             let ends = story.scenes.iter().filter(|scene| {
                 matches!(scene.caption.tone, Tone::Lost | Tone::Ends) && !scene.is_packet()
             });
@@ -179,14 +179,14 @@ mod tests {
             ("retained", 3, 10),
             ("four-packets", 1, 18),
         ] {
-            let story = course(name).story(parts).expect("a run");
+            let story = finish(course(name).story(parts)).expect("a run");
             assert!(
                 story.played.len() <= most && story.scenes.len() > most,
                 "{name}: {:?}",
                 story.played
             );
         }
-        let played = course("false-defaults").story(1).expect("a run").played;
+        let played = finish(course("false-defaults").story(1)).expect("a run").played;
         let shown: Vec<_> = played
             .iter()
             .filter(|own| own.caption.place.id() == "display")
@@ -198,7 +198,7 @@ mod tests {
     #[test]
     fn a_result_has_the_deliveries_first_and_nothing_red() {
         let result = |name, parts| {
-            let story = course(name).story(parts).expect("a run");
+            let story = finish(course(name).story(parts)).expect("a run");
             story
                 .result
                 .iter()
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn one_message_goes_round_the_triangle() {
-        let played = course("triangle").story(1).expect("a run").played;
+        let played = finish(course("triangle").story(1)).expect("a run").played;
         let way: Vec<_> =
             played.iter().filter_map(|own| own.ends()?[1].strip_suffix("'s broker")).collect();
         assert_eq!(way, ["North", "East", "West", "North", "East"]);
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn four_packets_cuts_each_number_where_it_says() {
-        let scenes = course("four-packets").story(1).expect("a run").scenes;
+        let scenes = finish(course("four-packets").story(1)).expect("a run").scenes;
         let packets = |scenes: &[Scene]| {
             let texts = scenes.iter().map(|scene| scene.predicate() + " ").collect::<String>();
             texts

@@ -14,6 +14,7 @@ pub mod lesson;
 pub mod matrix;
 pub mod player;
 pub mod script;
+pub(crate) mod slices;
 pub mod spec;
 pub(crate) mod story;
 pub(crate) mod take_away;

@@ -7,6 +7,7 @@
 //! ```
 
 use std::convert::Infallible;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -150,56 +151,66 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
     ) -> Result<(), S::Error> {
         let mut script = Script::new(steps, self.commands_sent);
         let known_loop = self.snapshot.found_loop.clone();
-        loop {
-            let now = self.target.now();
-            watch(Progress::Snapshot(&self.snapshot));
-            if let Some(why) = script.take_not_done(&self.snapshot, now) {
-                watch(Progress::NotDone(why));
-            }
-            let new_loop =
-                self.snapshot.found_loop.as_ref().filter(|new| Some(*new) != known_loop.as_ref());
-            self.ended_by = new_loop.filter(|_| self.snapshot.system.fuse.is_none()).cloned();
-            if self.ended_by.is_some() {
-                return Ok(());
-            }
-            if let Some(why) = self.target.end_reason() {
-                let index = script.progress().0;
-                if let Some(step) = script.steps().get(index) {
-                    watch(Progress::Step { step, index, now, failed: Some(why) });
-                }
-                return Ok(());
-            }
-            let action = script.next_action(&self.snapshot, now);
-            self.commands_sent = script.commands_sent();
-            let mut on_step = |index: usize, failed| {
-                watch(Progress::Step { step: &script.steps()[index], index, now, failed });
-            };
-            match action {
-                ScriptAction::Send(at, command) => {
-                    on_step(at, None);
-                    self.target.send(command)?;
-                }
-                ScriptAction::StepDone(at) => on_step(at, None),
-                ScriptAction::Wait { until: None } => {
-                    if !self.wait(COMMAND_TIMEOUT, WaitFor::Command)?
-                        && self.target.end_reason().is_none()
-                    {
-                        return Err(self.target.timeout_error());
-                    }
-                }
-                ScriptAction::Wait { until: Some(until) } => {
-                    self.wait(until.saturating_sub(now), WaitFor::Change)?;
-                }
-                ScriptAction::Sleep { until } => {
-                    self.wait(until.saturating_sub(now), WaitFor::End)?;
-                }
-                ScriptAction::TimedOut(at) => {
-                    on_step(at, Some(script.timeout_reason(at, &self.snapshot)));
-                    return Ok(());
-                }
-                ScriptAction::Done => return Ok(()),
-            }
+        while self.play_turn(&mut script, known_loop.as_ref(), &mut watch)?.is_continue() {}
+        Ok(())
+    }
+
+    /// Lets the script act once, or wait once. Breaks at its end. `known_loop` is the one that was found before it began.
+    pub(super) fn play_turn(
+        &mut self,
+        script: &mut Script,
+        known_loop: Option<&Arc<str>>,
+        watch: &mut impl FnMut(Progress<'_>),
+    ) -> Result<ControlFlow<()>, S::Error> {
+        let now = self.target.now();
+        watch(Progress::Snapshot(&self.snapshot));
+        if let Some(why) = script.take_not_done(&self.snapshot, now) {
+            watch(Progress::NotDone(why));
         }
+        let found_loop = self.snapshot.found_loop.as_ref();
+        let is_endless = found_loop != known_loop && self.snapshot.system.fuse.is_none();
+        self.ended_by = if is_endless { found_loop.cloned() } else { None };
+        if self.ended_by.is_some() {
+            return Ok(ControlFlow::Break(()));
+        }
+        if let Some(why) = self.target.end_reason() {
+            let index = script.progress().0;
+            if let Some(step) = script.steps().get(index) {
+                watch(Progress::Step { step, index, now, failed: Some(why) });
+            }
+            return Ok(ControlFlow::Break(()));
+        }
+        let action = script.next_action(&self.snapshot, now);
+        self.commands_sent = script.commands_sent();
+        let mut on_step = |index: usize, failed| {
+            watch(Progress::Step { step: &script.steps()[index], index, now, failed });
+        };
+        match action {
+            ScriptAction::Send(at, command) => {
+                on_step(at, None);
+                self.target.send(command)?;
+            }
+            ScriptAction::StepDone(at) => on_step(at, None),
+            ScriptAction::Wait { until: None } => {
+                if !self.wait(COMMAND_TIMEOUT, WaitFor::Command)?
+                    && self.target.end_reason().is_none()
+                {
+                    return Err(self.target.timeout_error());
+                }
+            }
+            ScriptAction::Wait { until: Some(until) } => {
+                self.wait(until.saturating_sub(now), WaitFor::Change)?;
+            }
+            ScriptAction::Sleep { until } => {
+                self.wait(until.saturating_sub(now), WaitFor::End)?;
+            }
+            ScriptAction::TimedOut(at) => {
+                on_step(at, Some(script.timeout_reason(at, &self.snapshot)));
+                return Ok(ControlFlow::Break(()));
+            }
+            ScriptAction::Done => return Ok(ControlFlow::Break(())),
+        }
+        Ok(ControlFlow::Continue(()))
     }
 
     /// Waits for messages in flight: for the time `settle`, and longer while their number falls quickly. Then waits at

@@ -185,7 +185,7 @@ impl Restart {
     }
 
     /// Plays it without these supports.
-    pub(crate) fn play(&self, without: &[Support]) -> Result<Story, String> {
+    pub(crate) async fn play(&self, without: &[Support]) -> Result<Story, String> {
         let system =
             without.iter().fold(self.system.clone(), |system, support| support.taken_from(system));
         let bridges = system.brokers().flat_map(|(.., broker)| &broker.bridges);
@@ -202,20 +202,32 @@ impl Restart {
             self.steps.iter().flat_map(|step| [step.clone(), PAUSE]).chain(settle.iter().cloned());
         let (first, second): (Vec<_>, Vec<_>) =
             (first.map(Step::from).collect(), second.map(Step::from).collect());
-        Story::play(system, &[(&first, &[]), (&second, &[])], &Focus::default())
+        Story::play(system, &[(&first, &[]), (&second, &[])], &Focus::default()).await
     }
 
-    /// The fewest supports without which a state is lost that `whole` has at its end; none if no state can be lost.
-    pub(crate) fn smallest_loss(&self, whole: &Story) -> Result<Option<Vec<Support>>, String> {
-        let subsets = (1..1 << Support::ALL.len()).map(|bits: usize| {
-            let all = Support::ALL.into_iter().enumerate();
-            all.filter_map(|(index, support)| (bits >> index & 1 == 1).then_some(support))
-                .collect::<Vec<_>>()
-        });
-        let mut subsets: Vec<_> = subsets.collect();
+    /// How many runs [`Self::smallest_loss`] plays at most.
+    pub(crate) const MAX_RUNS: usize = (1 << Support::ALL.len()) - 1;
+
+    /// The fewest supports without which a state is lost that `whole` has at its end; none if no state can be lost. Calls
+    /// `on_run` before each run.
+    pub(crate) async fn smallest_loss(
+        &self,
+        whole: &Story,
+        on_run: impl Fn(),
+    ) -> Result<Option<Vec<Support>>, String> {
+        let subset = |bits: usize| -> Vec<Support> {
+            let numbered = Support::ALL.into_iter().enumerate();
+            numbered
+                .filter(|(index, _)| bits >> index & 1 == 1)
+                .map(|(_, support)| support)
+                .collect()
+        };
+        let mut subsets: Vec<_> = (1..=Self::MAX_RUNS).map(subset).collect();
         subsets.sort_by_key(Vec::len);
         for without in subsets {
-            if !shown(&self.play(&without)?).eq(shown(whole)) {
+            on_run();
+            let story = self.play(&without).await?;
+            if !shown(&story).eq(shown(whole)) {
                 return Ok(Some(without));
             }
         }

@@ -3,12 +3,15 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use egui::{Label, Ui};
 
+use crate::conf::Engine;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::comparison::Comparison;
 use crate::gui::widgets::event_text::EventText;
+use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{controls, dialog, theme};
 use crate::run::story::Story;
 use crate::run::take_away::{Restart, Support, is_start, origins};
@@ -23,16 +26,36 @@ pub(crate) const TITLE: &str = "What restores the state?";
 pub(crate) struct WhyRestore {
     /// What came back, and why.
     explanation: String,
-    restart: Restart,
-    /// The restart as it is, and the sentence about the smallest change that loses a state.
-    result: Result<(Story, String), String>,
+    /// None if this system's restart cannot be repeated in a simulation.
+    experiment: Option<Experiment>,
+}
+
+/// The restart, repeated in simulated copies of the system.
+#[derive(Debug)]
+struct Experiment {
+    restart: Arc<Restart>,
+    search: Option<Job<Result<Finding, String>>>,
+    /// How many changes the search has tried.
+    tried: Arc<AtomicUsize>,
+    finding: Option<Result<Finding, String>>,
     /// What the second run lacks.
     without: BTreeSet<Support>,
+    second_run: Option<Job<Result<Comparison, String>>>,
     comparison: Option<Result<Comparison, String>>,
 }
 
+#[derive(Debug)]
+struct Finding {
+    /// The restart as it is.
+    whole: Arc<Story>,
+    /// The sentence about the smallest change that loses a state.
+    conclusion: String,
+    /// What the second run lacks at first.
+    without: Vec<Support>,
+}
+
 impl WhyRestore {
-    /// Other sensors may change by themselves, so two runs would always differ.
+    /// Whether a restart is worth repeating. Other sensors may change by themselves, so two runs would always differ.
     pub(crate) fn fits(system: &System) -> bool {
         let mut with_buttons = system
             .programs()
@@ -42,58 +65,87 @@ impl WhyRestore {
 
     /// `told` is the start that has just happened, with its explanation. Without one, it takes the last start.
     pub(crate) fn new(snapshot: &Snapshot, told: Option<(Arc<Entry>, String)>) -> Self {
-        let earlier = || {
-            let start = snapshot
-                .lab
-                .history
-                .commands()
-                .into_iter()
-                .rfind(|entry| is_start(&entry.event))?;
-            let EventText { subject, text, .. } = EventText::of(snapshot, &start.event);
-            Some((start.number, format!("This is about the last start. {subject}: {text}.")))
+        let (number, mut explanation) = match told {
+            Some((start, text)) => (start.number, text),
+            None => last_start(snapshot),
         };
-        let nothing = || {
-            (0, "Nothing was restarted yet, so both runs switch all boards off and on.".to_owned())
-        };
-        let (number, explanation) =
-            told.map(|(start, text)| (start.number, text)).or_else(earlier).unwrap_or_else(nothing);
-        let (restart, mut without) = (Restart::of(snapshot, number), BTreeSet::new());
-        let result = restart.play(&[]).and_then(|whole| {
-            if restart.loses_state(&whole) {
-                return Ok((
-                    whole,
-                    "This restart loses a state already, without any change.".to_owned(),
-                ));
-            }
-            let smallest = restart.smallest_loss(&whole)?.unwrap_or_default();
-            without.extend(if smallest.is_empty() { &Support::ALL[..] } else { &smallest });
-            Ok((whole, conclusion(&smallest)))
-        });
-        Self { explanation, restart, result, without, comparison: None }
+        if !Self::fits(&snapshot.system) {
+            return Self { explanation, experiment: None };
+        }
+        let mut engines = snapshot.system.brokers().map(|(.., broker)| &broker.engine);
+        if let Some(engine) =
+            engines.find(|engine| !matches!(engine, Engine::Native | Engine::Mosquitto))
+        {
+            explanation += &format!(
+                "\nThe Lab cannot simulate a broker of the kind \"{}\", so it cannot repeat this restart with changes.",
+                engine.name()
+            );
+            return Self { explanation, experiment: None };
+        }
+        Self { explanation, experiment: Some(Experiment::new(Restart::of(snapshot, number))) }
     }
 
     /// Returns whether it stays open.
     pub(crate) fn show(&mut self, ui: &Ui) -> bool {
-        let content = |ui: &mut Ui| dialog::scrolled(ui, 0.0, |ui| self.content(ui));
-        !dialog::show(ui, TITLE, dialog::LARGE, content).is_closed
+        let content = |ui: &mut Ui| {
+            ui.add(Label::new(&self.explanation).wrap());
+            if let Some(experiment) = &mut self.experiment {
+                experiment.show(ui);
+            }
+        };
+        !dialog::show(ui, TITLE, dialog::LARGE, |ui| dialog::scrolled(ui, 0.0, content)).is_closed
+    }
+}
+
+/// The number of the entry of the last start, and a sentence about it.
+fn last_start(snapshot: &Snapshot) -> (u64, String) {
+    let commands = snapshot.lab.history.commands();
+    let Some(start) = commands.into_iter().rfind(|entry| is_start(&entry.event)) else {
+        return (
+            0,
+            "Nothing was restarted yet, so this is about a power cut of all boards.".to_owned(),
+        );
+    };
+    let EventText { subject, text, .. } = EventText::of(snapshot, &start.event);
+    (start.number, format!("This is about the last start. {subject}: {text}."))
+}
+
+impl Experiment {
+    fn new(restart: Restart) -> Self {
+        let restart = Arc::new(restart);
+        let tried = Arc::default();
+        Self {
+            search: Some(Job::new(search(Arc::clone(&restart), Arc::clone(&tried)))),
+            restart,
+            tried,
+            finding: None,
+            without: BTreeSet::new(),
+            second_run: None,
+            comparison: None,
+        }
     }
 
-    fn content(&mut self, ui: &mut Ui) {
-        ui.add(Label::new(&self.explanation).wrap());
-        let (whole, conclusion) = match &self.result {
-            Ok(result) => result,
-            Err(why) => return dialog::error(ui, why),
-        };
-        ui.add(Label::new(theme::bold(conclusion)).wrap());
-        ui.horizontal_wrapped(|ui| {
-            ui.label("Second run without:");
-            for support in Support::ALL {
-                if Button::choice(support.words().0, self.without.contains(&support)).clicked(ui) {
-                    self.without = &self.without ^ &BTreeSet::from([support]);
-                    self.comparison = None;
-                }
+    fn show(&mut self, ui: &mut Ui) {
+        if let Some(finding) = job::take_result(&mut self.search, ui.ctx()) {
+            self.without.extend(finding.iter().flat_map(|finding| &finding.without));
+            self.finding = Some(finding);
+        }
+        let whole = match &self.finding {
+            Some(Ok(finding)) => {
+                ui.add(Label::new(theme::bold(&finding.conclusion)).wrap());
+                Arc::clone(&finding.whole)
             }
-        });
+            Some(Err(why)) => return dialog::error(ui, why),
+            None => {
+                let text = format!(
+                    "Simulating this restart: run {} of at most {}. Close this dialog to stop.",
+                    self.tried.load(Ordering::Relaxed) + 1,
+                    Restart::MAX_RUNS + 1
+                );
+                return job::show_progress(ui, &text);
+            }
+        };
+        self.show_choices(ui);
         if self.without.is_empty() {
             controls::remark(ui, "Choose what the second run lacks, to compare the two.");
             return;
@@ -107,21 +159,57 @@ impl WhyRestore {
             ui,
             format!("Both runs repeat this restart in a simulated copy of your system.{states}"),
         );
-        let play = || {
-            let without: Vec<_> = self.without.iter().copied().collect();
-            let changes = joined(without.iter().map(|own| own.words().1), "and");
-            let title = capitalized(&changes);
-            Ok(Comparison::new(
-                ["As it is", &title],
-                [whole, &self.restart.play(&without)?],
-                origins,
-            ))
-        };
-        match self.comparison.get_or_insert_with(play) {
-            Ok(comparison) => comparison.show(ui),
-            Err(why) => dialog::error(ui, why),
+        if self.comparison.is_none() {
+            let without = self.without.iter().copied().collect();
+            let restart = Arc::clone(&self.restart);
+            self.second_run.get_or_insert_with(|| Job::new(compare(restart, whole, without)));
+            self.comparison = job::take_result(&mut self.second_run, ui.ctx());
+        }
+        match &mut self.comparison {
+            Some(Ok(comparison)) => comparison.show(ui),
+            Some(Err(why)) => dialog::error(ui, why),
+            None => job::show_progress(ui, "Simulating the second run…"),
         }
     }
+
+    fn show_choices(&mut self, ui: &mut Ui) {
+        ui.horizontal_wrapped(|ui| {
+            ui.label("Second run without:");
+            for support in Support::ALL {
+                if Button::choice(support.words().0, self.without.contains(&support)).clicked(ui) {
+                    self.without = &self.without ^ &BTreeSet::from([support]);
+                    self.second_run = None;
+                    self.comparison = None;
+                }
+            }
+        });
+    }
+}
+
+/// Looks for the smallest change with which the restart loses a state. It counts its runs in `tried`.
+async fn search(restart: Arc<Restart>, tried: Arc<AtomicUsize>) -> Result<Finding, String> {
+    let whole = Arc::new(restart.play(&[]).await?);
+    if restart.loses_state(&whole) {
+        let conclusion = "This restart loses a state already, without any change.".to_owned();
+        return Ok(Finding { whole, conclusion, without: Vec::new() });
+    }
+    let count = || {
+        tried.fetch_add(1, Ordering::Relaxed);
+    };
+    let smallest = restart.smallest_loss(&whole, count).await?;
+    let conclusion = conclusion(smallest.as_deref().unwrap_or_default());
+    Ok(Finding { whole, conclusion, without: smallest.unwrap_or(Support::ALL.into()) })
+}
+
+/// Plays the restart without these supports, and compares that with `whole`.
+async fn compare(
+    restart: Arc<Restart>,
+    whole: Arc<Story>,
+    without: Vec<Support>,
+) -> Result<Comparison, String> {
+    let second = restart.play(&without).await?;
+    let title = capitalized(&joined(without.iter().map(|support| support.words().1), "and"));
+    Ok(Comparison::new(["As it is", &title], [&whole, &second], origins))
 }
 
 /// `smallest` are the fewest supports without which a state is lost.

@@ -25,6 +25,18 @@ pub(crate) struct Tries {
 }
 
 impl Tries {
+    /// Notes a try to reach a goal.
+    pub(crate) fn add_try(&mut self, has_reached_goal: bool) {
+        let result = match (has_reached_goal, self.is_right) {
+            (true, _) => "goal reached",
+            (false, true) => "solved earlier, but not in the last try",
+            (false, false) => "tried",
+        };
+        self.given = vec![result.to_owned()];
+        self.is_right |= has_reached_goal;
+        self.is_shown = false;
+    }
+
     pub(crate) fn is_over(&self) -> bool {
         self.is_right || self.is_shown
     }

@@ -24,6 +24,7 @@ use self::playback::Playback;
 use self::text::{plain, show_text};
 use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
+use super::widgets::job::{self, Job};
 use super::widgets::outbox::Outbox;
 use super::widgets::scene_text;
 use super::widgets::tokens::{bold_family, space};
@@ -59,6 +60,8 @@ struct PageState {
     is_open: bool,
     /// The story of its task, once it was tried.
     run: Option<Run>,
+    /// The story that is being simulated.
+    simulation: Option<(Purpose, Job<Result<Run, String>>)>,
     playback: Option<Playback>,
     otherwise: Option<(Run, Comparison)>,
     /// A number, a line of the console, or the name of the learner.
@@ -73,6 +76,19 @@ struct PageState {
 
 /// A story, and the files of its system.
 type Run = (Arc<Story>, Arc<Folder>);
+
+/// Why a story is simulated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Purpose {
+    /// The map shows its end when a page opens. It is the page's own story if the learner has answered before.
+    Opening { is_answered: bool },
+    /// The learner has answered a question.
+    Answer,
+    /// The learner tries to reach a goal.
+    Try,
+    /// The other possibility, with its title.
+    Otherwise(String),
+}
 
 /// What the page wants from the Lab.
 #[derive(Debug)]
@@ -140,8 +156,9 @@ impl LessonPage {
             (TextStyle::Heading, FontId::new(points * 1.25, bold_family())),
         ]);
         if !std::mem::replace(&mut self.page.is_open, true) {
-            self.page.error = self.open_page(lab.outbox).err();
+            self.open_page();
         }
+        self.take_story(ui, lab.outbox);
         self.advance(ui, lab.outbox);
         let (course, page) = (Arc::clone(&self.course), self.answers.page);
         let area = ScrollArea::vertical()
@@ -156,6 +173,8 @@ impl LessonPage {
                     page.checked_sub(1).map(|at| course.lesson.parts.get(at)),
                 ) {
                     (Some((scene, _)), part) => show_scene(ui, part.flatten(), scene),
+                    // The page would tell the result before the story does.
+                    _ if self.is_simulating_task() => job::show_progress(ui, "Simulating…"),
                     (None, None) => {
                         ui.heading(&course.lesson.title);
                         show_text(ui, &course.lesson.introduction);
@@ -164,6 +183,7 @@ impl LessonPage {
                     (None, Some(None)) => self.show_answers(ui),
                 }
             });
+        self.take_story(ui, lab.outbox);
         ui.horizontal(|ui| self.show_buttons(ui));
         self.show_otherwise(ui, lab.outbox);
         if !self.page.is_open || !self.requests.is_empty() {
@@ -182,7 +202,7 @@ impl LessonPage {
     }
 
     /// Lets the map show the system before the question, or after it if it has an answer. A goal begins with a new system.
-    fn open_page(&mut self, outbox: &Outbox) -> Result<(), String> {
+    fn open_page(&mut self) {
         let (course, page) = (Arc::clone(&self.course), self.answers.page);
         let is_tried = self.tries().is_some_and(|tries| !tries.given.is_empty());
         let parts = match self.task() {
@@ -193,10 +213,57 @@ impl LessonPage {
             Some(Task { engine: None, .. }) if is_tried => page,
             _ => page.saturating_sub(1),
         };
-        let run = (Arc::new(course.story(parts)?), Arc::new(course.folder.clone()));
-        self.page.run = (is_tried && parts == page).then(|| run.clone());
-        self.play(&run, outbox).skip();
-        Ok(())
+        let is_answered = is_tried && parts == page;
+        self.simulate(Purpose::Opening { is_answered }, course_run(course, parts));
+    }
+
+    fn simulate(
+        &mut self,
+        purpose: Purpose,
+        work: impl Future<Output = Result<Run, String>> + Send + 'static,
+    ) {
+        self.page.simulation = Some((purpose, Job::new(work)));
+    }
+
+    /// Whether the learner waits for the result of a click.
+    fn is_simulating_task(&self) -> bool {
+        let purpose = self.page.simulation.as_ref().map(|(purpose, _)| purpose);
+        !matches!(purpose, None | Some(Purpose::Opening { .. }))
+    }
+
+    /// Uses the story that was being simulated, if it is ready.
+    fn take_story(&mut self, ui: &Ui, outbox: &Outbox) {
+        let Some((purpose, mut job)) = self.page.simulation.take() else { return };
+        let run = match job.poll(ui.ctx()) {
+            None => return self.page.simulation = Some((purpose, job)),
+            Some(Err(why)) => return self.page.error = Some(why),
+            Some(Ok(run)) => run,
+        };
+        ui.ctx().request_repaint();
+        match purpose {
+            Purpose::Opening { is_answered } => {
+                self.play(&run, outbox).skip();
+                self.page.run = is_answered.then_some(run);
+            }
+            Purpose::Answer => {
+                self.play(&run, outbox);
+                self.page.run = Some(run);
+            }
+            Purpose::Try => {
+                if let Some(tries) = self.tries() {
+                    tries.add_try(run.0.unmet.is_none());
+                }
+                self.play(&run, outbox);
+                self.page.run = Some(run);
+                self.page.error = None;
+            }
+            Purpose::Otherwise(title) => {
+                let Some((story, _)) = &self.page.run else { return };
+                let titles = ["As in the question", &title];
+                let comparison = Comparison::new(titles, [story, &run.0], |_| Vec::new());
+                self.page.otherwise = Some((run, comparison));
+            }
+        }
     }
 
     /// Puts a run behind the map, and tells its story.
@@ -227,6 +294,12 @@ impl LessonPage {
     }
 
     fn show_buttons(&mut self, ui: &mut Ui) {
+        if self.is_simulating_task() {
+            if Button::new("Cancel").of("the simulation").clicked(ui) {
+                self.page.simulation = None;
+            }
+            return;
+        }
         if let Some(playback) = &mut self.page.playback {
             if Button::new("Skip").icon(Icon::SkipForward).clicked(ui) {
                 playback.skip();
@@ -298,9 +371,12 @@ impl LessonPage {
             show_text(ui, &task.text);
             self.show_result(ui, task, &tries, lab.snapshot);
             let result = match &task.answer {
-                Answer::Change(solution) => self.show_goal(ui, (task, solution), &mut tries, lab),
+                Answer::Change(solution) => self.show_goal(ui, task, solution, lab),
                 _ if tries.is_over() => Ok(()),
-                _ => self.show_question(ui, task, &mut tries, lab),
+                _ => {
+                    self.show_question(ui, task, &mut tries, lab);
+                    Ok(())
+                }
             };
             let more = ui.horizontal_wrapped(|ui| self.show_more(ui, task, &mut tries, lab)).inner;
             self.page.error = result.and(more).err().or(self.page.error.take());
@@ -352,31 +428,25 @@ impl LessonPage {
         task: &Task,
         tries: &mut Tries,
         lab: &Surroundings<'_>,
-    ) -> Result<(), String> {
+    ) {
         let Some((given, is_right)) =
             task::ask(ui, lab.snapshot, &task.answer, &mut self.page.typed, lab.clicked)
         else {
-            return Ok(());
+            return;
         };
         tries.given.push(given);
         (tries.is_right, self.page.typed, self.page.scroll_frames) = (is_right, String::new(), 3);
         // Another engine cannot run in simulated time, and before a second try the learner has seen the story.
         if task.engine.is_none() && self.page.run.is_none() {
-            let run = (
-                Arc::new(self.course.story(self.answers.page)?),
-                Arc::new(self.course.folder.clone()),
-            );
-            self.play(&run, lab.outbox);
-            self.page.run = Some(run);
+            self.simulate(Purpose::Answer, course_run(Arc::clone(&self.course), self.answers.page));
         }
-        Ok(())
     }
 
     fn show_goal(
         &mut self,
         ui: &mut Ui,
-        (task, solution): (&Task, &Solution),
-        tries: &mut Tries,
+        task: &Task,
+        solution: &Solution,
         lab: &mut Surroundings<'_>,
     ) -> Result<(), String> {
         let is_typed = solution.console_line().is_some();
@@ -401,18 +471,11 @@ impl LessonPage {
                 .console_line()
                 .map(|right| task::typed_line(&self.page.typed, right, lab.files));
             let line = line.transpose()?;
-            let typed = line.map(|line| task.with_line(&line.text));
-            let task = typed.as_ref().unwrap_or(task);
-            let run = (Arc::new(course::play(lab.files, &[task])?), Arc::new(lab.files.clone()));
-            tries.is_right |= run.0.unmet.is_none();
-            let result = match (run.0.unmet.is_none(), tries.is_right) {
-                (true, _) => "goal reached",
-                (false, true) => "solved earlier, but not in the last try",
-                (false, false) => "tried",
-            };
-            (tries.given, tries.is_shown) = (vec![result.to_owned()], false);
-            self.play(&run, lab.outbox);
-            (self.page.run, self.page.error) = (Some(run), None);
+            let task = line.map_or_else(|| task.clone(), |line| task.with_line(&line.text));
+            let files = Arc::new(lab.files.clone());
+            self.simulate(Purpose::Try, async move {
+                Ok((Arc::new(course::play(&files, &[&task]).await?), files))
+            });
         }
         Ok(())
     }
@@ -453,10 +516,8 @@ impl LessonPage {
             && Button::new("What if…?").icon(Icon::FlaskConical).clicked(ui)
         {
             let other = course.otherwise(page - 1, otherwise)?;
-            let story = other.story(page)?;
-            let titles = ["As in the question", &format!("What if: {}", plain(&otherwise.say))];
-            let comparison = Comparison::new(titles, [&run.0, &story], |_| Vec::new());
-            self.page.otherwise = Some(((Arc::new(story), Arc::new(other.folder)), comparison));
+            let title = format!("What if: {}", plain(&otherwise.say));
+            self.simulate(Purpose::Otherwise(title), course_run(Arc::new(other), page));
         }
         if Button::quiet("Show again").icon(Icon::Repeat).clicked(ui) {
             self.play(&run, lab.outbox);
@@ -481,6 +542,11 @@ impl LessonPage {
             self.page.otherwise = Some((run, comparison));
         }
     }
+}
+
+/// Simulates the story of the last question among the first `parts` parts.
+async fn course_run(course: Arc<Course>, parts: usize) -> Result<Run, String> {
+    Ok((Arc::new(course.story(parts).await?), Arc::new(course.folder.clone())))
 }
 
 /// Says what the map shows now, below the question.

@@ -178,7 +178,8 @@ mod tests {
             .expect("a lesson");
         let change = course.extras[part - 1].otherwise.as_ref().expect("another possibility");
         let other = course.otherwise(part - 1, change).expect("a change");
-        let stories = [&course, &other].map(|course| course.story(part).expect("a run"));
+        let stories = [&course, &other]
+            .map(|course| crate::run::slices::finish(course.story(part)).expect("a run"));
         Comparison::new(["", ""], stories.each_ref(), |_| Vec::new()).sides
     }
 

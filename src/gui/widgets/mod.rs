@@ -9,6 +9,7 @@ pub(super) mod controls;
 pub(super) mod dialog;
 pub(super) mod event_text;
 pub(super) mod findings;
+pub(super) mod job;
 pub(super) mod outbox;
 pub(super) mod part_text;
 pub(super) mod restore_text;

@@ -52,7 +52,7 @@ mod tests {
             let course =
                 lesson::course(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
             for part in 1..=course.lesson.parts.len() {
-                let Ok(story) = course.story(part) else { continue };
+                let Ok(story) = crate::run::slices::finish(course.story(part)) else { continue };
                 text += &format!("\n# {name}, part {part}\n");
                 for (mark, scenes) in [("", &story.played), ("result: ", &story.result)] {
                     for scene in scenes {

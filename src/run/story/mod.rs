@@ -22,8 +22,9 @@ pub(crate) use scene::{Place, Scene, Tone, payload_text};
 pub(crate) use teller::{Focus, HANDSHAKE, tell_part};
 
 use super::lesson::{SEED, SETTLE};
-use super::player::ScriptPlayer;
-use super::script::timeout_in_titles;
+use super::player::{Progress, ScriptPlayer};
+use super::script::{Script, timeout_in_titles};
+use super::slices::end_slice;
 use crate::conf::scenario::{Expectation, Step};
 use crate::system::System;
 use crate::trace::names;
@@ -55,30 +56,38 @@ pub(crate) struct Story {
 
 impl Story {
     /// Plays all acts, and tells the last one. A wait that fails ends nothing: another possibility may never meet it.
-    pub(crate) fn play(system: System, acts: &[Act<'_>], focus: &Focus) -> Result<Self, String> {
+    pub(crate) async fn play(
+        system: System,
+        acts: &[Act<'_>],
+        focus: &Focus,
+    ) -> Result<Self, String> {
         let mut world = World::new(Arc::new(system.clone()), SEED)?;
         let Ok(mut player) = ScriptPlayer::new(&mut world);
-        let (mut done, mut first, mut since, mut unmet) = (Vec::new(), 0, 0, None);
+        let mut done = Vec::new();
+        // These three are about the last act.
+        let mut first = 0;
+        let mut since = 0;
+        let mut unmet = None;
         for (steps, expectations) in acts {
-            (first, since, unmet) = (done.len(), player.snapshot.entries.last_number() + 1, None);
+            first = done.len();
+            since = player.snapshot.entries.last_number() + 1;
+            unmet = None;
             while let Some(left @ [_, ..]) = steps.get(done.len() - first..) {
-                let mut has_failed = false;
-                let Ok(()) = player.play(left.to_vec(), |step, _, now, why| {
-                    done.push(Step { at: Some(now), ..step.clone() });
-                    has_failed = why.is_some();
-                });
-                let failed = done.last().filter(|_| has_failed);
-                unmet = unmet.or_else(|| timeout_in_titles(failed?, &player.snapshot));
+                let has_failed = play_until_failure(&mut player, left, &mut done).await;
+                if has_failed && unmet.is_none() {
+                    unmet = done.last().and_then(|step| timeout_in_titles(step, &player.snapshot));
+                }
                 if player.ended_by.is_some() {
                     break;
                 }
             }
             let Ok(_) = player.wait_for(expectations, SETTLE);
-            let first = expectations
+            let first_unmet = expectations
                 .iter()
-                .find_map(|own| unmet_in_titles(&own.condition, &player.snapshot));
-            unmet = first.or(unmet);
+                .find_map(|expected| unmet_in_titles(&expected.condition, &player.snapshot));
+            unmet = first_unmet.or(unmet);
         }
+        end_slice().await;
         world.run_until(world.now() + LAST_PACKETS);
         let mut end = world.snapshot();
         world.inspect(&mut end);
@@ -154,5 +163,29 @@ impl Story {
             );
         }
         all
+    }
+}
+
+/// Plays steps, and adds each to `done` with its time. Returns whether the last of them has failed.
+async fn play_until_failure(
+    player: &mut ScriptPlayer<'_, World>,
+    steps: &[Step],
+    done: &mut Vec<Step>,
+) -> bool {
+    let mut script = Script::new(steps.to_vec(), player.commands_sent);
+    let known_loop = player.snapshot.found_loop.clone();
+    let mut has_failed = false;
+    let mut watch = |progress: Progress<'_>| {
+        if let Progress::Step { step, now, failed, .. } = progress {
+            done.push(Step { at: Some(now), ..step.clone() });
+            has_failed = failed.is_some();
+        }
+    };
+    loop {
+        let Ok(flow) = player.play_turn(&mut script, known_loop.as_ref(), &mut watch);
+        if flow.is_break() {
+            return has_failed;
+        }
+        end_slice().await;
     }
 }

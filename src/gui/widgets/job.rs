@@ -1,0 +1,242 @@
+//! A computation that runs beside the window: in a thread on a desktop, and a few slices in each frame in a browser.
+//! Dropping the job abandons it after its present slice. See [`crate::run::slices`] for how such work is written.
+
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, RecvTimeoutError};
+use egui::{Context, Id, Ui};
+
+use super::{IN_BROWSER, controls, theme};
+use crate::run::slices::next_slice;
+
+/// How long a frame computes in a browser. On a desktop, it waits so long for a new job, so that a short one shows no
+/// spinner.
+pub(crate) const FRAME_TIME: Duration = Duration::from_millis(25);
+/// A spinner turns in steps of this time. More frames would take the processor from the job.
+const SPINNER_STEP: Duration = Duration::from_millis(125);
+
+type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// Where jobs run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Runner {
+    Thread,
+    /// In each frame for this time, but at least for one slice.
+    Frames(Duration),
+}
+
+impl Runner {
+    fn of(ctx: &Context) -> Self {
+        let usual = if cfg!(test) {
+            // Tests count frames.
+            Self::Frames(Duration::MAX)
+        } else if IN_BROWSER {
+            Self::Frames(FRAME_TIME)
+        } else {
+            Self::Thread
+        };
+        ctx.data(|data| data.get_temp(Id::unique("runner"))).unwrap_or(usual)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn install(self, ctx: &Context) {
+        ctx.data_mut(|data| data.insert_temp(Id::unique("runner"), self));
+    }
+}
+
+pub(crate) struct Job<T> {
+    /// None once a thread has it, or when it is finished.
+    work: Option<Work<T>>,
+    thread: Option<Worker<T>>,
+}
+
+struct Worker<T> {
+    handle: JoinHandle<()>,
+    result: Receiver<T>,
+    /// The thread ends when this is dropped.
+    _is_wanted: Arc<()>,
+}
+
+impl<T: Send + 'static> Job<T> {
+    /// The work begins with the first [`Self::poll`].
+    pub(crate) fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
+        Self { work: Some(Box::pin(work)), thread: None }
+    }
+
+    /// Returns the result, once. Call it in each frame until then; there will be a frame when the result is ready.
+    pub(crate) fn poll(&mut self, ctx: &Context) -> Option<T> {
+        if self.thread.is_some() {
+            return self.receive(Duration::ZERO);
+        }
+        let mut work = self.work.take()?;
+        let Runner::Frames(limit) = Runner::of(ctx) else {
+            self.thread = Some(Worker::start(work, ctx.clone()));
+            return self.receive(FRAME_TIME);
+        };
+        let stopwatch = Stopwatch::start();
+        loop {
+            if let Some(result) = next_slice(work.as_mut()) {
+                return Some(result);
+            }
+            if stopwatch.elapsed() >= limit {
+                self.work = Some(work);
+                ctx.request_repaint();
+                return None;
+            }
+        }
+    }
+
+    fn receive(&mut self, within: Duration) -> Option<T> {
+        let received = self.thread.as_ref()?.result.recv_timeout(within);
+        if matches!(received, Err(RecvTimeoutError::Timeout)) {
+            return None;
+        }
+        if let Err(panic) = self.thread.take()?.handle.join() {
+            std::panic::resume_unwind(panic);
+        }
+        received.ok()
+    }
+}
+
+impl<T: Send + 'static> Worker<T> {
+    fn start(mut work: Work<T>, ctx: Context) -> Self {
+        let (sender, result) = crossbeam_channel::bounded(1);
+        let is_wanted = Arc::new(());
+        let owner = Arc::downgrade(&is_wanted);
+        let window = ctx.viewport_id();
+        let compute = move || {
+            while owner.strong_count() > 0 {
+                if let Some(result) = next_slice(work.as_mut()) {
+                    // This fails only if the job was abandoned during its last slice.
+                    if sender.send(result).is_ok() {
+                        ctx.request_repaint_of(window);
+                    }
+                    return;
+                }
+            }
+        };
+        let handle = std::thread::Builder::new().name("job".to_owned()).spawn(compute);
+        Self { handle: handle.expect("a thread for a job"), result, _is_wanted: is_wanted }
+    }
+}
+
+impl<T> fmt::Debug for Job<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Job").finish_non_exhaustive()
+    }
+}
+
+/// Polls the job in `slot`, if there is one, and removes it when it returns its result.
+pub(crate) fn take_result<T: Send + 'static>(
+    slot: &mut Option<Job<T>>,
+    ctx: &Context,
+) -> Option<T> {
+    let result = slot.as_mut()?.poll(ctx)?;
+    *slot = None;
+    Some(result)
+}
+
+/// Shows that a job is running: a ring that turns, and what it does.
+pub(crate) fn show_progress(ui: &mut Ui, text: &str) {
+    const DOTS: u8 = 8;
+    ui.horizontal(|ui| {
+        let size = theme::sizes(ui).text;
+        let (_, rect) = ui.allocate_space(egui::Vec2::splat(size));
+        let steps = ui.input(|input| input.time) / SPINNER_STEP.as_secs_f64();
+        for dot in 0..DOTS {
+            let angle = std::f32::consts::TAU * f32::from(dot) / f32::from(DOTS);
+            let is_lit = (steps - f64::from(dot)).rem_euclid(f64::from(DOTS)) < 3.0;
+            let palette = theme::palette(ui);
+            let colour = if is_lit { palette.accent } else { palette.edge };
+            let centre = rect.center() + egui::Vec2::angled(angle) * size * 0.45;
+            ui.painter().circle_filled(centre, size / 9.0, colour);
+        }
+        controls::remark(ui, text);
+    });
+    ui.ctx().request_repaint_after(SPINNER_STEP);
+}
+
+/// Measures real time, also in a browser, which has no [`std::time::Instant`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Stopwatch {
+    #[cfg(not(target_arch = "wasm32"))]
+    began: std::time::Instant,
+    /// In milliseconds.
+    #[cfg(target_arch = "wasm32")]
+    began: f64,
+}
+
+#[cfg(not(target_arch = "wasm32"))]
+impl Stopwatch {
+    pub(crate) fn start() -> Self {
+        Self { began: std::time::Instant::now() }
+    }
+
+    pub(crate) fn elapsed(self) -> Duration {
+        self.began.elapsed()
+    }
+}
+
+#[cfg(target_arch = "wasm32")]
+impl Stopwatch {
+    pub(crate) fn start() -> Self {
+        Self { began: web_sys::js_sys::Date::now() }
+    }
+
+    pub(crate) fn elapsed(self) -> Duration {
+        Duration::from_secs_f64((web_sys::js_sys::Date::now() - self.began).abs() / 1_000.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::run::slices::end_slice;
+
+    const LONG: Duration = Duration::from_mins(1);
+
+    fn context(runner: Runner) -> Context {
+        let ctx = Context::default();
+        runner.install(&ctx);
+        ctx
+    }
+
+    #[test]
+    fn in_a_browser_a_frame_computes_a_part() {
+        let ctx = context(Runner::Frames(Duration::ZERO));
+        let mut job = Job::new(async {
+            end_slice().await;
+            end_slice().await;
+            7
+        });
+        assert_eq!([(); 4].map(|()| job.poll(&ctx)), [None, None, Some(7), None]);
+    }
+
+    #[test]
+    fn a_frame_does_not_wait_for_a_thread() {
+        let ctx = context(Runner::Thread);
+        let (allow, allowed) = crossbeam_channel::bounded(1);
+        let mut job = Job::new(async move { allowed.recv_timeout(LONG).expect("a number") });
+        assert_eq!(job.poll(&ctx), None);
+        allow.send(7).expect("the job waits");
+        assert_eq!(job.receive(LONG), Some(7));
+    }
+
+    #[test]
+    fn the_thread_of_an_abandoned_job_ends() {
+        let (alive, ended) = crossbeam_channel::bounded::<()>(0);
+        let mut job = Job::<()>::new(async move {
+            let _alive = alive;
+            loop {
+                end_slice().await;
+            }
+        });
+        assert_eq!(job.poll(&context(Runner::Thread)), None);
+        drop(job);
+        assert_eq!(ended.recv_timeout(LONG), Err(RecvTimeoutError::Disconnected));
+    }
+}
