@@ -30,6 +30,7 @@ pub use checks::CHECKS;
 pub(crate) use checks::lines_text;
 pub(crate) use fix::{Advised, Edit, Fix, Proof};
 pub use routes::{Arrival, Route, routes, routes_of};
+pub(crate) use scenario::check_scenario_quickly;
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
@@ -116,10 +117,20 @@ pub fn check(system: &System) -> Vec<Finding> {
 pub(crate) fn check_with_fixes(system: &System) -> Vec<(Finding, Option<Fix>)> {
     let walks = Arc::new(Walks::of(system, None));
     let mut found = find_all(system, &walks);
-    found.sort_by_cached_key(|(finding, _)| {
-        (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
-    });
+    found.sort_by_cached_key(|(finding, _)| worst_first(finding));
     fix::verify::try_all(system, &walks, found)
+}
+
+/// The same findings with the general advice of their checks.
+fn check_without_fixes(system: &System) -> Vec<Finding> {
+    let found = find_all(system, &Arc::new(Walks::of(system, None)));
+    let mut findings: Vec<_> = found.into_iter().map(|(finding, _)| finding).collect();
+    findings.sort_by_cached_key(worst_first);
+    findings
+}
+
+fn worst_first(finding: &Finding) -> impl Ord + use<> {
+    (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
 }
 
 /// The errors and warnings that are no losses, counted by their ids.

@@ -42,6 +42,14 @@ pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
     check_here(&system(&opened.scenario, confs, Vec::new()))
 }
 
+/// The same findings without the simulations that verify their fixes.
+pub(crate) fn check_scenario_quickly(opened: &CheckedScenario) -> Vec<Finding> {
+    let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
+    let mut findings = super::check_without_fixes(&system(&opened.scenario, confs, Vec::new()));
+    findings.retain(|finding| !finding.is_about_old_mosquitto());
+    findings
+}
+
 /// The findings about a system that runs here.
 fn check_here(system: &System) -> Vec<Finding> {
     let mut findings = check(system);

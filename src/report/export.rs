@@ -9,9 +9,12 @@ use super::format::Format;
 use super::history::RunHistory;
 use super::pcapng::PcapNg;
 use super::{ExpectationReport, Report, VerdictReport, html};
-use crate::trace::{Event, remark};
+use crate::run::slices::end_slice;
+use crate::trace::{Entry, Event, remark};
 use crate::world::{Snapshot, truth};
 
+/// So many entries of the trace are written in one slice.
+const SLICE: u64 = 1_000;
 const COLUMNS: [&str; 10] =
     ["time", "from", "to", "topic", "payload", "qos", "retain", "dup", "arrived", "note"];
 
@@ -47,21 +50,32 @@ pub(crate) fn coverage(snapshot: &Snapshot) -> String {
 }
 
 /// All packets, for Wireshark.
-pub(crate) fn capture(snapshot: &Snapshot) -> Vec<u8> {
+pub(crate) async fn capture(snapshot: &Snapshot) -> Vec<u8> {
+    const IN_MEMORY: &str = "writing to memory cannot fail";
     let mut format = PcapNg::new(&format!("{}: {}", snapshot.system.name, coverage(snapshot)));
     let mut bytes = Vec::new();
-    let written = format.begin(&mut bytes).and_then(|()| {
-        snapshot.entries.iter().try_for_each(|entry| format.entry(entry, &mut bytes))
-    });
-    written.expect("writing to memory cannot fail");
+    format.begin(&mut bytes).expect(IN_MEMORY);
+    for entry in snapshot.entries.iter() {
+        format.entry(entry, &mut bytes).expect(IN_MEMORY);
+        pause_at(entry).await;
+    }
     bytes
 }
 
+async fn pause_at(entry: &Entry) {
+    if entry.number.is_multiple_of(SLICE) {
+        end_slice().await;
+    }
+}
+
 /// The HTML report. Its verdict and its counts are those of the whole run.
-pub(crate) fn report(snapshot: &Snapshot) -> String {
+pub(crate) async fn report(snapshot: &Snapshot) -> String {
     let (system, verdict) = (&snapshot.system, snapshot.full_verdict());
     let mut history = RunHistory::default();
-    snapshot.entries.iter().for_each(|entry| history.record(entry));
+    for entry in snapshot.entries.iter() {
+        history.record(entry);
+        pause_at(entry).await;
+    }
     let tiles = truth::tiles(snapshot);
     let why = tiles.iter().find(|tile| tile.is_wrong()).map(|tile| {
         let (sensor, truth) = (tile.truth.name.title(), tile.truth.words());
@@ -91,7 +105,7 @@ pub(crate) fn report(snapshot: &Snapshot) -> String {
 }
 
 /// One row for each PUBLISH on a cable, as CSV. [RFC 4180] The note of the first row says what the file covers.
-pub(crate) fn messages(snapshot: &Snapshot) -> String {
+pub(crate) async fn messages(snapshot: &Snapshot) -> String {
     let offset = snapshot.epoch.offset();
     let time = |at: Duration| match snapshot.run_status {
         Some(_) => format!("{:.6}", at.as_secs_f64()),
@@ -109,6 +123,7 @@ pub(crate) fn messages(snapshot: &Snapshot) -> String {
         cell(&format!("This file covers {}.", coverage(snapshot)))
     );
     for entry in snapshot.entries.iter() {
+        pause_at(entry).await;
         let Event::Packet(packet) = &entry.event else { continue };
         let Some((publish, topic)) = packet.message().zip(packet.topic()) else { continue };
         let mut notes = vec![remark(packet)];

@@ -86,11 +86,12 @@ impl Source {
         }
     }
 
-    /// The system of these files.
-    fn system(&self) -> Result<System, String> {
+    /// The system of these files. The fixes of its findings are not verified, because each edit would wait for that.
+    pub(crate) fn system(&self) -> Result<System, String> {
         let Self { folder, engines, host, .. } = self;
         let opened = folder.open_with(host, engines).map_err(|error| error.to_string())?;
-        let mut system = System::new(&folder.name, opened)?;
+        let findings = lint::check_scenario_quickly(&opened).into();
+        let mut system = System { findings, ..System::build(&folder.name, opened)? };
         if let Some(project) = &folder.project {
             // The copies have none of the real ports, logins and wrong lines.
             let real = lint::check_lines_and_ports(&lint::System::of_project(project));

@@ -11,6 +11,7 @@ use crate::files::folder::security::{BOARD, Security, Tls};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::findings::{fix_button, show_findings};
+use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::lint::Severity;
 use crate::text::counted;
@@ -27,6 +28,8 @@ pub(crate) struct Dialog {
     pub(super) is_about_machines: bool,
     /// What a check finds in the files of the machines.
     pub(super) findings: Vec<Checked>,
+    /// While it runs, `findings` are those of the earlier answers.
+    check: Option<Job<Vec<Checked>>>,
     /// The files to which the user has applied fixes.
     fixed: Texts,
     pub error: Option<String>,
@@ -47,6 +50,7 @@ impl Dialog {
             can_secure,
             is_about_machines: !asks_for_path || !folder.machine_confs().is_empty(),
             findings: Vec::new(),
+            check: None,
             fixed: Texts::new(),
             error: None,
         };
@@ -77,9 +81,24 @@ impl Dialog {
     }
 
     fn check(&mut self, folder: &Folder) {
-        let chosen = self.apply(folder);
-        self.error = chosen.as_ref().err().cloned();
-        self.findings = chosen.map(|folder| save_check::check(&folder)).unwrap_or_default();
+        match self.apply(folder) {
+            Ok(chosen) => {
+                self.error = None;
+                self.check = Some(Job::new(async move { save_check::check(&chosen) }));
+            }
+            Err(why) => {
+                self.error = Some(why);
+                self.check = None;
+                self.findings.clear();
+            }
+        }
+    }
+
+    /// Takes the findings of the check, if that has ended.
+    pub(super) fn take_findings(&mut self, ctx: &egui::Context) {
+        if let Some(findings) = job::take_result(&mut self.check, ctx) {
+            self.findings = findings;
+        }
     }
 
     /// Applies the fix of a finding to the files that will be saved.
@@ -111,6 +130,7 @@ impl Dialog {
             if !self.is_about_machines {
                 return;
             }
+            self.take_findings(ui.ctx());
             is_changed = self.can_secure && self.show_security(ui);
             if !self.fixed.is_empty() {
                 let files = listed(self.fixed.keys().cloned());
@@ -144,8 +164,14 @@ impl Dialog {
             dialog::error(ui, error);
         }
         let can_save = self.path.as_ref().is_none_or(|path| !path.trim().is_empty());
-        Button::primary("Save").icon(Icon::Save).enabled(can_save).clicked(ui)
-            || can_save && is_entered
+        let row = ui.horizontal(|ui| {
+            let is_clicked = Button::primary("Save").icon(Icon::Save).enabled(can_save).clicked(ui);
+            if self.is_about_machines && self.check.is_some() {
+                job::show_progress(ui, "Checking the files for the machines…");
+            }
+            is_clicked
+        });
+        row.inner || can_save && is_entered
     }
 
     /// Shows the warnings and errors, or else the notes. Returns the index of the one whose fix the user applies.
@@ -155,7 +181,9 @@ impl Dialog {
         let clicked = ui.push_id(are_serious, |ui| {
             shown.fold(None, |clicked, (index, Checked { finding, fixed })| {
                 show_findings(ui, [finding].into_iter());
-                (fixed.is_some() && fix_button(ui, finding)).then_some(index).or(clicked)
+                let is_clicked = fixed.is_some()
+                    && ui.add_enabled_ui(self.check.is_none(), |ui| fix_button(ui, finding)).inner;
+                if is_clicked { Some(index) } else { clicked }
             })
         });
         clicked.inner

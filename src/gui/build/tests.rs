@@ -318,7 +318,8 @@ fn a_display_follows_copies_prefixes_and_new_names() {
         &crate::conf::scenario::Condition::Agree,
         &world.snapshot()
     ));
-    let dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
+    let mut dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
+    dialog.take_findings(&egui::Context::default());
     assert!(
         dialog.findings[0].finding.message.contains("2.0 does not accept a topic with a space"),
         "{:?}",
@@ -375,7 +376,8 @@ fn a_new_system_needs_no_fix() {
     ring.change(|folder| folder.add_board(Template::Broker, "Hub"));
     ring.change(|folder| folder.add_bridge("hub", "house", None));
     for builder in [Builder::garden(), ring] {
-        let dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
+        let mut dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
+        dialog.take_findings(&egui::Context::default());
         let serious = |own: &&save_check::Checked| {
             own.fixed.is_some() || own.finding.severity > crate::lint::Severity::Note
         };
@@ -398,7 +400,8 @@ fn the_save_dialog_names_the_users_line_and_fixes_it() {
         + 1;
     let folder = builder.files.source.folder.clone();
     builder.save_with(Some(&root.path().join("new")), |dialog| {
-        let find = |dialog: &save_dialog::Dialog| {
+        let find = |dialog: &mut save_dialog::Dialog| {
+            dialog.take_findings(&egui::Context::default());
             dialog.findings.iter().position(|own| own.finding.id == "default-qos")
         };
         let index = find(dialog).expect("a finding");

@@ -1,6 +1,6 @@
 //! The dialog that exports the run: its packets, a report, its messages, and a picture of the map.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crossbeam_channel::Receiver;
@@ -9,6 +9,7 @@ use lucide_icons::Icon;
 
 use super::download;
 use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::tokens::{radius, space};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
@@ -41,6 +42,10 @@ pub(crate) struct Export {
     error: Option<String>,
     /// The names of the files that the last click has written.
     saved: Vec<String>,
+    /// It writes the files of the last click, except the picture, and returns their names.
+    writing: Option<Job<Result<Vec<String>, String>>>,
+    /// Whether the picture is taken after that.
+    includes_picture: bool,
     picture: Option<Picture>,
     /// The run before the last reset, and how many commands were sent when it ended.
     earlier: Option<(Arc<Snapshot>, u64)>,
@@ -80,22 +85,7 @@ impl Export {
     /// Shows the dialog while it is open. Returns what was saved, or why a picture was not.
     pub(crate) fn show(&mut self, ui: &Ui, snapshot: &Snapshot) -> Option<Result<String, String>> {
         if self.is_open {
-            let earlier = self
-                .earlier
-                .as_ref()
-                .filter(|_| self.exports_earlier)
-                .map(|(earlier, _)| Arc::clone(earlier));
-            let snapshot = earlier.as_deref().unwrap_or(snapshot);
-            let shown = dialog::show(ui, "Export", dialog::SMALL, |ui| {
-                dialog::scrolled(ui, 0.0, |ui| self.content(ui, snapshot))
-            });
-            self.error = shown
-                .inner
-                .iter()
-                .try_for_each(|kind| self.save(ui, *kind, snapshot))
-                .err()
-                .or(self.error.take().filter(|_| shown.inner.is_empty()));
-            self.is_open = !shown.is_closed && (shown.inner.is_empty() || self.error.is_some());
+            self.show_dialog(ui, snapshot);
         }
         if let Err(why) = self.receive_picture(ui, snapshot) {
             self.picture = None;
@@ -109,6 +99,37 @@ impl Export {
             };
             Ok(format!("Saved {} in {place}.", joined(self.saved.drain(..), "and")))
         })
+    }
+
+    fn show_dialog(&mut self, ui: &Ui, present: &Snapshot) {
+        let earlier = match &self.earlier {
+            Some((earlier, _)) if self.exports_earlier => Some(Arc::clone(earlier)),
+            _ => None,
+        };
+        let snapshot = earlier.as_deref().unwrap_or(present);
+        let shown = dialog::show(ui, "Export", dialog::SMALL, |ui| {
+            dialog::scrolled(ui, 0.0, |ui| self.content(ui, snapshot))
+        });
+        if shown.is_closed {
+            self.is_open = false;
+            self.writing = None;
+        } else if !shown.inner.is_empty() {
+            self.error = None;
+            self.includes_picture = shown.inner.contains(&Kind::Picture);
+            self.writing = Some(Job::new(write_all(shown.inner, snapshot.clone(), self.folder())));
+        }
+        match job::take_result(&mut self.writing, ui.ctx()) {
+            None => {}
+            Some(Err(why)) => self.error = Some(why),
+            Some(Ok(names)) => {
+                self.saved = names;
+                self.is_open = false;
+                if self.includes_picture {
+                    let asked = ui.input(|input| input.time);
+                    self.picture = Some(Picture { asked, ordered: None });
+                }
+            }
+        }
     }
 
     fn folder(&self) -> PathBuf {
@@ -154,28 +175,12 @@ impl Export {
                 );
             });
         }
+        if self.writing.is_some() {
+            job::show_progress(ui, "Writing the files. Close this dialog to stop.");
+            return Vec::new();
+        }
         self.error.iter().for_each(|why| dialog::error(ui, why));
         chosen
-    }
-
-    fn save(&mut self, ui: &Ui, kind: Kind, snapshot: &Snapshot) -> Result<(), String> {
-        let bytes = match kind {
-            Kind::Capture => export::capture(snapshot),
-            Kind::Report => export::report(snapshot).into_bytes(),
-            Kind::Messages => export::messages(snapshot).into_bytes(),
-            Kind::Picture => {
-                self.picture = Some(Picture { asked: ui.input(|input| input.time), ordered: None });
-                return Ok(());
-            }
-        };
-        self.write(kind, snapshot, &bytes)
-    }
-
-    fn write(&mut self, kind: Kind, snapshot: &Snapshot, bytes: &[u8]) -> Result<(), String> {
-        let extension = KINDS.iter().find(|own| own.0 == kind).map_or("", |own| own.3);
-        let name = snapshot.system.name.replace(|letter: char| !letter.is_alphanumeric(), "-");
-        self.saved.push(download::save(&self.folder(), (&name, extension), bytes)?);
-        Ok(())
     }
 
     /// If a picture is wanted, this writes its time on the map, and orders a picture of `rect`.
@@ -208,7 +213,8 @@ impl Export {
                 self.picture = None;
                 let bytes = encode(&image, rect * ui.pixels_per_point(), snapshot)
                     .map_err(|why| format!("the picture cannot be encoded: {why}"))?;
-                self.write(Kind::Picture, snapshot, &bytes)
+                self.saved.push(write(Kind::Picture, snapshot, &self.folder(), &bytes)?);
+                Ok(())
             }
             None if ui.input(|input| input.time) > asked + TIMES.1 => {
                 Err("the window gave no picture of itself".to_owned())
@@ -216,6 +222,32 @@ impl Export {
             None => Ok(()),
         }
     }
+}
+
+/// Writes a file of each kind except the picture, and returns their names.
+async fn write_all(
+    kinds: Vec<Kind>,
+    snapshot: Snapshot,
+    folder: PathBuf,
+) -> Result<Vec<String>, String> {
+    let mut names = Vec::new();
+    for kind in kinds {
+        let bytes = match kind {
+            Kind::Capture => export::capture(&snapshot).await,
+            Kind::Report => export::report(&snapshot).await.into_bytes(),
+            Kind::Messages => export::messages(&snapshot).await.into_bytes(),
+            Kind::Picture => continue,
+        };
+        names.push(write(kind, &snapshot, &folder, &bytes)?);
+    }
+    Ok(names)
+}
+
+/// Returns the name of the new file.
+fn write(kind: Kind, snapshot: &Snapshot, folder: &Path, bytes: &[u8]) -> Result<String, String> {
+    let extension = KINDS.iter().find(|row| row.0 == kind).map_or("", |row| row.3);
+    let name = snapshot.system.name.replace(|letter: char| !letter.is_alphanumeric(), "-");
+    download::save(folder, (&name, extension), bytes)
 }
 
 /// The pixels in `rect`, as a PNG file.

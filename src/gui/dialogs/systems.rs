@@ -15,11 +15,13 @@ use crate::files::save::in_place;
 use crate::gui::map::Picture;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls::typed_path;
+use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::text::{how_many, times};
 use crate::gui::widgets::tokens::{radius, space};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
 use crate::run::lesson;
-use crate::run::spec::RunSpec;
+use crate::run::slices::end_slice;
+use crate::run::spec::HOST;
 use crate::system::System;
 use crate::world::sim::World;
 
@@ -30,6 +32,8 @@ const CARD_WIDTH: f32 = 380.0;
 #[derive(Debug)]
 pub(super) struct Systems {
     cards: Vec<Card>,
+    /// It makes the cards, whose pictures need a world each.
+    previews: Option<Job<Vec<Card>>>,
     mode: Mode,
     /// The path that the user has typed.
     folder: String,
@@ -74,19 +78,14 @@ pub(super) fn check(
 
 impl Systems {
     pub(super) fn new(scenarios: &Scenarios, discarded: &[String]) -> Self {
-        let cards = builtin::NAMES.iter().filter_map(|name| {
-            let system = Arc::new(RunSpec::new(Folder::builtin(name)?, 1).to_system().ok()?);
-            let picture =
-                Picture::of(World::with_fixed_latency(Arc::clone(&system), 1).ok()?.snapshot());
-            Some(Card { name, system, picture })
-        });
         let recent = scenarios.recent.iter().filter(|path| !discarded.contains(path));
         // An unsaved system that was saved since has no folder any more.
         let recent = recent.map(|path| (path.clone(), draft_label(scenarios, path)));
         let recent =
             recent.filter(|(path, label)| label.is_some() || draft_time(path.as_ref()).is_none());
         Self {
-            cards: cards.collect(),
+            cards: Vec::new(),
+            previews: Some(Job::new(cards())),
             mode: if IN_BROWSER { Mode::Simulated } else { Mode::Real },
             folder: String::new(),
             picker: FolderPicker::default(),
@@ -131,6 +130,10 @@ impl Systems {
             }
             ui.add_space(space::S);
             ui.label(theme::bold("Built-in systems"));
+            self.cards.extend(job::take_result(&mut self.previews, ui.ctx()).into_iter().flatten());
+            if self.previews.is_some() {
+                job::show_progress(ui, "Drawing the systems…");
+            }
             let built_in = self.show_cards(ui).map(|name| (name.to_owned(), self.mode));
             let Some(path) = own else { return built_in };
             if scenarios.choose_folder.is_some() || path == builtin::EMPTY {
@@ -242,7 +245,22 @@ impl Systems {
     }
 }
 
+async fn cards() -> Vec<Card> {
+    let mut cards = Vec::new();
+    for name in builtin::NAMES {
+        cards.extend(Card::new(name));
+        end_slice().await;
+    }
+    cards
+}
+
 impl Card {
+    fn new(name: &'static str) -> Option<Self> {
+        let system = Arc::new(System::build(name, Folder::builtin(name)?.open(HOST).ok()?).ok()?);
+        let mut world = World::with_fixed_latency(Arc::clone(&system), 1).ok()?;
+        Some(Self { name, system, picture: Picture::of(world.snapshot()) })
+    }
+
     fn description(&self, ui: &Ui, width: f32) -> Arc<egui::Galley> {
         let (font, colour) = (theme::sizes(ui).small_font(), theme::palette(ui).weak);
         ui.painter().layout(

@@ -31,6 +31,7 @@ use super::build::{BoardForm, Files, Message, NewBoard, SaveAction, Saving, Sour
 use super::map::Selection;
 use super::widgets::button::Button;
 use super::widgets::findings::{self, show_findings};
+use super::widgets::job::{self, Job};
 use super::widgets::outbox::Outbox;
 use super::widgets::rule_switch::Switch;
 use super::widgets::tokens::NARROW;
@@ -82,9 +83,14 @@ struct Editor {
     topic: String,
     /// When the system is to be built, in the time of egui; none if it is built.
     build_at: Option<f64>,
-    /// The edited system, or why it cannot run; none while the user is typing.
-    system: Option<Result<Arc<System>, String>>,
+    /// It builds the system, and completes the reading.
+    check: Option<Job<(Reading, BuiltSystem)>>,
+    /// None until the typed text is checked.
+    system: Option<BuiltSystem>,
 }
+
+/// The edited system, or why it cannot run.
+type BuiltSystem = Result<Arc<System>, String>;
 
 impl RuleEditor {
     pub(crate) fn new(source: Source) -> Self {
@@ -355,7 +361,7 @@ impl RuleEditor {
 impl Editor {
     fn new(source: Source) -> Self {
         let mut reading = Reading::default();
-        reading.update(&source, None, true);
+        reading.update(&source);
         let first = reading.files.iter().position(|file| !file.bridges.is_empty());
         let files = Files::new(source);
         Self {
@@ -372,6 +378,7 @@ impl Editor {
             changed_line: None,
             topic: String::new(),
             build_at: Some(0.0),
+            check: None,
             system: None,
         }
     }
@@ -454,7 +461,7 @@ impl Editor {
 
     /// Shows what the new files do.
     fn files_changed(&mut self) {
-        self.read(true);
+        self.read();
         self.board_form.forget();
         self.build_at = Some(0.0);
     }
@@ -470,26 +477,45 @@ impl Editor {
     }
 
     fn text_changed(&mut self, ui: &Ui) {
-        self.read(true);
+        self.read();
         (self.system, self.keystrokes) = (None, self.keystrokes + 1);
         self.build_at = Some(ui.input(|input| input.time) + PAUSE);
     }
 
-    fn read(&mut self, is_typing: bool) {
+    fn read(&mut self) {
+        self.reading.update(&self.files.source);
+        self.check = None;
+    }
+
+    fn begin_check(&mut self) {
+        let mut reading = self.reading.clone();
+        let source = self.files.source.clone();
         let topic = Topic::parse(&self.topic).ok();
-        self.reading.update(&self.files.source, topic.as_ref(), is_typing);
+        self.check = Some(Job::new(async move {
+            let system = source.system().map(Arc::new);
+            reading.simulate(&source, topic.as_ref()).await;
+            (reading, system)
+        }));
+    }
+
+    fn is_checking(&self) -> bool {
+        self.build_at.is_some() || self.check.is_some()
     }
 
     fn build_when_due(&mut self, ui: &Ui) {
-        let Some(at) = self.build_at else { return };
-        let wait = at - ui.input(|input| input.time);
-        if wait > 0.0 {
-            ui.ctx().request_repaint_after(Duration::from_secs_f64(wait));
-            return;
+        if let Some(at) = self.build_at {
+            let wait = at - ui.input(|input| input.time);
+            if wait > 0.0 {
+                ui.ctx().request_repaint_after(Duration::from_secs_f64(wait));
+                return;
+            }
+            self.build_at = None;
+            self.read();
+            self.begin_check();
         }
-        self.build_at = None;
-        self.read(false);
-        if self.system.insert(self.files.system()).is_ok() && self.files.is_edited() {
+        let Some((reading, system)) = job::take_result(&mut self.check, ui.ctx()) else { return };
+        self.reading = reading;
+        if self.system.insert(system).is_ok() && self.files.is_edited() {
             self.files.keep_draft();
         }
     }
@@ -621,7 +647,11 @@ impl Editor {
 
     fn show_effects(&mut self, ui: &mut Ui, system: &System) {
         if effects::show_routes(ui, system, &self.reading.routes, &mut self.topic) {
-            self.read(false);
+            self.begin_check();
+            ui.ctx().request_repaint();
+        }
+        if self.is_checking() && !self.reading.has_losses() && !self.reading.has_mistakes {
+            return job::show_progress(ui, "Simulating failures…");
         }
         if let Some(file) =
             self.reading.files.get(self.chosen.0).filter(|file| !file.board.is_empty())

@@ -1,5 +1,5 @@
 //! What the edited files mean, as far as they can be read. After a keystroke, only their mistakes are new: the
-//! trials wait for a pause.
+//! simulations wait for a pause, and run beside the window.
 
 use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
@@ -9,9 +9,10 @@ use crate::gui::build::Source;
 use crate::lint::losses::{Losses, Row};
 use crate::lint::{self, Finding, Route};
 use crate::mqtt::Topic;
+use crate::run::slices::end_slice;
 use crate::system::BridgeName;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Reading {
     /// The conf files in the order of the boards, then `scenario.toml`.
     pub files: Vec<File>,
@@ -25,7 +26,7 @@ pub(crate) struct Reading {
 }
 
 /// What a failure loses in the lab.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Loss {
     pub row: Row,
     /// Why messages are lost, and what prevents it.
@@ -62,8 +63,8 @@ impl File {
 }
 
 impl Reading {
-    /// Reads all files again. The routes include those of a message on `topic`.
-    pub(crate) fn update(&mut self, source: &Source, topic: Option<&Topic>, is_typing: bool) {
+    /// Reads all files again, and finds their mistakes.
+    pub(crate) fn update(&mut self, source: &Source) {
         self.cures.clear();
         self.losses.clear();
         let Source { folder, engines, host, .. } = source;
@@ -102,16 +103,19 @@ impl Reading {
             bridges: Vec::new(),
         });
         (self.files, self.has_mistakes) = (files, !partial.mistakes.is_empty());
-        if is_typing {
-            self.findings.retain(|finding| !finding.is_about_a_line());
-            self.findings.splice(
-                0..0,
-                lint::check(&lint::System { nodes: Vec::new(), mistakes: partial.mistakes }),
-            );
-            return;
-        }
+        self.findings.retain(|finding| !finding.is_about_a_line());
+        let mistakes = lint::System { nodes: Vec::new(), mistakes: partial.mistakes };
+        self.findings.splice(0..0, lint::check(&mistakes));
+    }
+
+    /// Adds all that takes time to find out about the files of the last [`Self::update`]. The routes include those of a
+    /// message on `topic`.
+    pub(crate) async fn simulate(&mut self, source: &Source, topic: Option<&Topic>) {
+        let Source { folder, engines, host, .. } = source;
+        let Ok(partial) = folder.open_partial(host, engines) else { return };
         self.routes = lint::routes(&partial, topic);
         let system = lint::partial_system(partial);
+        end_slice().await;
         let found = lint::check_with_fixes(&system);
         self.findings = found.iter().map(|(finding, _)| finding.clone()).collect();
         self.findings.retain(|finding| !finding.is_about_old_mosquitto());
@@ -120,6 +124,7 @@ impl Reading {
             |edit: &lint::Edit| self.files.iter().any(|file| file.shown_name == edit.file);
         let fixed = found.into_iter().filter_map(|(finding, fix)| Some((finding, fix?)));
         self.cures = fixed.filter(|(_, fix)| fix.edits.iter().all(is_here)).collect();
+        self.files.iter_mut().for_each(|file| file.remotes.clear());
         for link in system.links() {
             let board = &system.nodes[link.local_node].name;
             if let Some(file) = self.files.iter_mut().find(|file| file.board == *board) {
@@ -127,8 +132,12 @@ impl Reading {
             }
         }
         if !self.has_mistakes {
-            self.losses = losses(&system, folder, &advised);
+            self.losses = losses(&system, folder, &advised).await;
         }
+    }
+
+    pub(crate) fn has_losses(&self) -> bool {
+        !self.losses.is_empty()
     }
 
     /// The losses of a file's broker, of its bridge with this index, and of the broker at the other end.
@@ -153,27 +162,27 @@ impl Reading {
 }
 
 /// The losses of the lab's system, compared with those of the files that are saved for it.
-fn losses(system: &lint::System, folder: &Folder, advised: &lint::Advised) -> Vec<Loss> {
+async fn losses(system: &lint::System, folder: &Folder, advised: &lint::Advised) -> Vec<Loss> {
+    end_slice().await;
     let is_mosquitto = system.nodes.iter().all(|node| node.conf.settings.limits.like_mosquitto);
-    let saved = (!is_mosquitto).then(|| lint::System::of_project(&folder.machine_project()));
-    let saved = saved.as_ref().map(|saved| Losses::of(saved).rows).unwrap_or_default();
+    let saved_rows = if is_mosquitto {
+        Vec::new()
+    } else {
+        Losses::of(&lint::System::of_project(&folder.machine_project())).rows
+    };
+    end_slice().await;
     let losses = Losses::of(system);
-    let rows = losses.rows.iter().cloned().map(|row| {
-        let advice = losses
-            .advice(&row, advised, |_| lint::Proof::Verified)
-            .iter()
-            .map(ToString::to_string)
-            .collect();
-        let worst = saved
-            .iter()
-            .filter(|own| own.failure == row.failure)
-            .filter_map(|own| own.outcome)
-            .max();
-        Loss {
-            advice,
+    let mut all = Vec::new();
+    for row in &losses.rows {
+        end_slice().await;
+        let advice = losses.advice(row, advised, |_| lint::Proof::Verified);
+        let same_failure = saved_rows.iter().filter(|saved| saved.failure == row.failure);
+        let worst = same_failure.filter_map(|saved| saved.outcome).max();
+        all.push(Loss {
+            advice: advice.iter().map(ToString::to_string).collect(),
             on_mosquitto: worst.filter(|worst| worst.is_loss() && Some(*worst) > row.outcome),
-            row,
-        }
-    });
-    rows.collect()
+            row: row.clone(),
+        });
+    }
+    all
 }
