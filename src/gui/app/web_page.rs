@@ -23,6 +23,7 @@ use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::job::{FRAME_TIME, Stopwatch};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{dialog, theme};
 use crate::run::lesson;
@@ -84,6 +85,8 @@ pub struct Page {
     drafts: Drafts,
     controller: Controller,
     requests: Receiver<Request>,
+    /// The newest request, until the controller has carried it out.
+    last_request: Option<Request>,
     snapshots: SnapshotSender,
     /// Gets what the user wants to open next.
     next: Arc<OnceLock<Choice>>,
@@ -199,6 +202,7 @@ impl Page {
             app,
             controller,
             requests,
+            last_request: None,
             snapshots,
             next,
             last_frame: None,
@@ -236,18 +240,22 @@ impl Page {
         let passed = now - last.unwrap_or(now);
         self.controller.advance(Duration::from_secs_f64(passed.max(0.0)));
         let requests: Vec<_> = self.requests.try_iter().collect();
-        let last_request = requests.last().cloned();
+        self.last_request = requests.last().cloned().or(self.last_request.take());
+        self.controller.submit(requests.into_iter());
+        let stopwatch = Stopwatch::start();
+        // Tests count frames.
+        let has_time = || cfg!(test) || stopwatch.elapsed() < FRAME_TIME;
         // Nothing runs on after `Quit`: another run takes the place of this one.
-        let _ = self.controller.handle(requests.into_iter());
-        if last.is_none() || last_request.is_some() || self.controller.is_playing() {
+        let _ = self.controller.work_while(has_time);
+        let is_busy = self.controller.is_busy();
+        if last.is_none() || self.last_request.is_some() || self.controller.is_playing() {
             let snapshot = self.controller.snapshot();
-
-            if let Some(request) = last_request {
+            if !is_busy && let Some(request) = self.last_request.take() {
                 self.show_link(&snapshot, &request);
             }
             self.snapshots.put(snapshot);
         }
-        if self.controller.is_playing() {
+        if is_busy || self.controller.is_playing() {
             ctx.request_repaint();
         }
     }
@@ -364,7 +372,8 @@ impl eframe::App for Page {
         // A page can end at any time, and it saves by itself only while it paints frames.
         let now = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
         // The run has an edit only after its command.
-        let is_changed = self.requests.is_empty() && std::mem::replace(&mut self.saved, now) != now;
+        let is_settled = self.requests.is_empty() && !self.controller.is_busy();
+        let is_changed = is_settled && std::mem::replace(&mut self.saved, now) != now;
         if let Some(storage) =
             frame.storage_mut().filter(|_| self.app.lab.note_answers() || is_changed)
         {

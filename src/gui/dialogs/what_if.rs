@@ -1,26 +1,36 @@
 //! The dialog that says what each failure would lose at this moment of a simulated run, and in general. The first comes
 //! with the run's status, and the second from `experiment`.
 
+use std::sync::Arc;
+
 use egui::{Label, RichText, Ui};
 
-use crate::experiment::Failure;
+use crate::experiment::{Failure, Outcome};
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::part_text;
 use crate::gui::widgets::{dialog, theme};
+use crate::run::slices::end_slice;
 use crate::system::command::to_command;
 use crate::system::run_control::{FailureOutcome, RunControl, RunStatus};
 use crate::system::{Command, System};
 
+/// Each failure, with what it does to test messages.
+type GeneralOutcomes = Vec<(Failure, Option<Outcome>)>;
+
 #[derive(Debug, Default)]
 pub(crate) struct WhatIf {
     is_open: bool,
+    simulation: Option<Job<GeneralOutcomes>>,
+    general: GeneralOutcomes,
 }
 
 impl WhatIf {
     /// Opens the dialog and asks for the results.
-    pub(crate) fn open(&mut self, outbox: &Outbox) {
+    pub(crate) fn open(&mut self, system: &Arc<System>, outbox: &Outbox) {
         self.is_open = true;
+        self.simulation = Some(Job::new(general_outcomes(Arc::clone(system))));
         outbox.send(Command::RunControl(RunControl::WhatIf));
     }
 
@@ -29,48 +39,81 @@ impl WhatIf {
         if !self.is_open {
             return;
         }
+        if let Some(general) = job::take_result(&mut self.simulation, ui.ctx()) {
+            self.general = general;
+        }
         let title = format!("What if this happened at {:.3} s?", status.at.as_secs_f64());
-        let shown = dialog::show(ui, &title, dialog::SMALL + 120.0, |ui| {
-            let Some(outcomes) = &status.what_if else {
-                ui.label("Simulating…");
-                return None;
-            };
-            ui.label("Each failure was simulated for three seconds, in a copy of this run.");
-            let failures = Failure::all(system);
-            dialog::scrolled(ui, 0.0, |ui| {
-                let chosen =
-                    outcomes.iter().filter(|outcome| show_outcome(ui, system, &failures, outcome));
-                chosen.fold(None, |_, outcome| Some(outcome.command.clone()))
-            })
+        let shown = dialog::show(ui, &title, dialog::SMALL + 120.0, |ui| match &status.what_if {
+            Some(outcomes) if self.simulation.is_none() => self.show_outcomes(ui, system, outcomes),
+            _ => {
+                job::show_progress(ui, "Simulating…");
+                None
+            }
         });
-        self.is_open = !shown.is_closed && shown.inner.is_none();
-        shown.inner.into_iter().for_each(|command| outbox.send(command));
+        if shown.is_closed || shown.inner.is_some() {
+            *self = Self::default();
+        }
+        if let Some(command) = shown.inner {
+            outbox.send(command);
+        } else if shown.is_closed && status.what_if.is_none() {
+            // The run is paused already. Any request makes it abandon the other failures.
+            outbox.send(Command::RunControl(RunControl::Pause));
+        }
+    }
+
+    /// Returns the command of the failure that the user lets happen.
+    fn show_outcomes(
+        &self,
+        ui: &mut Ui,
+        system: &System,
+        outcomes: &[FailureOutcome],
+    ) -> Option<Command> {
+        ui.label("Each failure was simulated for three seconds, in a copy of this run.");
+        dialog::scrolled(ui, 0.0, |ui| {
+            let mut chosen = None;
+            for outcome in outcomes {
+                let mut outcome = outcome.clone();
+                let mut all = self.general.iter();
+                let same =
+                    all.find(|(failure, _)| to_command(&failure.steps()[0]) == outcome.command);
+                if let Some((failure, _)) = same {
+                    outcome.failure = part_text::failure(system, failure);
+                }
+                if show_outcome(ui, &outcome, same.and_then(|(_, general)| *general)) {
+                    chosen = Some(outcome.command);
+                }
+            }
+            chosen
+        })
     }
 }
 
+async fn general_outcomes(system: Arc<System>) -> GeneralOutcomes {
+    let mut all = Vec::new();
+    for failure in Failure::all(&system) {
+        let outcome = failure.outcome(&system);
+        all.push((failure, outcome));
+        end_slice().await;
+    }
+    all
+}
+
 /// Returns whether the user lets this failure happen.
-fn show_outcome(
-    ui: &mut Ui,
-    system: &System,
-    failures: &[Failure],
-    outcome: &FailureOutcome,
-) -> bool {
+fn show_outcome(ui: &mut Ui, outcome: &FailureOutcome, general: Option<Outcome>) -> bool {
     let palette = theme::palette(ui);
     let line = |ui: &mut Ui, text: String, colour| {
         ui.add(Label::new(RichText::new(text).color(colour)).wrap());
     };
-    let same = failures.iter().find(|own| to_command(&own.steps()[0]) == outcome.command);
-    let failure =
-        same.map_or_else(|| outcome.failure.clone(), |own| part_text::failure(system, own));
-    let outcome = &FailureOutcome { failure, ..outcome.clone() };
+    let hint = "Cause this failure in your run, until you repair it. The run after this moment is discarded.";
     let row = ui.horizontal_top(|ui| {
-        let hint = "Cause this failure in your run, until you repair it. The run after this moment is discarded.";
         let is_clicked = Button::new("Do it").of(&outcome.failure).hint(hint).clicked(ui);
         ui.vertical(|ui| {
             ui.spacing_mut().item_spacing.y = 0.0;
-            line(ui, outcome.to_string(), if outcome.lost + outcome.doubled == 0 { palette.text } else { palette.bad });
-            if let Some(general) = same.and_then(|failure| failure.outcome(system)) {
-                line(ui, format!("With test messages: {general}"), if general.is_loss() { palette.bad } else { palette.weak });
+            let is_harmless = outcome.lost + outcome.doubled == 0;
+            line(ui, outcome.to_string(), if is_harmless { palette.text } else { palette.bad });
+            if let Some(general) = general {
+                let colour = if general.is_loss() { palette.bad } else { palette.weak };
+                line(ui, format!("With test messages: {general}"), colour);
             }
         });
         is_clicked

@@ -218,7 +218,7 @@ impl Lab {
             match time_bar::show(ui, bars.time, status, outbox) {
                 None => {}
                 Some(time_bar::Dialog::SaveRun) => self.save_run.open(outbox),
-                Some(time_bar::Dialog::WhatIf) => self.what_if.open(outbox),
+                Some(time_bar::Dialog::WhatIf) => self.what_if.open(&cx.system, outbox),
             }
         }
         if let Some(action) = notice.and_then(|notice| notice.show(ui, bars.line)) {

@@ -1,5 +1,6 @@
 //! Plays a timeline: simulated time follows the real time, and commands are carried out.
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::ops::ControlFlow;
@@ -30,11 +31,57 @@ pub(crate) const MAX_ARCHIVED: usize = 4;
 /// simulated time falls behind.
 const MAX_CATCH_UP: Duration = Duration::from_millis(100);
 
+/// How many turns a slice of a long jump has.
+const TURNS_PER_SLICE: usize = 100;
+
+/// The rest of a request that takes long. It is done in slices, so that a browser can paint frames meanwhile.
+enum Task {
+    /// Plays the run until this time.
+    CatchUp(Duration),
+    WhatIf(WhatIf),
+}
+
+/// Finds what each failure of a broker, a balancer or a bridge would lose now.
+struct WhatIf {
+    failures: Vec<Failure>,
+    /// Those of the first failures.
+    outcomes: Vec<FailureOutcome>,
+    /// The counts at the end of the run without any failure.
+    baseline: Counts,
+}
+
+impl WhatIf {
+    fn new(timeline: &Timeline) -> Self {
+        let mut failures = Failure::all(timeline.system());
+        failures.retain(|failure| !matches!(failure, Failure::Kill(StepTarget::Program(_))));
+        Self { failures, outcomes: Vec::new(), baseline: timeline.conclusion().0.counts }
+    }
+
+    /// Simulates the next failure. Returns false if none is left.
+    fn try_next(&mut self, timeline: &Timeline) -> bool {
+        let Some(failure) = self.failures.get(self.outcomes.len()) else { return false };
+        let lost = |counts: &Counts| counts.lost + counts.lost_on_the_way;
+        let doubled = |counts: &Counts| counts.doubled + counts.repeats;
+        let command = to_command(&failure.steps()[0]);
+        let counts = timeline.verdict_after(command.clone(), Failure::TIME).counts;
+        self.outcomes.push(FailureOutcome {
+            failure: failure.to_string(),
+            command,
+            lost: lost(&counts).saturating_sub(lost(&self.baseline)),
+            doubled: doubled(&counts).saturating_sub(doubled(&self.baseline)),
+        });
+        true
+    }
+}
+
 /// A timeline and how its time passes. It reads no clock: the caller passes the real time.
 pub struct Controller {
     pub(super) timeline: Timeline,
     pub(super) playing: bool,
     speed: Speed,
+    /// The requests that wait until `task` is done.
+    requests: VecDeque<Request>,
+    task: Option<Task>,
     shared: Option<Arc<Shared>>,
     /// Why the last command failed.
     error: Option<String>,
@@ -104,6 +151,8 @@ impl Controller {
             playing: timeline.spec().moment == Moment::default(),
             timeline,
             speed: Speed::default(),
+            requests: VecDeque::new(),
+            task: None,
             shared: None,
             error: None,
             note,
@@ -143,35 +192,91 @@ impl Controller {
 
     /// Real time has advanced by `passed`.
     pub fn advance(&mut self, passed: Duration) {
-        if self.playing {
+        if self.playing && self.task.is_none() {
             let simulated = self.speed.scale(passed.min(MAX_CATCH_UP));
             self.timeline.play_until(self.timeline.moment().at + simulated);
         }
     }
 
-    /// Carries out the requests in order. Of several jumps in a row only the last one is done,
-    /// because dragging the slider sends many.
+    /// Carries out the requests in order, each to its end.
     pub(crate) fn handle(&mut self, requests: impl Iterator<Item = Request>) -> ControlFlow<()> {
+        self.submit(requests);
+        self.work_while(|| true)
+    }
+
+    /// Adds requests to those that [`Self::work_while`] carries out. A pause or another jump abandons a long jump, and any
+    /// request abandons *What if*. Of several jumps in a row only the last one is done, because dragging the slider sends many.
+    pub(crate) fn submit(&mut self, requests: impl Iterator<Item = Request>) {
         let is_jump = |request: &Request| {
             matches!(request, Request::Command(Command::RunControl(RunControl::Jump(_))))
         };
-        let mut requests = requests.peekable();
-        while let Some(request) = requests.next() {
-            if is_jump(&request) && requests.peek().is_some_and(is_jump) {
+        for request in requests {
+            let stops_jump = is_jump(&request)
+                || matches!(
+                    request,
+                    Request::Command(Command::Quit | Command::RunControl(RunControl::Pause))
+                );
+            // Requests that wait depend on the time at which the jump ends.
+            if stops_jump && self.requests.is_empty() || matches!(self.task, Some(Task::WhatIf(_)))
+            {
+                self.task = None;
+            }
+            if is_jump(&request) && self.requests.back().is_some_and(is_jump) {
+                self.requests.pop_back();
+            }
+            self.requests.push_back(request);
+        }
+    }
+
+    /// Whether a request is not carried out yet.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.task.is_some() || !self.requests.is_empty()
+    }
+
+    /// Works on the requests until all are done, or until `has_time` says no after a slice. Breaks at [`Command::Quit`].
+    pub(crate) fn work_while(&mut self, has_time: impl Fn() -> bool) -> ControlFlow<()> {
+        loop {
+            if let Some(task) = self.task.take() {
+                self.task = self.work_on(task);
+                if self.task.is_some() && !has_time() {
+                    return ControlFlow::Continue(());
+                }
                 continue;
             }
-            let result = match request {
-                Request::Command(Command::Quit) => return ControlFlow::Break(()),
-                Request::Command(command) => self.carry_out(command),
-                Request::Step(step) => {
+            let result = match self.requests.pop_front() {
+                None => return ControlFlow::Continue(()),
+                Some(Request::Command(Command::Quit)) => return ControlFlow::Break(()),
+                Some(Request::Command(command)) => self.carry_out(command),
+                Some(Request::Step(step)) => {
                     self.take_step(step.into());
                     Ok(())
                 }
-                Request::Live(_) => Err(LiveRequest::NEEDS_REAL_TIME.to_owned()),
+                Some(Request::Live(_)) => Err(LiveRequest::NEEDS_REAL_TIME.to_owned()),
             };
             self.error = result.err();
         }
-        ControlFlow::Continue(())
+    }
+
+    /// Does one slice of a task, and returns the rest.
+    fn work_on(&mut self, task: Task) -> Option<Task> {
+        match task {
+            Task::CatchUp(until) => {
+                let is_behind = (0..TURNS_PER_SLICE).all(|_| self.timeline.advance(Some(until)));
+                is_behind.then_some(task)
+            }
+            Task::WhatIf(mut what_if) => {
+                if what_if.try_next(&self.timeline) {
+                    return Some(Task::WhatIf(what_if));
+                }
+                self.what_if = Some(what_if.outcomes.into());
+                None
+            }
+        }
+    }
+
+    fn begin_jump(&mut self, to: Duration) {
+        self.timeline.rewind_before(to);
+        self.task = Some(Task::CatchUp(to));
     }
 
     fn carry_out(&mut self, command: Command) -> Result<(), String> {
@@ -215,7 +320,7 @@ impl Controller {
         let now = self.timeline.moment().at;
         self.replace(Timeline::new(system, spec)?);
         if !is_lesson {
-            self.timeline.jump_to_time(now);
+            self.begin_jump(now);
         }
         self.playing |= is_lesson;
         Ok(())
@@ -250,26 +355,6 @@ impl Controller {
         std::mem::replace(&mut self.timeline, timeline)
     }
 
-    /// What each failure of a broker, a balancer or a bridge would lose now.
-    fn find_outcomes(&self) -> Vec<FailureOutcome> {
-        let (now, _) = self.timeline.conclusion();
-        let mut failures = Failure::all(self.timeline.system());
-        failures.retain(|failure| !matches!(failure, Failure::Kill(StepTarget::Program(_))));
-        let lost = |counts: &Counts| counts.lost + counts.lost_on_the_way;
-        let doubled = |counts: &Counts| counts.doubled + counts.repeats;
-        let outcomes = failures.iter().map(|failure| {
-            let command = to_command(&failure.steps()[0]);
-            let then = self.timeline.verdict_after(command.clone(), Failure::TIME).counts;
-            FailureOutcome {
-                failure: failure.to_string(),
-                command,
-                lost: lost(&then).saturating_sub(lost(&now.counts)),
-                doubled: doubled(&then).saturating_sub(doubled(&now.counts)),
-            }
-        });
-        outcomes.collect()
-    }
-
     fn run_control(&mut self, control: RunControl) {
         if control != RunControl::WhatIf {
             self.what_if = None;
@@ -291,10 +376,10 @@ impl Controller {
             RunControl::NextEntry => {
                 self.timeline.next_notable();
             }
-            RunControl::Jump(at) => self.timeline.jump_to_time(at),
+            RunControl::Jump(at) => self.begin_jump(at),
             RunControl::WhatIf => {
                 self.playing = false;
-                self.what_if = Some(self.find_outcomes().into());
+                self.task = Some(Task::WhatIf(WhatIf::new(&self.timeline)));
             }
             RunControl::Share => self.shared = Some(Arc::new(self.shared(None))),
             RunControl::Save(path) => {
@@ -437,6 +522,26 @@ pub(super) mod tests {
         let jumped =
             run_controls(&mut controller, [ms(1), ms(5_000), ms(2_000)].map(RunControl::Jump));
         assert_eq!((jumped.at, jumped.known_until), (ms(2_000), ms(5_050)));
+    }
+
+    #[test]
+    fn a_long_jump_is_done_in_slices_and_a_pause_abandons_it() {
+        let request = |control| [Request::from(Command::RunControl(control))].into_iter();
+        let hour = Duration::from_hours(1);
+        let mut controller = Controller::new(timeline());
+        controller.submit(request(RunControl::Jump(hour)));
+        assert!(controller.work_while(|| false).is_continue());
+        let reached = run_status(&mut controller).at;
+        assert!(controller.is_busy() && reached > Duration::ZERO && reached < hour);
+        controller.submit(request(RunControl::Pause));
+        assert!(controller.work_while(|| true).is_continue());
+        assert_eq!(run_status(&mut controller).at, reached);
+
+        controller.submit(request(RunControl::WhatIf));
+        assert!(controller.work_while(|| false).is_continue());
+        assert!(controller.is_busy());
+        assert!(controller.handle(request(RunControl::Pause)).is_continue());
+        assert_eq!(run_status(&mut controller).what_if, None);
     }
 
     #[test]

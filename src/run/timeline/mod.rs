@@ -219,10 +219,15 @@ impl Timeline {
 
     /// Goes to this time, after all events that are due then.
     pub fn jump_to_time(&mut self, at: Duration) {
+        self.rewind_before(at);
+        self.play_until(at);
+    }
+
+    /// Goes back to the last checkpoint that is not later than `at`, if the run is later.
+    fn rewind_before(&mut self, at: Duration) {
         if at < self.run.now() {
             self.restore(|checkpoint| checkpoint.now() <= at, None);
         }
-        self.play_until(at);
     }
 
     /// Plays until this time, if it is later than now.

@@ -22,6 +22,9 @@ const FRAME: Duration = Duration::from_millis(33);
 /// The time between two snapshots while simulated time passes but no turn happens.
 const IDLE_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The time between two snapshots during a long jump. A shorter one shows only its end.
+const LONG_TASK: Duration = Duration::from_millis(200);
+
 /// Plays a run from its current position. Links begin with `page`. Calls `changed`, which must not block, after each new
 /// snapshot.
 ///
@@ -50,7 +53,10 @@ fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender
             snapshot_sender.put(controller.snapshot());
             (shown_position, shown_at) = (position, last);
         }
-        let next = if controller.playing {
+        let was_busy = controller.is_busy();
+        let next = if was_busy {
+            requests.recv_timeout(Duration::ZERO)
+        } else if controller.playing {
             requests.recv_deadline(last + FRAME)
         } else {
             requests.recv().map_err(|_| RecvTimeoutError::Disconnected)
@@ -63,11 +69,12 @@ fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender
         let now = Instant::now();
         controller.advance(now - last);
         last = now;
-        if first.is_some() {
+        if first.is_some() || was_busy {
             shown_position = None;
         }
         let waiting = requests.try_iter().take(MAX_WAITING_REQUESTS);
-        if controller.handle(first.into_iter().chain(waiting)).is_break() {
+        controller.submit(first.into_iter().chain(waiting));
+        if controller.work_while(|| now.elapsed() < LONG_TASK).is_break() {
             break;
         }
     }
