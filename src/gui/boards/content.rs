@@ -3,8 +3,9 @@
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
 
-use super::program_window::ProgramWindow;
+use super::program_window::{self, ProgramWindow};
 use super::{numbers, sensors};
+use crate::gui::parts::queue::Queue;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::outbox::{AppRequest, Outbox};
 use crate::gui::widgets::theme;
@@ -15,9 +16,18 @@ use crate::world::snapshot::RunState;
 /// Shows a program's content, or why the program does not run.
 pub(crate) fn show_content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     ui.spacing_mut().item_spacing.y = space::XS;
-    if !window.runs() {
+    if window.runs() {
+        program_window::head(ui, window, outbox);
+        show_body(ui, window, outbox);
+    } else {
         show_inactive(ui, window, outbox);
-    } else if window.program.state.sensors().next().is_some() {
+    }
+}
+
+/// Shows what a running program has below its heading and its buttons.
+pub(crate) fn show_body(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
+    ui.spacing_mut().item_spacing.y = space::XS;
+    if window.program.state.sensors().next().is_some() {
         sensors::show(ui, window, outbox);
     } else {
         numbers::show(ui, window, outbox);
@@ -45,8 +55,11 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let (palette, rect) = (theme::palette(ui), ui.available_rect_before_wrap());
     ui.painter().rect_filled(rect, radius::M, palette.board);
     ui.vertical_centered(|ui| {
-        ui.add_space((rect.height() / 2.0 - 2.0 * space::L).max(space::S));
+        ui.add_space((rect.height() / 2.0 - 3.0 * space::L).max(space::S));
         ui.add(Label::new(RichText::new(reason).heading().color(palette.weak)).wrap());
+        if let Some(queue) = Queue::of(window.cx, window.program) {
+            ui.add(Label::new(queue.sentence()).wrap());
+        }
         ui.add_space(space::S);
         let icon = if window.power { Icon::Play } else { Icon::Power };
         if Button::primary(button).icon(icon).clicked(ui) {

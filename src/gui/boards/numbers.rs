@@ -22,7 +22,6 @@ const MIN_TILE_WIDTH: f32 = 108.0;
 /// Shows the program in all of `ui`.
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let shown = &window.program.state.shown;
-    program_window::head(ui, window, outbox);
     let all = ui.available_rect_before_wrap();
     let (body, totals) = all.split_top_bottom_at_y(all.bottom() - theme::sizes(ui).line());
     controls::show_in(ui, "numbers", body, |ui| {

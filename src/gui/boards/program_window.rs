@@ -7,6 +7,7 @@ use egui::{Align2, Label, Rect, RichText, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::sensor;
+use crate::gui::parts::queue::Queue;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::{self, Level};
@@ -18,9 +19,6 @@ use crate::program::{ConnectionState, SensorState};
 use crate::system::{Action, Command, HostName, NodeName};
 use crate::text::counted;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
-
-/// From this width on, the buttons and the state of the connection have words; in points.
-const WIDE: f32 = 440.0;
 
 /// All that a program's window may know.
 #[derive(Debug, Clone, Copy)]
@@ -83,6 +81,7 @@ impl<'a> ProgramWindow<'a> {
         let (own, others) = (self.program, other.program);
         (self.power, &own.run, &own.state) == (other.power, &others.run, &others.state)
             && self.broker_trouble() == other.broker_trouble()
+            && (self.runs() || Queue::of(self.cx, own) == Queue::of(other.cx, others))
             && own.state.sensors().all(|sensor| self.old_since(sensor) == other.old_since(sensor))
             && (own.state.remote_sensors.is_empty() || self.accuracies() == other.accuracies())
     }
@@ -98,23 +97,45 @@ impl<'a> ProgramWindow<'a> {
     }
 }
 
-/// Shows the heading, the state of the connection, and the buttons that publish the states and restart the program.
+/// The button that publishes the states again, if the program has states to publish.
+pub(crate) fn publish_button(window: &ProgramWindow<'_>) -> Option<(Button<'static>, Command)> {
+    let program = window.program;
+    if !program.setup.can("republish") || program.setup.facts.publishes.is_empty() {
+        return None;
+    }
+    let button = Button::quiet("Publish").icon(Icon::Send).hint("Publish the present states again");
+    Some((
+        button.of(&format!("the states of {}", window.heading())),
+        Command::Publish { program: program.name.clone(), count: 1 },
+    ))
+}
+
+/// The buttons of the head. The first ones lose their words until all fit into `room`.
+fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'static>, Command)> {
+    let target = format!("the program {}", window.heading());
+    let act = |action| Command::Node { node: window.program.name.clone(), action };
+    let stop = Button::quiet("Stop").icon(Icon::Square).of(&target);
+    let stop = stop.hint("It misses all messages until you start it again");
+    let restart = Button::quiet("Restart").icon(Icon::RotateCcw).of(&target);
+    let restart = restart.hint("It forgets all states, and restores them from its broker (R)");
+    let mut all = Vec::from_iter(publish_button(window));
+    all.extend([(stop, act(Action::Stop)), (restart, act(Action::Restart))]);
+    for index in 0..all.len() {
+        if button::row_width(ui, all.iter().map(|(button, _)| button)) > room {
+            all[index].0 = all[index].0.clone().compact();
+        }
+    }
+    all
+}
+
+/// Shows the heading, the state of the connection, and the buttons that publish the states, and stop and restart the program.
 pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let (palette, sizes, name) = (theme::palette(ui), theme::sizes(ui), window.heading());
     let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.control));
-    let (node, is_wide) = (window.program.name.clone(), rect.width() >= WIDE);
-    let mut all = Vec::new();
-    if window.program.setup.can("republish") && !window.program.setup.facts.publishes.is_empty() {
-        let publish = Button::new("Publish").icon(Icon::Send).of(&format!("the states of {name}"));
-        let command = Command::Publish { program: node.clone(), count: 1 };
-        all.push((publish.hint("Publish the present states again"), command));
-    }
-    let restart =
-        Button::quiet("Restart").icon(Icon::RotateCcw).with_text(is_wide || all.is_empty());
-    let hint = "It forgets all states, and restores them from its broker (R)";
-    let restart = restart.of(&format!("the program {name}")).hint(hint);
-    all.push((restart, Command::Node { node, action: Action::Restart }));
-    let (buttons, commands): (Vec<_>, Vec<_>) = all.into_iter().unzip();
+    let heading = text::line(ui.painter(), &name, sizes.heading_font(), f32::INFINITY);
+    let for_buttons = rect.width() - heading.size().x - space::XL - space::XS;
+    let (buttons, commands): (Vec<_>, Vec<_>) =
+        head_buttons(ui, window, for_buttons).into_iter().unzip();
     let left = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::XS);
 
     let painter = ui.painter();

@@ -55,7 +55,6 @@ pub(crate) fn least_height(program: &ProgramView, sizes: Sizes) -> f32 {
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let (sizes, groups) = (theme::sizes(ui), groups(window.program));
     let accuracies = window.cx.accuracies();
-    program_window::head(ui, window, outbox);
     let all = ui.available_rect_before_wrap();
     let (body, totals) = all.split_top_bottom_at_y(all.bottom() - sizes.line());
     let body = body.with_max_y(body.bottom() - space::XS);

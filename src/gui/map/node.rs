@@ -13,6 +13,7 @@ use super::line::{self, Line};
 use super::look::{Detail, Look};
 use crate::conf::scenario::PrivateStep;
 use crate::gui::boards::sensor::SensorFace;
+use crate::gui::parts::queue::Queue;
 use crate::gui::parts::{self, balancer, cluster, http, standby};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::{self, Level};
@@ -48,6 +49,10 @@ pub(super) struct NodeCard {
     /// Whether it works, and what its button does.
     pub runs: bool,
     pub action: Option<CardAction>,
+    /// Whether it has a second button, *Stop*, while it runs.
+    can_stop: bool,
+    /// How many messages are queued for a program that is not running.
+    queued: usize,
     /// What a broker retains and has queued.
     holdings: Option<Holdings>,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
@@ -164,6 +169,8 @@ impl NodeCard {
             state: ("Running".to_owned(), Level::Good),
             runs: true,
             action: None,
+            can_stop: false,
+            queued: 0,
             holdings: None,
             has_disk_trouble: false,
             sensors: Vec::new(),
@@ -231,6 +238,12 @@ impl NodeCard {
             ShownSensor { state: shown.clone(), old_since: old.flatten(), accuracy }
         });
         (self.sensors, self.folds_sensors) = (sensors.collect(), sources.folds_sensors);
+        self.can_stop = true;
+        if !program.run.is_alive()
+            && let Some(Queue::Messages(count)) = Queue::of(sources.cx, program)
+        {
+            self.queued = count;
+        }
         if state.own_sensors.is_empty() && facts.publishes.is_empty() {
             self.icon = Icon::Monitor;
         }
@@ -404,12 +417,9 @@ impl NodeCard {
         let (look, palette) = (canvas.look, canvas.palette);
         let numbers =
             self.numbers().filter(|_| self.state.1 == Level::Good).map(|(texts, _)| &texts[0]);
-        let response = canvas.select(
-            &self.part,
-            rect,
-            Sense::click(),
-            (&self.name, numbers.unwrap_or(&self.state.0)),
-        );
+        let queued = self.queued_texts();
+        let state = queued.first().or(numbers).unwrap_or(&self.state.0);
+        let response = canvas.select(&self.part, rect, Sense::click(), (&self.name, state));
         let fill = if self.runs { palette.card } else { palette.board };
         canvas.card(&self.part, rect, fill, response.hovered());
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
@@ -438,8 +448,15 @@ impl NodeCard {
         let (look, palette, (state, level)) = (canvas.look, canvas.palette, &self.state);
         if canvas.has_buttons && Self::has_button(look) {
             let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
-            self.action.iter().for_each(|action| self.show_button(canvas, action, square));
             room = rest;
+            if self.can_stop && !look.sizes.is_touch() {
+                let (square, rest) = canvas.square_at_right(room);
+                if self.runs {
+                    self.show_button(canvas, &CardAction::Node(Action::Stop), square);
+                    room = rest;
+                }
+            }
+            self.action.iter().for_each(|action| self.show_button(canvas, action, square));
         }
         canvas.dot(room.right_center() - vec2(space::S, 0.0), *level);
         room.max.x -= space::L + 2.0;
@@ -463,7 +480,9 @@ impl NodeCard {
                     .folded(look)
                     .filter(|_| self.runs)
                     .map(|(texts, _)| format!("{state}, {}", texts[0]));
-                let mut texts: Vec<_> = folded.iter().chain([state]).map(String::as_str).collect();
+                let queued = self.queued_texts();
+                let texts = folded.iter().chain(&queued).chain([state]);
+                let mut texts: Vec<_> = texts.map(String::as_str).collect();
                 if self.has_disk_trouble && self.runs {
                     texts.push("Cannot save");
                 }
@@ -497,9 +516,19 @@ impl NodeCard {
         }
     }
 
+    /// The state with the length of the queue, in ever fewer words; empty without a queue.
+    fn queued_texts(&self) -> Vec<String> {
+        if self.queued == 0 {
+            return Vec::new();
+        }
+        let queued = format!("{} queued", self.queued);
+        vec![format!("{}, {queued}", self.state.0), queued]
+    }
+
     fn show_button(&self, canvas: &Canvas<'_>, action: &CardAction, rect: Rect) {
         let (button, verb, icon): (fn(_) -> _, _, _) = match action {
             CardAction::Node(Action::Restart) => (Button::quiet, "Restart", Icon::RotateCcw),
+            CardAction::Node(Action::Stop) => (Button::quiet, "Stop", Icon::Square),
             CardAction::KeepCounting => (Button::primary, "Continue", Icon::Play),
             CardAction::Node(Action::Thaw) => (Button::primary, "Thaw", Icon::Play),
             CardAction::Node(_) => (Button::primary, "Start", Icon::Play),
@@ -515,12 +544,16 @@ impl NodeCard {
             .named(format!("{verb} {} on the map", self.name))
             .hint(self.name.as_str())
             .sized(canvas.look.button_sizes());
-        let response = button.show_at(canvas.ui, canvas.id(&self.part).with("button"), rect);
+        let is_stop = matches!(action, CardAction::Node(Action::Stop));
+        let id = canvas.id(&self.part).with(if is_stop { "stop" } else { "button" });
+        let response = button.show_at(canvas.ui, id, rect);
         match action {
             _ if !response.clicked() || response.double_clicked() => {}
             CardAction::Node(action) => {
                 canvas.outbox.send(Command::Node { node: self.id.clone(), action: *action });
-                canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
+                if !is_stop {
+                    canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
+                }
             }
             CardAction::KeepCounting => {
                 canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())));

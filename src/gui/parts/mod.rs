@@ -1,9 +1,10 @@
-//! What a balancer, a cluster, a standby and an HTTP listener are doing, read from a snapshot. The map, the inspector and the
+//! What a balancer, a cluster, a standby, an HTTP listener and a queue are doing, read from a snapshot. The map, the inspector and the
 //! timeline all show it from here, so they agree. It draws nothing, and may use `widgets`.
 
 pub(super) mod balancer;
 pub(super) mod cluster;
 pub(super) mod http;
+pub(super) mod queue;
 pub(super) mod standby;
 
 use crate::system::{Broker, HostName, NodeName, Role, System, Target};
@@ -23,7 +24,13 @@ pub(crate) fn is_down(snapshot: &Snapshot, board: &HostName) -> bool {
     broker.is_some_and(|broker| !matches!(broker.run, RunState::Running | RunState::Frozen))
 }
 
-/// Whether the system has one of the parts of this folder.
+/// Whether a program publishes with HTTP requests. It then has no connection and no session.
+pub(crate) fn is_http_client(system: &System, program: &NodeName) -> bool {
+    let role = system.find(program).map(|node| &node.role);
+    matches!(role, Some(Role::Program(program)) if program.link.http)
+}
+
+/// Whether the system has a balancer, a cluster, a standby or an HTTP listener.
 pub(crate) fn has_any(system: &System) -> bool {
     system.hosts.iter().flat_map(|host| &host.nodes).any(|node| match &node.role {
         Role::Balancer(_) => true,

@@ -108,9 +108,7 @@ fn totals_and_captions_are_there_at_every_size() {
         arrangement::min_size(snapshot.program(&program("card2_monitor")).expect("a program").1);
     for size in [least, vec2(least.x, 900.0), vec2(900.0, least.y), DESKTOP] {
         let app = TestApp::window(&snapshot, "card2_monitor", size);
-        for text in
-            ["Card 2 monitor", "Publish", "Received from Board 1", "OK: 5", "KO: 1", "Unknown: 0"]
-        {
+        for text in ["Card 2 monitor", "Received from Board 1", "OK: 5", "KO: 1", "Unknown: 0"] {
             assert!(app.painted().contains(&text), "{text} at {size}: {:?}", app.painted());
         }
     }
@@ -218,7 +216,7 @@ fn a_counter_shows_its_numbers_and_publishes_on_a_click() {
     assert!(!app.shows_part("Waiting"), "there is nothing to wait for");
     program_mut(&mut snapshot, "counter").run = RunState::Stopped;
     app.update(&snapshot);
-    assert!(app.shows("Counter is stopped") && !app.shows("Publish one"));
+    assert!(app.shows("Stopped") && !app.shows("Publish one"));
 }
 
 #[test]
@@ -318,4 +316,46 @@ fn quit_is_sent_once() {
     app.harness.state_mut().quit();
     app.harness.state_mut().quit();
     assert_eq!(app.take_commands(), [Command::Quit]);
+}
+
+/// The test of the dual board's document.
+#[test]
+fn three_clicks_let_a_monitor_miss_a_change_and_get_it() {
+    let mut app = TestApp::playing("dual-board", LAPTOP);
+    app.frames(20);
+    app.click("Stop Card 2 monitor on the map");
+    app.click("Click sensor 3 of Card 1 monitor*");
+    app.expect(&[
+        "Select Card 2 monitor: Stopped, 1 queued",
+        "Global display shows sensor 3 as OK",
+    ]);
+    let window = TestApp::window(&app.snapshot(), "card2_monitor", vec2(330.0, 230.0));
+    window.expect(&["Card 2 monitor is stopped", "1 message is queued for it.", "Start"]);
+    app.click("Start Card 2 monitor on the map");
+    app.expect(&["Global display shows sensor 3 as KO"]);
+}
+
+#[test]
+fn each_window_has_stop_beside_restart() {
+    let snapshot = fixtures::dual_board();
+    for (id, name) in [("card1_monitor", "Card 1 monitor"), ("global_display", "Global display")] {
+        let mut app = TestApp::window(&snapshot, id, vec2(330.0, 230.0));
+        let [stop, restart] = ["Stop", "Restart"].map(|verb| format!("{verb} the program {name}"));
+        let gap = app.place(&restart).left() - app.place(&stop).right();
+        assert!((0.0..10.0).contains(&gap), "{gap}");
+        app.click(&stop);
+        assert_eq!(
+            app.take_commands(),
+            [Command::Node { node: program(id), action: Action::Stop }]
+        );
+    }
+}
+
+#[test]
+fn the_inspector_has_the_title_and_restart_once() {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    app.select("Card 1 monitor");
+    assert!(app.find("Restart Card 1 monitor").is_some());
+    assert!(app.find("Restart the program*").is_none());
+    assert!(app.find("Publish the states of Card 1 monitor").is_some());
 }

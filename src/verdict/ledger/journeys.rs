@@ -12,7 +12,7 @@ use super::{
 use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, Direction, QoS, Topic};
 use crate::program::fence::is_internal;
-use crate::system::name::CableName;
+use crate::system::name::{CableName, HostName};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{
@@ -28,6 +28,8 @@ pub(crate) struct Journeys {
     entries: EntryLog,
     /// The sessions with open deliveries, as far as the status of these depends on them.
     sessions: Arc<BTreeMap<SessionKey, Session>>,
+    /// How many messages each of these sessions has not been sent yet.
+    queue_lengths: Arc<BTreeMap<SessionKey, usize>>,
     /// The open connections on which a packet was dropped.
     stalled: BTreeMap<u64, CableName>,
     doubts: Doubts,
@@ -94,20 +96,23 @@ impl JourneyLog {
 
 impl Journeys {
     pub(super) fn of(ledger: &Ledger) -> Self {
-        let sessions = ledger.brokers.iter().flat_map(|(broker, state)| {
-            let open = state
-                .sessions
-                .iter()
-                .filter(|(_, session)| !session.pending.is_empty() || !session.outgoing.is_empty());
-            open.map(|(client, session)| {
-                (SessionKey { broker: broker.clone(), client: client.clone() }, session.outline())
-            })
-        });
+        let mut sessions = BTreeMap::new();
+        let mut queue_lengths = BTreeMap::new();
+        for (broker, state) in ledger.brokers.iter() {
+            for (client, session) in &state.sessions {
+                if !session.pending.is_empty() || !session.outgoing.is_empty() {
+                    let key = SessionKey { broker: broker.clone(), client: client.clone() };
+                    queue_lengths.insert(key.clone(), session.pending.len());
+                    sessions.insert(key, session.outline());
+                }
+            }
+        }
         Self {
             messages: ledger.messages.shared(),
             log: ledger.journeys.log().clone(),
             entries: ledger.entries.clone(),
-            sessions: Arc::new(sessions.collect()),
+            sessions: Arc::new(sessions),
+            queue_lengths: Arc::new(queue_lengths),
             stalled: ledger.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
             doubts: ledger.doubts.clone(),
             reporting: ledger
@@ -128,6 +133,13 @@ impl Journeys {
                 .collect(),
             now: ledger.now,
         }
+    }
+
+    /// How many messages a board's broker still has to send to a client, as far as the packets show it.
+    pub(crate) fn queued_for(&self, board: &str, client: &ClientId) -> usize {
+        let broker = Endpoint::Board(HostName::new(board));
+        let key = SessionKey { broker, client: client.clone() };
+        self.queue_lengths.get(&key).copied().unwrap_or_default()
     }
 
     /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a message.

@@ -11,11 +11,11 @@ mod standby;
 use egui::{Align, Label, Layout, RichText, Ui, vec2};
 use lucide_icons::Icon;
 
-use crate::gui::boards::content::show_content;
-use crate::gui::boards::program_window::ProgramWindow;
+use crate::gui::boards::content::show_body;
+use crate::gui::boards::program_window::{self, ProgramWindow};
 use crate::gui::boards::sensors;
 use crate::gui::map::Selection;
-use crate::gui::parts;
+use crate::gui::parts::{self, queue::Queue};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::clients::OutsideClient;
 use crate::gui::widgets::context::ViewContext;
@@ -164,7 +164,7 @@ fn node(ui: &mut Ui, cx: &ViewContext, (host, node): (&HostView, &NodeView), out
             standby::show(ui, cx, host);
         }
         NodeView::Program(program) if program.setup.is_built_in() => {
-            program_part(ui, host, program);
+            program_part(ui, cx, host, program);
         }
         NodeView::Program(program) => client::show_program(ui, cx, host, program),
         NodeView::Balancer(own) => balancer::show(ui, cx, host, own),
@@ -179,7 +179,7 @@ fn node_sections(
 ) {
     if let NodeView::Program(program) = node {
         cx.lab.command(&program.name).into_iter().for_each(|own| client::output(ui, own));
-        if program.setup.has_window_content() {
+        if program.setup.has_window_content() && host.power && program.run == RunState::Running {
             ui.separator();
             content(ui, &ProgramWindow::new(cx, host, program), outbox);
         }
@@ -200,19 +200,23 @@ fn node_sections(
     }
 }
 
-/// What the window of a program shows.
+/// What the window of a running program shows, without the title and the buttons that the inspector has already.
 fn content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let (program, name) = (window.program, window.heading());
-    let height = sensors::least_height(program, theme::sizes(ui));
+    let (program, sizes) = (window.program, theme::sizes(ui));
+    let height = sensors::least_height(program, sizes) - sizes.control - space::XS;
     let (_, rect) = ui.allocate_space(vec2(ui.available_width(), height));
-    controls::show_in(ui, "window", rect, |ui| show_content(ui, window, outbox));
-    let own = Button::new("Own window")
-        .icon(Icon::AppWindow)
-        .of(&name)
-        .hint("Show this program in a window, too");
-    if !IN_BROWSER && own.clicked(ui) {
-        outbox.request(AppRequest::OwnWindow(program.name.clone()));
-    }
+    controls::show_in(ui, "window", rect, |ui| show_body(ui, window, outbox));
+    ui.horizontal_wrapped(|ui| {
+        if let Some((button, command)) = program_window::publish_button(window)
+            && button.clicked(ui)
+        {
+            outbox.send(command);
+        }
+        let button = Button::quiet("Own window").icon(Icon::AppWindow).of(&window.heading());
+        if !IN_BROWSER && button.hint("Show this program in a window, too").clicked(ui) {
+            outbox.request(AppRequest::OwnWindow(program.name.clone()));
+        }
+    });
 }
 
 /// The queue of a session, and the subscriber whose long queue delays the session's own messages.
@@ -236,7 +240,7 @@ fn session_of(board: &HostView, program: &ProgramView) -> Option<SessionView> {
     }
 }
 
-fn program_part(ui: &mut Ui, board: &HostView, program: &ProgramView) {
+fn program_part(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, program: &ProgramView) {
     if board.power && program.run == RunState::Running {
         let session = session_of(board, program);
         let queued = session.as_ref().map(waiting_text).unwrap_or_default();
@@ -247,6 +251,9 @@ fn program_part(ui: &mut Ui, board: &HostView, program: &ProgramView) {
         }
     } else {
         controls::part_state(ui, board.power, &program.run);
+        if let Some(queue) = Queue::of(snapshot, program) {
+            ui.add(Label::new(queue.sentence()).wrap());
+        }
     }
     let facts = &program.setup.facts;
     let session = if facts.session.clean_session { "clean" } else { "persistent" };

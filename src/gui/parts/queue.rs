@@ -1,0 +1,59 @@
+//! What the brokers have queued for a program that is not running.
+
+use super::is_http_client;
+use crate::text::counted;
+use crate::world::Snapshot;
+use crate::world::snapshot::{BrokerView, ProgramView};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Queue {
+    Messages(usize),
+    CleanSession,
+    /// Nobody can say what the broker will have when it starts.
+    BrokerIsDown,
+}
+
+impl Queue {
+    /// None for a program that receives no messages, or whose session only its own code knows.
+    pub(crate) fn of(snapshot: &Snapshot, program: &ProgramView) -> Option<Self> {
+        let facts = &program.setup.facts;
+        if !program.setup.is_built_in()
+            || facts.subscribes.is_empty()
+            || is_http_client(&snapshot.system, &program.name)
+        {
+            return None;
+        }
+        if facts.session.clean_session {
+            return Some(Self::CleanSession);
+        }
+        let client = &facts.session.client_id;
+        let queued_at = |broker: &BrokerView| {
+            if !broker.reports_status {
+                return snapshot.lab.journeys.queued_for(broker.name.as_str(), client);
+            }
+            let mut sessions = broker.sessions.iter();
+            let session = sessions.find(|session| session.client == client.as_str());
+            session.map_or(0, |session| session.queued)
+        };
+        let brokers = snapshot.brokers().map(|(_, broker)| broker);
+        // Behind a balancer, several brokers may each have queued the same messages.
+        let longest = brokers.filter(|broker| broker.run.is_alive()).map(queued_at).max()?;
+        let is_down = |board| super::is_down(snapshot, board);
+        if longest == 0 && snapshot.broker_of(program).is_some_and(is_down) {
+            return Some(Self::BrokerIsDown);
+        }
+        Some(Self::Messages(longest))
+    }
+
+    pub(crate) fn sentence(self) -> String {
+        match self {
+            Self::Messages(0) => "No message is queued for it.".to_owned(),
+            Self::Messages(1) => "1 message is queued for it.".to_owned(),
+            Self::Messages(count) => format!("{} are queued for it.", counted(count, "message")),
+            Self::CleanSession => {
+                "Nothing is queued for it, because it has a clean session.".to_owned()
+            }
+            Self::BrokerIsDown => "Its broker is not running.".to_owned(),
+        }
+    }
+}
