@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use super::topics::FromDisk;
 pub use super::topics::TopicTable;
 use crate::broker::storage::durable::Stage;
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};

@@ -318,10 +318,8 @@ impl Lab {
         // A script has sentences of its own for what it starts.
         line.restore.is_dismissed |= self.demos.follow_script(snapshot);
         let text = text.filter(|_| !line.restore.is_dismissed)?;
-        let mut notice = Notice::new(Level::Normal, text);
-        if WhyRestore::fits(&snapshot.system) {
-            notice = notice.with(Button::quiet("Why?").icon(Icon::Lightbulb), Action::Why);
-        }
+        let why = Button::quiet("Why?").icon(Icon::Lightbulb);
+        let notice = Notice::new(Level::Normal, text).with(why, Action::Why);
         Some(notice.closable("Close what came back", Action::CloseRestore))
     }
 

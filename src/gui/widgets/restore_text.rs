@@ -6,16 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::names;
+use crate::broker::status::FromDisk;
 use crate::mqtt::Topic;
 use crate::program::sensor::{Kept, StateMessage, list};
 use crate::program::{ConnectionState, Origin, SensorName, SensorState};
 use crate::system::{Action, NodeName};
-use crate::text::counted;
+use crate::text::{capitalized, counted, joined};
 use crate::trace::{Entry, Event, MAX_NOTABLE, PacketEvent};
 use crate::world::Snapshot;
-use crate::world::snapshot::{HostView, NodeView};
+use crate::world::snapshot::{BrokerView, HostView, NodeView};
 
-/// More sensors, topics or sessions than these are counted, not named.
+/// More sensors or sessions than these are counted, not named.
 const MAX_SENSORS: usize = 6;
 const MAX_NAMES: usize = 2;
 /// What a start brings back comes within this time and so many entries: a bridge may wait 30 seconds before it dials.
@@ -42,8 +43,22 @@ pub(crate) struct Restore {
     pub is_dismissed: bool,
 }
 
+/// The parts that a start has started, and that still run.
+type Started<'a> = Vec<(&'a HostView, &'a NodeView)>;
+
+fn started_by<'a>(snapshot: &'a Snapshot, start: &Entry) -> Started<'a> {
+    let nodes =
+        snapshot.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
+    let is_started = |host: &HostView, node: &NodeView| match &start.event {
+        Event::Node { node: name, .. } => node.name() == name,
+        Event::Power { board, .. } => host.name == *board,
+        _ => true,
+    };
+    nodes.filter(|(host, node)| node.run().is_alive() && is_started(host, node)).collect()
+}
+
 impl Restore {
-    /// The entry of the start, and the sentence. None if there is nothing to say.
+    /// The entry of the start, and one short sentence. None if there is nothing to say.
     pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
         let start = last_start(snapshot);
         if start != self.start.as_ref() || snapshot.now < self.now {
@@ -51,74 +66,73 @@ impl Restore {
         }
         self.now = snapshot.now;
         let start = start?;
-        let nodes =
-            snapshot.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
-        let started = nodes.filter(|(host, node)| {
-            node.run().is_alive()
-                && match &start.event {
-                    Event::Node { node: name, .. } => node.name() == name,
-                    Event::Power { board, .. } => host.name == *board,
-                    _ => true,
-                }
-        });
-        let started: Vec<_> = started.collect();
+        let started = started_by(snapshot, start);
         let (host, node) = *started.first()?;
         self.collect(snapshot, start, &started);
-        let (disks, is_stored) = disks_text(snapshot, &started);
+        let disks = Disks::of(snapshot, &started);
+        let is_first_start = disks.as_ref().is_none_or(Disks::is_empty)
+            && self.sources.values().all(|source| *source == Source::Default);
         let subject = match &start.event {
             Event::Node { .. } => names::part(&snapshot.system, node.name().as_str()),
             Event::Power { .. } => host.title.clone(),
-            // A first start has nothing to bring back.
-            _ if !is_stored && self.sources.values().all(|source| *source == Source::Default) => {
-                return None;
-            }
+            _ if is_first_start => return None,
             _ => "The system".to_owned(),
         };
-        let mut parts: Vec<_> =
-            self.states_text(snapshot, &subject).into_iter().chain(disks).collect();
-        if parts.is_empty() {
-            parts.push(session_text(snapshot, start, node)?);
-        }
-        Some((Arc::clone(start), format!("{subject} started: {}.", parts.join("; "))))
+        let has_program = started.iter().any(|(_, node)| matches!(node, NodeView::Program(_)));
+        let summary = match (self.summary(snapshot), disks) {
+            (Some(states), _) if has_program => states,
+            (_, Some(disks)) => disks.text(),
+            (_, None) => session_text(snapshot, start, node)?,
+        };
+        Some((Arc::clone(start), format!("{subject} started: {summary}.")))
     }
 
-    /// The entry of the start, and two sentences: what came back, and why.
+    /// The entry of the start, and some lines: what came back to each part, and why.
     pub(crate) fn explanation(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
-        let (start, first) = self.update(snapshot)?;
-        let has = |fits: fn(&Source) -> bool| self.sources.values().any(fits);
-        let started = snapshot.brokers().filter(|(host, broker)| match &start.event {
-            Event::Node { node, .. } => broker.name == *node,
-            Event::Power { board, .. } => host.name == *board,
-            _ => true,
-        });
-        let disks: BTreeSet<_> = started.map(|(_, broker)| broker.persistent).collect();
+        let (start, summary) = self.update(snapshot)?;
+        let started = started_by(snapshot, &start);
+        let mut lines = self.details(snapshot);
+        if let Some(disks) = Disks::of(snapshot, &started) {
+            lines.push(format!("{}{}.", capitalized(&disks.text()), disks.queues(snapshot)));
+        }
+        if lines.is_empty() {
+            lines.push(summary);
+        }
+        lines.push(self.reasons(&started));
+        Some((start, lines.join("\n")))
+    }
+
+    fn reasons(&self, started: &Started<'_>) -> String {
+        let has_source = |fits: fn(&Source) -> bool| self.sources.values().any(fits);
+        let has_broker = |is_persistent: bool| {
+            let mut nodes = started.iter().map(|(_, node)| node);
+            nodes.any(|node| matches!(node, NodeView::Broker(broker) if broker.persistent == is_persistent))
+        };
         let reasons = [
-            (disks.contains(&false), "a broker without persistence keeps nothing when it ends"),
+            (has_broker(false), "A broker without persistence keeps nothing when it ends."),
             (
-                disks.contains(&true),
-                "a broker with persistence keeps its retained messages and sessions on its disk",
+                has_broker(true),
+                "A broker with persistence keeps its retained messages and sessions on its disk.",
             ),
             (
-                has(|own| matches!(own, Source::Retained(_))),
-                "a broker sends the retained message of a topic to each new subscription",
+                has_source(|source| matches!(source, Source::Retained(_))),
+                "A broker sends the retained message of a topic to each new subscription.",
             ),
             (
-                has(|own| *own == Source::Session),
-                "a persistent session queues the messages that arrive while its client is offline",
+                has_source(|source| *source == Source::Session),
+                "A persistent session queues the messages that arrive while its client is offline.",
             ),
             (
-                has(|own| *own == Source::Default),
-                "a program uses a default when no broker has a state for it",
+                has_source(|source| *source == Source::Default),
+                "A program uses a default when no broker has a state for it.",
             ),
         ];
-        let reasons: Vec<_> =
-            reasons.into_iter().filter_map(|(fits, reason)| fits.then_some(reason)).collect();
-        let second = if reasons.is_empty() {
-            "No message has brought a state back".to_owned()
-        } else {
-            format!("That is because {}", reasons.join(", and "))
-        };
-        Some((start, format!("{first} {second}.")))
+        let reasons = reasons.into_iter().filter(|(applies, _)| *applies);
+        let reasons: Vec<_> = reasons.map(|(_, reason)| reason).collect();
+        if reasons.is_empty() {
+            return "A program has no disk, so it has only what its broker sends it.".to_owned();
+        }
+        reasons.join(" ")
     }
 
     fn collect(&mut self, snapshot: &Snapshot, start: &Entry, started: &[(&HostView, &NodeView)]) {
@@ -137,43 +151,69 @@ impl Restore {
         }
     }
 
-    /// "sensors 1, 2 came from the queue of its session, sensor 4 from a default".
-    fn states_text(&self, snapshot: &Snapshot, subject: &str) -> Option<String> {
-        let retained = self.sources.values().filter(|source| matches!(source, Source::Retained(_)));
-        let topics = retained.collect::<BTreeSet<_>>().len();
-        let mut groups: Vec<(String, BTreeSet<&SensorName>)> = Vec::new();
-        let mut first_sources = BTreeMap::new();
-        for ((program, sensor), source) in &self.sources {
-            let program = names::part(&snapshot.system, program.as_str());
+    /// "sensors 1, 2 came from a queue, sensor 4 from a default". A sensor counts at its own program, if that has started.
+    fn summary(&self, snapshot: &Snapshot) -> Option<String> {
+        let is_owner = |program: &NodeName, sensor: &SensorName| {
+            snapshot.program(program).is_some_and(|(_, view)| {
+                view.state.own_sensors.iter().any(|state| state.name == *sensor)
+            })
+        };
+        let (of_owners, of_viewers): (Vec<_>, Vec<_>) =
+            self.sources.iter().partition(|((program, sensor), _)| is_owner(program, sensor));
+        let mut named: BTreeSet<_> = of_owners.iter().map(|((_, sensor), _)| sensor).collect();
+        // Two boards may each have a sensor with the same name.
+        let has_unique_names = named.len() == of_owners.len();
+        let others = of_viewers.into_iter().filter(|((_, sensor), _)| named.insert(sensor));
+        let mut all: Vec<_> = others.chain(of_owners).collect();
+        all.sort_by_key(|((_, sensor), _)| sensor);
+        let can_name = has_unique_names && all.len() <= MAX_SENSORS;
+        let sources = all.into_iter().map(|((_, sensor), source)| {
             let from = match source {
-                Source::Session if program == subject => "the queue of its session".to_owned(),
-                Source::Session => format!("the queue of {program}'s session"),
-                Source::Retained(_) if topics > MAX_NAMES => counted(topics, "retained message"),
-                Source::Retained(topic) => format!("the retained message on {topic}"),
-                Source::Default => "a default".to_owned(),
+                Source::Session => "a queue",
+                Source::Retained(_) => "retained messages",
+                Source::Default => "defaults",
             };
-            // A sensor is named once, unless a queue has brought it to a second program.
-            let is_second = *first_sources.entry(sensor).or_insert(source) != source;
-            let from = match source {
-                Source::Session if is_second => format!("{from}, for its window"),
-                _ if is_second && sensor.number().is_some() => continue,
-                _ => from,
-            };
-            match groups.iter_mut().find(|(known, _)| *known == from) {
-                Some((_, sensors)) => sensors.extend([sensor]),
-                None => groups.push((from, [sensor].into())),
-            }
-        }
-        let parts = groups.into_iter().enumerate().map(|(index, (from, sensors))| {
-            let names = if sensors.len() > MAX_SENSORS {
-                counted(sensors.len(), "state")
-            } else {
-                list(sensors)
-            };
-            format!("{names} {}from {from}", if index == 0 { "came " } else { "" })
+            (sensor, from.to_owned())
         });
-        Some(parts.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+        came_from(sources, can_name)
     }
+
+    /// A line for each program: "Card 2 monitor: sensors 1, 2 came from the queue of its session, …".
+    fn details(&self, snapshot: &Snapshot) -> Vec<String> {
+        let lines = snapshot.programs().filter_map(|(_, program)| {
+            let sources = self.sources.iter().filter(|((name, _), _)| *name == program.name);
+            let sources = sources.map(|((_, sensor), source)| {
+                let from = match source {
+                    Source::Session => "the queue of its session".to_owned(),
+                    Source::Retained(topic) => format!("the retained message on {topic}"),
+                    Source::Default => "a default".to_owned(),
+                };
+                (sensor, from)
+            });
+            let name = names::part(&snapshot.system, program.name.as_str());
+            Some(format!("{name}: {}.", came_from(sources, true)?))
+        });
+        lines.collect()
+    }
+}
+
+/// Groups sensors by the words for their source. None if there are no sensors.
+fn came_from<'a>(
+    sources: impl Iterator<Item = (&'a SensorName, String)>,
+    can_name: bool,
+) -> Option<String> {
+    let mut groups: Vec<(String, Vec<&SensorName>)> = Vec::new();
+    for (sensor, from) in sources {
+        match groups.iter_mut().find(|(known, _)| *known == from) {
+            Some((_, sensors)) => sensors.push(sensor),
+            None => groups.push((from, vec![sensor])),
+        }
+    }
+    let parts = groups.into_iter().enumerate().map(|(index, (from, sensors))| {
+        let names = if can_name { list(sensors) } else { counted(sensors.len(), "state") };
+        format!("{names} {}from {from}", if index == 0 { "came " } else { "" })
+    });
+    parts.reduce(|text, part| format!("{text}, {part}"))
 }
 
 /// The last start, unless a command or a click came after it.
@@ -207,55 +247,68 @@ fn source(sensor: &SensorState) -> Option<Source> {
     }
 }
 
-/// What the started brokers have read from their disks, and whether that was anything.
-fn disks_text(snapshot: &Snapshot, started: &[(&HostView, &NodeView)]) -> (Option<String>, bool) {
-    let brokers = started.iter().filter_map(|(host, node)| match node {
-        NodeView::Broker(broker) => Some((broker, snapshot.lab.topics.get(&host.name)?)),
-        NodeView::Program(_) | NodeView::Balancer(_) => None,
-    });
-    let brokers: Vec<_> = brokers.collect();
-    let Some((first, _)) = brokers.first() else { return (None, false) };
-    let disks = || brokers.iter().map(|(_, table)| &table.from_disk);
-    let retained: usize = disks().map(|disk| disk.retained).sum();
-    let sessions: usize = disks().map(|disk| disk.sessions).sum();
-    if retained + sessions == 0 {
-        let text = match first.role {
-            _ if !first.reports_status && !first.persistent => format!(
-                "{} has no disk here, so it starts without retained messages and sessions",
-                first.engine
-            ),
-            _ if !first.reports_status => {
-                format!("{} does not report what was on its disk", first.engine)
+/// What the started brokers have read from their disks.
+struct Disks<'a> {
+    first_broker: &'a BrokerView,
+    all: Vec<&'a FromDisk>,
+}
+
+impl<'a> Disks<'a> {
+    /// None if no broker has started.
+    fn of(snapshot: &'a Snapshot, started: &Started<'a>) -> Option<Self> {
+        let brokers = started.iter().filter_map(|(host, node)| match node {
+            NodeView::Broker(broker) => {
+                Some((broker, &snapshot.lab.topics.get(&host.name)?.from_disk))
+            }
+            NodeView::Program(_) | NodeView::Balancer(_) => None,
+        });
+        let (brokers, all): (Vec<_>, _) = brokers.unzip();
+        Some(Self { first_broker: brokers.first()?, all })
+    }
+
+    fn is_empty(&self) -> bool {
+        self.all.iter().all(|disk| disk.retained + disk.sessions == 0)
+    }
+
+    fn text(&self) -> String {
+        let broker = self.first_broker;
+        if !self.is_empty() {
+            let retained: usize = self.all.iter().map(|disk| disk.retained).sum();
+            let sessions: usize = self.all.iter().map(|disk| disk.sessions).sum();
+            return format!(
+                "{} had {} and {}",
+                if self.all.len() == 1 { "the disk" } else { "the disks" },
+                counted(retained, "retained message"),
+                counted(sessions, "session")
+            );
+        }
+        match broker.role {
+            // This is also true of a broker that has never run before.
+            _ if !broker.persistent => {
+                "the broker has no persistence, so it begins without retained messages and sessions"
+                    .to_owned()
+            }
+            _ if !broker.reports_status => {
+                format!("the broker ({}) does not report what was on its disk", broker.engine)
             }
             Some(role) => format!("its role is \"{role}\""),
-            None if first.persistent => {
-                "its disk had no retained message and no session".to_owned()
-            }
-            None => "without persistence, its retained messages and sessions are gone".to_owned(),
-        };
-        return (Some(text), false);
+            None => "its disk had no retained message and no session".to_owned(),
+        }
     }
-    let disk = if brokers.len() == 1 { "the disk" } else { "the disks" };
-    let mut text = format!(
-        "{disk} had {} and {}",
-        counted(retained, "retained message"),
-        counted(sessions, "session")
-    );
-    let waiting = || disks().flat_map(|disk| &disk.waiting);
-    let clients: BTreeSet<_> =
-        waiting().map(|(client, _)| names::client(&snapshot.system, client.as_str())).collect();
-    if !clients.is_empty() {
-        let names = if clients.len() > MAX_NAMES {
-            counted(clients.len(), "client")
-        } else {
-            crate::text::joined(clients, "and")
+
+    /// ", with 1 message queued for Card 2 monitor"; empty if no message was queued.
+    fn queues(&self, snapshot: &Snapshot) -> String {
+        let queues = || self.all.iter().flat_map(|disk| &disk.waiting);
+        let clients: BTreeSet<_> =
+            queues().map(|(client, _)| names::client(&snapshot.system, client.as_str())).collect();
+        let names = match clients.len() {
+            0 => return String::new(),
+            ..=MAX_NAMES => joined(clients, "and"),
+            count => counted(count, "client"),
         };
-        text += &format!(
-            ", with {} queued for {names}",
-            counted(waiting().map(|(_, count)| count).sum::<usize>(), "message")
-        );
+        let messages: usize = queues().map(|(_, count)| count).sum();
+        format!(", with {} queued for {names}", counted(messages, "message"))
     }
-    (Some(text), true)
 }
 
 /// What a program without sensors has got back.
@@ -302,12 +355,15 @@ pub(crate) fn kept_messages<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::files::folder::Folder;
     use crate::gui::fixtures::SimLab;
     use crate::system::Command;
 
     fn sentence(lab: &mut SimLab) -> String {
         Restore::default().update(&lab.snapshot()).map(|(_, text)| text).unwrap_or_default()
+    }
+
+    fn details(lab: &mut SimLab) -> String {
+        Restore::default().explanation(&lab.snapshot()).map(|(_, text)| text).unwrap_or_default()
     }
 
     #[test]
@@ -316,15 +372,30 @@ mod tests {
         assert_eq!(sentence(&mut lab), "", "a first start");
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Restart)),
-            "Card 2 monitor started: sensors 1, 2, 3 came from the retained message on sensors/card1, \
-             sensors 4, 5, 6 from the retained message on sensors/all."
+            "Card 2 monitor started: sensors 1, 2, 3, 4, 5, 6 came from retained messages."
         );
         assert_eq!(sentence(lab.click("card1_monitor", 1)), "", "a click ends it");
         lab.act("card2_monitor", Action::Kill).click("card1_monitor", 3);
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Start)),
-            "Card 2 monitor started: sensors 1, 2, 3 came from the queue of its session, \
-             sensors 4, 5, 6 from the retained message on sensors/all."
+            "Card 2 monitor started: sensors 1, 2, 3 came from a queue, sensors 4, 5, 6 from retained messages."
+        );
+        assert_eq!(
+            details(&mut lab).lines().next(),
+            Some(
+                "Card 2 monitor: sensors 1, 2, 3 came from the queue of its session, \
+                 sensors 4, 5, 6 from the retained message on sensors/all."
+            )
+        );
+    }
+
+    #[test]
+    fn a_sensor_that_comes_back_to_two_programs_is_named_once() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.act("global_display", Action::Kill).click("card2_monitor", 5).power("board2", false);
+        assert_eq!(
+            sentence(lab.power("board2", true)),
+            "Board 2 started: sensors 1, 2, 3, 4, 5, 6 came from retained messages."
         );
     }
 
@@ -334,16 +405,26 @@ mod tests {
         lab.cut("bridge_to_broker1").click("card1_monitor", 1).power("board1", false);
         assert_eq!(
             sentence(lab.power("board1", true)),
-            "Board 1 started: sensors 1, 2, 3 came from the retained message on sensors/card1; \
-             the disk had 2 retained messages and 2 sessions, with 1 message queued for bridge_to_broker1."
+            "Board 1 started: sensors 1, 2, 3 came from retained messages."
         );
-        let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
-        for text in folder.files.values_mut() {
-            *text = text.replace("persistence true", "persistence false");
-        }
         assert_eq!(
-            sentence(SimLab::of(&folder).act("board1", Action::Restart)),
-            "Board 1's broker started: without persistence, its retained messages and sessions are gone."
+            details(&mut lab).lines().nth(1),
+            Some(
+                "The disk had 2 retained messages and 2 sessions, with 1 message queued for bridge_to_broker1."
+            )
+        );
+        assert_eq!(
+            sentence(lab.act("board1", Action::Restart)),
+            "Board 1's broker started: the disk had 2 retained messages and 2 sessions."
+        );
+    }
+
+    #[test]
+    fn a_node_that_has_never_run_has_lost_nothing() {
+        let mut lab = SimLab::builtin("cluster");
+        assert_eq!(
+            sentence(lab.power("node4", true)),
+            "Node 4 started: the broker has no persistence, so it begins without retained messages and sessions."
         );
     }
 
