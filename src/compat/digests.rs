@@ -2,11 +2,12 @@
 //! effect in simulated time.
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
-/// what the script says, or in listeners for clients from outside.
-pub(crate) const EQUIVALENT: [(&str, &str); 10] = [
-    ("ae58118f", "a6cc1ae8"),
-    ("dfc690c9", "a6cc1ae8"),
-    ("c203b44c", "a6cc1ae8"),
+/// the description, in what the script says, or in listeners for clients from outside.
+pub(crate) const EQUIVALENT: [(&str, &str); 11] = [
+    ("ae58118f", "5e69a32c"),
+    ("dfc690c9", "5e69a32c"),
+    ("c203b44c", "5e69a32c"),
+    ("a6cc1ae8", "5e69a32c"),
     ("7770ab1d", "6ca64b59"),
     ("0caa9799", "46b0f477"),
     ("adc1bc4e", "46b0f477"),

@@ -311,6 +311,11 @@ impl SimLab {
         self.execute(Command::Power { board: HostName::new(board), on })
     }
 
+    pub(crate) fn wait(&mut self, time: Duration) -> &mut Self {
+        self.0.run_until(self.0.now() + time);
+        self
+    }
+
     pub(crate) fn snapshot(&mut self) -> Snapshot {
         self.0.snapshot()
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::conduct::{Attempts, Conduct};
 use super::console::Run;
 use super::history::History;
+use super::lost_states::EarlierStates;
 use super::request::Launch;
 use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
@@ -57,6 +58,7 @@ pub(crate) struct LiveView {
     #[cfg(not(target_arch = "wasm32"))]
     pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
+    pub earlier_states: Arc<EarlierStates>,
     /// The messages of text clients that each standby holds now.
     pub held_lines: BTreeMap<HostName, u64>,
     /// The nodes that start when the user allows what they execute.

@@ -45,7 +45,11 @@ impl Hints {
     pub(super) fn offer(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         self.draft.take_if(|_| snapshot.hosts.is_empty() || snapshot.commands_done > 0);
         let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
-        let notice = Notice::new(Level::Normal, name).titled("Continue your work?");
+        let notice = Notice::new(
+            Level::Normal,
+            format!("{name}. It opens with what its brokers have saved."),
+        )
+        .titled("Continue your work?");
         let notice =
             notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
         Some(

@@ -11,6 +11,7 @@ mod header;
 mod help;
 mod hints;
 mod keys;
+mod lost_state;
 mod missing;
 mod missing_rule;
 mod notice;

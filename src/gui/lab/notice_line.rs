@@ -10,6 +10,7 @@ use lucide_icons::Icon;
 
 use super::demo::DemoAction;
 use super::hints::Hint;
+use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
 use super::{Lab, Now, missing_rule};
 use crate::gui::build::Suggestion;
@@ -45,6 +46,7 @@ pub(super) struct Line {
     dismissed: BTreeSet<String>,
     /// The mistakes of clients that the user has dismissed.
     known_mistakes: BTreeSet<(Cause, SessionKey)>,
+    pub known_losses: KnownLosses,
     /// The titles of the offers of a rule that the user has closed.
     declined_rules: BTreeSet<String>,
     /// What the user has just done.
@@ -83,6 +85,7 @@ pub(super) enum Action {
     Republish(NodeName),
     CloseConfirmation,
     CloseMistake(Cause, SessionKey),
+    CloseLosses,
     Start(NodeName),
     CloseStopped,
     /// Each with the name of its bridge.
@@ -261,6 +264,7 @@ impl Lab {
             .or_else(|| missing_rule::notice(snapshot, &self.line.declined_rules))
             .or_else(|| self.republish_notice(snapshot))
             .or_else(|| self.line.confirmation(ui, now.outbox.sent()))
+            .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.line.mistake(snapshot))
             .or_else(|| self.unplaced(false))
             .or_else(|| self.line.stopped(snapshot))
@@ -287,6 +291,15 @@ impl Lab {
             notice.buttons.insert(0, (replay, Action::Replay));
         }
         Some(notice)
+    }
+
+    fn lost_state_notice(&mut self, cx: &ViewContext) -> Option<Notice> {
+        // A demo has sentences of its own for what it loses.
+        if self.demos.is_open() {
+            return None;
+        }
+        let losses = self.line.known_losses.others(cx);
+        lost_state::notice(&cx.system, &losses, self.hints.draft.is_some())
     }
 
     /// The callout for which the map has no room. One about a delivery, or one during a demo, is not urgent.
@@ -340,6 +353,7 @@ impl Lab {
             Action::CloseMistake(cause, session) => {
                 self.line.known_mistakes.insert((cause, session));
             }
+            Action::CloseLosses => self.line.known_losses.close_shown(cx),
             Action::Start(node) => {
                 outbox.send(Command::Node { node: node.clone(), action: system::Action::Start });
                 outbox.request(AppRequest::Reopen(node));

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use egui::{Align2, Rect, Ui};
 
 use super::tabs::Tab;
-use super::{Lab, missing};
+use super::{Lab, lost_state, missing};
 use crate::conf::scenario::BreachKind;
 use crate::gui::map::Selection;
 use crate::gui::parts::standby::Replication;
@@ -22,6 +22,7 @@ use crate::system::Target;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
 use crate::verdict::Cause as Finding;
+use crate::world::lost_states::LostState;
 use crate::world::snapshot::{CableState, RunState};
 use crate::world::truth::Tile;
 use crate::world::{Snapshot, is_at_rest};
@@ -77,10 +78,11 @@ impl Verdict {
         Self { cause, ..self }
     }
 
-    /// `wrong` are the tiles that are marked. `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
+    /// `wrong` are the tiles that are marked, and `losses` the lost states that the user has not dismissed. `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
     pub(crate) fn of(
         cx: &ViewContext,
         wrong: &[Tile<'_>],
+        losses: &[&LostState],
         lasts: impl Fn(&str, bool) -> bool,
     ) -> Self {
         let tiles = cx.tiles();
@@ -91,7 +93,13 @@ impl Verdict {
         if let Some(split) = Self::of_split(cx) {
             return split;
         }
-        if !wrong.is_empty() {
+        // A click that ended with its program is the cause of its wrong tiles.
+        let is_lost = |tile: &Tile<'_>| {
+            let subject = Subject::of(tile);
+            let mut unsent = losses.iter().filter(|loss| loss.is.is_none());
+            unsent.any(|loss| subject == Subject::Sensor(loss.program.clone(), loss.sensor.clone()))
+        };
+        if !wrong.iter().all(is_lost) {
             return Self::of_wrong(cx, wrong, stays_wrong || breach.is_some());
         }
         let counts = &cx.verdict.counts;
@@ -103,6 +111,7 @@ impl Verdict {
             )
         });
         (breach.map(|breach| Self::of_breach(cx, breach)).or(incomplete))
+            .or_else(|| Self::of_losses(losses))
             .or_else(|| Self::of_dropped_lines(cx))
             .or_else(|| Self::of_unknown(cx, tiles))
             .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
@@ -124,6 +133,12 @@ impl Verdict {
         let verdict =
             Self::new(Level::Bad, "Split brain: both machines serve clients", "Split brain");
         Some(verdict.explained_by(snapshot, Finding::SplitBrain))
+    }
+
+    fn of_losses(losses: &[&LostState]) -> Option<Self> {
+        let program = losses.first()?.program.clone();
+        let verdict = Self::new(Level::Warn, lost_state::title(losses), "State lost");
+        Some(verdict.leading_to(Cause::Node(program)))
     }
 
     fn of_dropped_lines(snapshot: &Snapshot) -> Option<Self> {
@@ -338,7 +353,10 @@ impl Lab {
         let verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
-            Verdict::of(cx, wrong, |name, holds| lasts(ui, id.with(name), holds, SETTLE_TIME))
+            let losses = self.line.known_losses.others(cx);
+            Verdict::of(cx, wrong, &losses, |name, holds| {
+                lasts(ui, id.with(name), holds, SETTLE_TIME)
+            })
         };
         if !verdict.is_premature_after(&self.verdict, cx) {
             if verdict.level != self.verdict.level {
@@ -423,7 +441,7 @@ mod tests {
         let warning = Verdict::new(Level::Warn, "Card 1 monitor does not run", "");
         let stays = |snapshot| {
             let cx = fixtures::context(&snapshot);
-            Verdict::of(&cx, &[], |_, holds| holds).is_premature_after(&warning, &cx)
+            Verdict::of(&cx, &[], &[], |_, holds| holds).is_premature_after(&warning, &cx)
         };
         assert!(stays(lab.cut("bridge_to_broker1").click("card1_monitor", 1).snapshot()));
         assert!(!stays(lab.mend("bridge_to_broker1").snapshot()));
@@ -438,7 +456,7 @@ mod tests {
             set_count(&mut snapshot, "tally", "missing", missing);
             snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
             assert_eq!(
-                Verdict::of(&fixtures::context(&snapshot), &[], |_, holds| holds).text,
+                Verdict::of(&fixtures::context(&snapshot), &[], &[], |_, holds| holds).text,
                 expected
             );
         };

@@ -1,8 +1,12 @@
 //! A teacher's demo with the dual board: after each click, the header and the map say what became of it.
 
+use std::time::Duration;
+
 use egui::Key;
 
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
+use crate::gui::fixtures::SimLab;
+use crate::system::Action;
 use crate::world::truth;
 
 const RIGHT: &str = "The displays show the truth";
@@ -379,4 +383,21 @@ fn the_export_has_the_run_before_a_reset_and_overwrites_nothing() {
     app.write("Folder for the export", &folder.path().join("dual-board.csv").display().to_string());
     app.click("Report");
     app.expect(&["dual-board.html cannot be written to"]);
+}
+
+#[test]
+fn a_lost_click_is_named_in_the_header_and_in_the_line_until_the_user_closes_it() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.act("board1", Action::Kill).click("card1_monitor", 3).act("card1_monitor", Action::Stop);
+    let mut app = TestApp::new(&lab.snapshot());
+    for _ in 0..2 {
+        app.frames(8);
+        assert!(app.find("Sensor 3 has lost its KO").is_some(), "{:?}", app.names());
+        app.expect(&["Card 1 monitor ended before it could send the change"]);
+        lab.act("card1_monitor", Action::Start).act("board1", Action::Start);
+        app.update(&lab.wait(Duration::from_secs(10)).snapshot());
+    }
+    assert!(!app.shows_part("The displays show the truth"));
+    app.click("Close the note about lost states");
+    app.expect(&["The displays show the truth"]);
 }

@@ -16,6 +16,7 @@ use crate::trace::Entry;
 use crate::world::Snapshot;
 use crate::world::crossing::Crossings;
 use crate::world::follower::Follower;
+use crate::world::lost_states::{LostState, lost_states};
 use crate::world::snapshot::ProgramView;
 use crate::world::truth::{self, Tile};
 
@@ -27,6 +28,7 @@ pub(crate) struct ViewContext {
     pub frame_delay: Duration,
     borrowed: OnceLock<BorrowedCell>,
     accuracies: OnceLock<Accuracies>,
+    lost_states: OnceLock<Vec<LostState>>,
     names: OnceLock<BTreeMap<String, String>>,
     console_outcomes: OnceLock<Vec<Vec<String>>>,
     last_action: OnceLock<Option<Arc<Entry>>>,
@@ -58,6 +60,7 @@ impl ViewContext {
             snapshot,
             borrowed: OnceLock::new(),
             accuracies: OnceLock::new(),
+            lost_states: OnceLock::new(),
             names: OnceLock::new(),
             console_outcomes: OnceLock::new(),
             last_action: OnceLock::new(),
@@ -91,6 +94,10 @@ impl ViewContext {
 
     pub(crate) fn accuracies(&self) -> &Accuracies {
         self.accuracies.get_or_init(|| Accuracies::of(self, self.tiles()))
+    }
+
+    pub(crate) fn lost_states(&self) -> &[LostState] {
+        self.lost_states.get_or_init(|| lost_states(self))
     }
 
     /// As [`names::part`].

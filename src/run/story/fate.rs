@@ -13,11 +13,9 @@ use crate::verdict::journey::{self, HopState, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::follower::Follower;
 use crate::world::history::{Change, What};
+use crate::world::lost_states::REORDERED;
 use crate::world::snapshot::ProgramView;
 use crate::world::truth::{Owner, Tile};
-
-/// Threads report in any order, so a packet can be so many entries and so much time before the change that it carries.
-const REORDERED: (u64, Duration) = (50, Duration::from_millis(5));
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {

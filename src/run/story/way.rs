@@ -247,12 +247,14 @@ impl<'a> Way<'a> {
             return Caption::at(place, Tone::Lost, ": not delivered").because(why);
         } else if let Some(owner) = self.owner.filter(|_| self.journeys.is_empty()) {
             let name = names::part(system, owner.name.as_str());
-            let why = match (owner.run.is_alive(), owner.is_online()) {
-                (false, _) => format!("{name} has ended before it could publish the state."),
-                (true, false) => format!(
-                    "{name} is offline, and publishes the state when it is connected again."
-                ),
-                (true, true) => format!("No message of {name} has reached its broker."),
+            if !owner.run.is_alive() {
+                let why = format!("{name} has ended before it could publish the state.");
+                return Caption::at(&owner.name, Tone::Lost, ": never published").because(why);
+            }
+            let why = if owner.is_online() {
+                format!("No message of {name} has reached its broker.")
+            } else {
+                format!("{name} is offline, and publishes the state when it is connected again.")
             };
             return Caption::at(&owner.name, Tone::Waits, ": not published yet").because(why);
         }

@@ -10,6 +10,7 @@ use futures_util::StreamExt;
 
 use super::cables::NamedCable;
 use super::host::{Host, Node};
+use super::last_states::LastStatesFile;
 use super::{World, WorldContext, probe};
 use crate::broker::StateChange;
 use crate::broker::{self, status::Role};
@@ -386,6 +387,7 @@ impl World {
     /// Removes what belongs to the old state, and records its last reports before new ones come.
     fn forget_old_state(&mut self) {
         self.archived_states = self.data.archived_states();
+        self.last_states = LastStatesFile::open(&self.data, self.clock.now());
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
             match node {
                 Node::Broker(broker) => broker.counts = BrokerCounts::default(),

@@ -3,9 +3,11 @@
 //! ```text
 //! DATA/<scenario>/state/<board>/broker.db     the state of a native broker
 //! DATA/<scenario>/state/<board>/<engine>/…    the state of another engine, in its own format
+//! DATA/<scenario>/state/.last-states.json     what the sensors showed last, to name those that a start has lost
 //! DATA/<scenario>/aside/<day and time>/…      a state that a fresh start archived
 //! DATA/<scenario>/edited-by                   the digest of the unsaved system that `state` belongs to
 //! DATA/<scenario>/edited/<digest>/…           the state of such a system, until that is opened again
+//! DATA/<scenario>/edited-states.json          what its sensors showed last, until the next start of the original
 //! DATA/<scenario>/in-use                      locked by the process that runs the scenario
 //! ```
 
@@ -117,6 +119,16 @@ impl Data {
         self.state().join(folder_name(board.as_str())).join(engine)
     }
 
+    /// The file with the last states of the sensors. No board can have its name.
+    pub(super) fn last_states(&self) -> PathBuf {
+        self.state().join(".last-states.json")
+    }
+
+    /// A copy of that file, which stays here when the state goes with an edited system.
+    pub(super) fn states_of_edited_system(&self) -> PathBuf {
+        self.folder.join("edited-states.json")
+    }
+
     /// What a board's own broker has in its file. It must not run.
     #[cfg(test)]
     pub(crate) fn stored_state(&self, board: &HostName) -> crate::broker::StoredState {
@@ -218,6 +230,10 @@ impl Data {
                 let older = free_name(&edited, OffsetDateTime::now_utc());
                 fs::rename(&to, &older).map_err(error("cannot move the state to", &older))?;
             }
+            if self.last_states().exists() {
+                let copy = self.states_of_edited_system();
+                fs::copy(self.last_states(), &copy).map_err(error("cannot write", &copy))?;
+            }
             fs::rename(self.state(), &to).map_err(error("cannot move the state to", &to))?;
         }
         fs::remove_file(&note).map_err(error("cannot remove", &note))
@@ -228,6 +244,12 @@ impl Data {
     /// # Errors
     /// If a folder cannot be created or moved. Then nothing has changed.
     pub fn archive_state(&self, now: OffsetDateTime) -> Result<Option<PathBuf>, DataError> {
+        let of_edited_system = self.states_of_edited_system();
+        if of_edited_system.exists() {
+            // Who asks for another state does not miss these.
+            fs::remove_file(&of_edited_system)
+                .map_err(error("cannot remove", &of_edited_system))?;
+        }
         if !self.state().exists() {
             return Ok(None);
         }

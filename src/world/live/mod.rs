@@ -20,6 +20,7 @@ mod ends;
 mod environment;
 mod host;
 mod host_thread;
+mod last_states;
 mod own_programs;
 mod ports;
 mod probe;
@@ -52,6 +53,7 @@ use self::cables::ObserverFactory;
 use self::data::Data;
 use self::host::{Host, Node};
 use self::host_thread::HostThread;
+use self::last_states::LastStatesFile;
 use self::ports::PublicPorts;
 use self::reports::{ReportSender, WorldReport};
 use super::backend::WorldBackend;
@@ -259,6 +261,7 @@ struct World {
     program_path: PathBuf,
     /// Read only when they may have changed, not for each snapshot.
     archived_states: Vec<PathBuf>,
+    last_states: LastStatesFile,
     snapshot_sender: SnapshotSender,
     entries: Option<EntryHandler>,
 }
@@ -307,6 +310,7 @@ impl World {
             breaches: Vec::new(),
             program_path,
             archived_states: data.archived_states(),
+            last_states: LastStatesFile::open(&data, clock.now()),
             data,
             snapshot_sender,
             entries,
@@ -485,6 +489,7 @@ impl World {
         self.check_programs().await;
         self.check_tasks().await;
         let snapshot = self.snapshot().await;
+        self.last_states.update(&snapshot);
         self.snapshot_sender.put(snapshot);
     }
 }

@@ -7,7 +7,8 @@ use crate::cable::fault::Hold;
 use crate::cable::{CableCommand, Direction, Fault};
 use crate::files::folder::Folder;
 use crate::program::ConnectionState;
-use crate::system::{Action, CableName, NodeName};
+use crate::system::{Action, CableName, HostName, NodeName};
+use crate::world::lost_states::{LossReason, lost_states};
 use crate::world::snapshot::{ProgramView, RunState};
 
 /// Starts the dual board with this port in the conf file of board 1, and another one that is in use for board 2.
@@ -18,24 +19,21 @@ fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpList
         *text = text.replace("listener 1884", "SECOND").replace("1883", &port.to_string());
         *text = text.replace("SECOND", &format!("listener {second_port}"));
     }
+    (start(&folder, ports, data), second)
+}
+
+fn start(folder: &Folder, ports: PortChoice, data: &Path) -> RunningWorld {
     let system = System::build("dual-board", folder.open("host").expect("a scenario"));
     let options = Options {
         data: Data::new(Some(data), "dual-board").expect("a root is given"),
-        auto_ports: false,
+        auto_ports: ports == PortChoice::Free,
         offset: UtcOffset::UTC,
         program_path: PathBuf::new(),
         changed: Box::new(|| {}),
         entries: None,
     };
-    (
-        start_with(
-            LabOptions { ports, ..LabOptions::default() },
-            system.expect("a system"),
-            options,
-        )
-        .expect("threads"),
-        second,
-    )
+    let lab = LabOptions { ports, ..LabOptions::default() };
+    start_with(lab, system.expect("a system"), options).expect("threads")
 }
 
 fn occupy() -> (TcpListener, u16) {
@@ -82,6 +80,51 @@ fn states_and_sessions_are_found_again_at_other_ports() {
         assert!(matches!(connection, ConnectionState::Online { session_present: true, .. }));
     }
     world.end();
+}
+
+/// Makes sensor 2 fail in one start of the lab, and returns what the next start calls lost.
+fn lost_at_the_second_start(
+    folder: &Folder,
+    before_the_end: impl Fn(&Data),
+) -> Vec<(String, String, LossReason)> {
+    let data = tempfile::tempdir().expect("a folder");
+    let world = start(folder, PortChoice::Free, data.path());
+    wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
+    let program = NodeName::new("card1_monitor");
+    world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
+    wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
+    world.end();
+    before_the_end(&Data::new(Some(data.path()), "dual-board").expect("a root is given"));
+
+    let world = start(folder, PortChoice::Free, data.path());
+    let has_restored = |snapshot: &Snapshot| {
+        all_show_sensor_2(snapshot, true) || all_show_sensor_2(snapshot, false)
+    };
+    let snapshot = wait_until(&world, has_restored);
+    world.end();
+    let losses = lost_states(&snapshot).into_iter();
+    losses.map(|loss| (loss.sensor.title(), loss.was, loss.reason)).collect()
+}
+
+#[test]
+fn a_second_start_names_the_states_that_it_has_lost() {
+    let original = Folder::builtin("dual-board").expect("a built-in scenario");
+    let lost_ko = |reason| vec![("sensor 2".to_owned(), "KO".to_owned(), reason)];
+    assert_eq!(lost_at_the_second_start(&original, |_| {}), []);
+
+    let mut diskless = original.clone();
+    for text in diskless.files.values_mut() {
+        *text = text.replace("persistence true", "persistence false");
+    }
+    let no_disk = LossReason::NoPersistence(HostName::new("board1"));
+    assert_eq!(lost_at_the_second_start(&diskless, |_| {}), lost_ko(no_disk));
+
+    let edit_without_saving = |data: &Data| {
+        data.note_edit(&diskless).expect("a note");
+        data.claim_state(&original, time::OffsetDateTime::UNIX_EPOCH).expect("no error");
+    };
+    let lost = lost_at_the_second_start(&original, edit_without_saving);
+    assert_eq!(lost, lost_ko(LossReason::EditedSystem));
 }
 
 #[test]

@@ -137,6 +137,7 @@ impl World {
             held_lines: held_lines.collect(),
             requests: self.requests.clone(),
             programs: programs.collect(),
+            earlier_states: std::sync::Arc::clone(&self.last_states.earlier),
             awaiting_consent: self.awaiting_consent.clone(),
             cut_clients: cut.collect(),
             network: network.collect(),

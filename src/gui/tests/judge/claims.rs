@@ -219,7 +219,8 @@ fn check_counts(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
 }
 
 fn check_header(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
-    let header = Header::of(cx, &[], |_, holds| holds);
+    let losses: Vec<_> = cx.lost_states().iter().collect();
+    let header = Header::of(cx, &[], &losses, |_, holds| holds);
     if header.level != Level::Good {
         return Ok(());
     }

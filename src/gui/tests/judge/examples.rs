@@ -41,7 +41,7 @@ fn view(system: &str, texts: &[&str]) -> ViewContext {
 }
 
 fn header(cx: &ViewContext) -> String {
-    Header::of(cx, &[], |_, holds| holds).text
+    Header::of(cx, &[], &[], |_, holds| holds).text
 }
 
 /// Where the newest message has stopped.

@@ -1,0 +1,129 @@
+//! Says which states of sensors are lost, and why: in the line at the bottom, and in a few words for the header.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::notice::Notice;
+use super::notice_line::Action;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
+use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::names;
+use crate::program::SensorName;
+use crate::program::sensor::list;
+use crate::system::{NodeName, System, Target};
+use crate::text::{capitalized, counted, visible};
+use crate::world::lost_states::{LossReason, LostState};
+
+/// More sensors than these are counted, not named.
+const MAX_NAMES: usize = 6;
+
+/// The losses whose notice the user has closed: each with its program, its sensor, and since when it had the lost state.
+#[derive(Debug, Default)]
+pub(super) struct KnownLosses(BTreeSet<(NodeName, SensorName, Option<Duration>)>);
+
+impl KnownLosses {
+    /// The losses that the user has not closed.
+    pub(super) fn others<'a>(&mut self, cx: &'a ViewContext) -> Vec<&'a LostState> {
+        let all = cx.lost_states();
+        self.0.retain(|known| all.iter().any(|loss| key(loss) == *known));
+        all.iter().filter(|loss| !self.0.contains(&key(loss))).collect()
+    }
+
+    /// Closes the losses that the line shows now.
+    pub(super) fn close_shown(&mut self, cx: &ViewContext) {
+        let shown = first_group(&self.others(cx));
+        self.0.extend(shown.into_iter().map(key));
+    }
+}
+
+fn key(loss: &LostState) -> (NodeName, SensorName, Option<Duration>) {
+    (loss.program.clone(), loss.sensor.clone(), loss.since)
+}
+
+/// The first loss, and all others that its reason explains.
+fn first_group<'a>(losses: &[&'a LostState]) -> Vec<&'a LostState> {
+    let Some(first) = losses.first() else { return Vec::new() };
+    let has_same_reason = |loss: &LostState| match (&first.reason, &loss.reason) {
+        (LossReason::NoPersistence(_), LossReason::NoPersistence(_))
+        | (LossReason::EditedSystem, LossReason::EditedSystem) => true,
+        (one, other) => one == other && loss.program == first.program,
+    };
+    losses.iter().copied().filter(|loss| has_same_reason(loss)).collect()
+}
+
+/// "Sensor 3 has lost its KO".
+pub(super) fn title(losses: &[&LostState]) -> String {
+    let names: BTreeSet<_> = losses.iter().map(|loss| &loss.sensor).collect();
+    let text = match losses {
+        [loss] if ["OK", "KO"].contains(&loss.was.as_str()) => {
+            format!("{} has lost its {}", loss.sensor.title(), loss.was)
+        }
+        [loss] => format!("{} has lost its value {}", loss.sensor.title(), loss.was),
+        _ if names.len() == losses.len() && names.len() <= MAX_NAMES => {
+            format!("{} have lost their states", list(names))
+        }
+        _ => format!("{} have lost their states", counted(losses.len(), "sensor")),
+    };
+    visible(capitalized(&text))
+}
+
+/// `has_draft` says whether an unsaved system can be opened.
+pub(super) fn notice(system: &System, losses: &[&LostState], has_draft: bool) -> Option<Notice> {
+    let losses = first_group(losses);
+    let first = losses.first()?;
+    let mut notice = Notice::new(Level::Warn, reason(system, &losses, has_draft));
+    if first.reason == LossReason::EditedSystem && has_draft {
+        notice = notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
+    }
+    let notice = notice.titled(format!("{}.", title(&losses)));
+    Some(notice.closable("Close the note about lost states", Action::CloseLosses))
+}
+
+/// `losses` are not empty, and have the same reason.
+fn reason(system: &System, losses: &[&LostState], has_draft: bool) -> String {
+    let program = names::part(system, losses[0].program.as_str());
+    match &losses[0].reason {
+        LossReason::NeverSent => {
+            format!("{program} ended before it could send the change, and a program has no disk.")
+        }
+        LossReason::NotAcknowledged => format!(
+            "{program} ended before its broker had acknowledged the change, and a program has no disk."
+        ),
+        LossReason::NotRetained => {
+            format!(
+                "{program} publishes without the retain flag, so its broker kept nothing for its restart."
+            )
+        }
+        LossReason::NoPersistence(board) => {
+            let broker = NodeName::new(board.as_str());
+            if system.is_rumqttd(&Target::Node(broker.clone())) {
+                return "rumqttd has no disk, so it forgets its retained messages when it ends."
+                    .to_owned();
+            }
+            if losses.iter().any(|loss| loss.reason != losses[0].reason) {
+                return "The brokers have no persistence, so they forgot their retained messages when they ended.".to_owned();
+            }
+            format!(
+                "{} has no persistence, so it forgot its retained messages when it ended.",
+                names::part(system, broker.as_str())
+            )
+        }
+        LossReason::EditedSystem => {
+            let way_back = if has_draft {
+                "\"Continue\" brings both back."
+            } else {
+                "Open that system to get them back."
+            };
+            format!(
+                "You edited the system last time, and the brokers' disks belong to the edited one. {way_back}"
+            )
+        }
+        LossReason::NothingRestored => {
+            format!("{program} restored no state after its start, so it uses its default.")
+        }
+        LossReason::OtherMessage => {
+            format!("{program} has restored from a message that had another state.")
+        }
+    }
+}
