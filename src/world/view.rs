@@ -199,11 +199,15 @@ pub(super) fn broker_counts(broker: &Broker, status: &Status) -> BrokerCounts {
     let persistent = status.sessions.iter().filter(|session| session.persistent).count();
     let of_bridges =
         broker.settings.bridges.iter().filter(|bridge| !bridge.local_cleansession).count();
+    let copy = status.topics.copy;
     BrokerCounts {
         retained: status.retained,
-        sessions: persistent + if status.bridges.is_empty() { 0 } else { of_bridges },
+        sessions: persistent
+            + copy.sessions
+            + if status.bridges.is_empty() { 0 } else { of_bridges },
         queued: status.sessions.iter().map(|session| session.queued).sum::<usize>()
-            + status.bridges.iter().map(|bridge| bridge.queued).sum::<usize>(),
+            + status.bridges.iter().map(|bridge| bridge.queued).sum::<usize>()
+            + copy.queued,
         refused: status.refused,
     }
 }

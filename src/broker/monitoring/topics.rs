@@ -21,6 +21,14 @@ const HISTORY: (usize, usize) = (24, 80);
 pub struct TopicTable {
     topics: RedBlackTreeMapSync<Topic, TopicState>,
     pub(crate) from_disk: FromDisk,
+    /// How many sessions and queued messages a standby has in its copy. It has no [`Status::sessions`](super::Status).
+    pub(crate) copy: CopyCounts,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct CopyCounts {
+    pub sessions: usize,
+    pub queued: usize,
 }
 
 /// What a broker found in its store when it started.

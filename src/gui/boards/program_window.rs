@@ -7,7 +7,7 @@ use egui::{Align2, Label, Rect, RichText, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::sensor;
-use crate::gui::parts::queue::Queue;
+use crate::gui::parts::{self, queue::Queue};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::{self, Level};
@@ -165,21 +165,22 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 
 /// The state of the connection in a word or two, and in a sentence.
 fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
-    match &window.program.state.connection {
+    let (system, clock) = (&window.cx.system, window.cx.clock);
+    let details = match &window.program.state.connection {
+        ConnectionState::Online { .. } if parts::is_http_client(system, &window.program.name) => {
+            format!("{}.", parts::http::CLIENT)
+        }
         ConnectionState::Online { since, session_present } => {
             let session =
                 if *session_present { "resumed its session" } else { "began a new session" };
-            ("Connected", Level::Good, format!("It {session} at {}.", window.cx.clock.hms(*since)))
+            format!("It {session} at {}.", clock.hms(*since))
         }
         ConnectionState::Offline { since, reason } => {
-            let reason = window.broker_trouble().unwrap_or(reason);
-            (
-                "Not connected",
-                Level::Warn,
-                format!("Since {}: {reason}", window.cx.clock.hms(*since)),
-            )
+            format!("Since {}: {}", clock.hms(*since), window.broker_trouble().unwrap_or(reason))
         }
-    }
+    };
+    let (words, level) = parts::connection(system, window.program);
+    (words, level, details)
 }
 
 /// Shows the totals and the time of the last update in `rect`, which is one line high.
@@ -222,7 +223,8 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
     let mut notes = Vec::new();
     if let ConnectionState::Offline { reason, .. } = &state.connection {
         let reason = window.broker_trouble().unwrap_or(reason);
-        notes.push((format!("Not connected: {reason}"), Level::Warn));
+        let (words, level) = parts::connection(&window.cx.system, window.program);
+        notes.push((format!("{words}: {reason}"), level));
     }
     if !state.note.is_empty() {
         notes.push((state.note.clone(), Level::Normal));

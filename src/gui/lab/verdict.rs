@@ -169,7 +169,7 @@ impl Verdict {
         let what = match down[..] {
             [] => return self,
             _ if matches!(self.level, Level::Warn | Level::Bad) => return self,
-            [one] => format!("{} is down", names::part(&snapshot.system, one.as_str())),
+            [one] => why_down(snapshot, one, "is down"),
             _ => format!("{} brokers are down", down.len()),
         };
         let counts = &snapshot.verdict.counts;
@@ -253,8 +253,7 @@ impl Verdict {
         if let Some(down) = programs
             .find(|own| own.run != RunState::Running && !snapshot.system.is_spare(&own.name))
         {
-            let text =
-                format!("{} does not run", names::part(&snapshot.system, down.name.as_str()));
+            let text = why_down(snapshot, &down.name, "does not run");
             return Some(
                 Self::new(Level::Warn, text, "A program is down")
                     .leading_to(Cause::Node(down.name.clone())),
@@ -329,6 +328,16 @@ impl Verdict {
         } else {
             Self::default()
         }
+    }
+}
+
+/// Says that a node is frozen or that its board has no power, or else `usual`.
+fn why_down(snapshot: &Snapshot, node: &NodeName, usual: &str) -> String {
+    let name = names::part(&snapshot.system, node.as_str());
+    match snapshot.node(node) {
+        Some((host, _)) if !host.power => format!("{} has no power", host.title),
+        Some((_, view)) if *view.run() == RunState::Frozen => format!("{name} is frozen"),
+        _ => format!("{name} {usual}"),
     }
 }
 

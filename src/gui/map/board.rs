@@ -29,7 +29,7 @@ pub(super) struct BoardCard {
     pub title: String,
     power: bool,
     pub kind: Kind,
-    nodes: Vec<NodeCard>,
+    pub nodes: Vec<NodeCard>,
 }
 
 /// What the cards of all boards are made of.

@@ -143,6 +143,7 @@ impl CableCard {
             Condition::Cut if cable.state == CableState::Silent => ("Cut silently", Level::Bad),
             Condition::Cut => ("Cut", Level::Bad),
             Condition::Down => ("Down", Level::Bad),
+            Condition::Frozen => ("No answer", Level::Warn),
             Condition::NotConnected => ("Not connected", Level::Warn),
             _ if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
             Condition::Idle | Condition::InUse => ("Connected", Level::Good),

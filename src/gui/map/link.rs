@@ -5,17 +5,17 @@ use lucide_icons::Icon;
 
 use super::board::Sources;
 use super::label::Label;
-use crate::gui::parts::balancer;
 use crate::gui::parts::standby::Replication;
+use crate::gui::parts::{self, balancer};
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::part_text;
 use crate::gui::widgets::tokens::Palette;
 use crate::mqtt::BridgeRule;
-use crate::system::{NodeName, Role};
+use crate::system::NodeName;
 use crate::text::counted;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
-use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView};
+use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, RunState};
 
 /// From the worst to the best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,6 +23,8 @@ pub(super) enum Condition {
     Cut,
     /// A part at one of its ends does not run.
     Down,
+    /// A part at one of its ends is frozen. The connection may still be open, but nothing is answered.
+    Frozen,
     NotConnected,
     Idle,
     InUse,
@@ -35,16 +37,17 @@ impl Condition {
         bridge: Option<&BridgeView>,
     ) -> Self {
         let snapshot = &**sources.cx;
-        let is_down = |end: &Endpoint| {
-            let node = snapshot.node(&NodeName::new(end.name()));
-            node.is_some_and(|(_, node)| !node.run().is_alive())
-        };
+        let ends = cable.dialer.iter().chain([&cable.target]);
+        let nodes = ends.filter_map(|end| snapshot.node(&NodeName::new(end.name())));
+        let states: Vec<_> = nodes.map(|(_, node)| node.run()).collect();
         let behind = matches!(cable.dialer, Some(Endpoint::Balancer(_)))
             .then(|| balancer::behind(snapshot, &cable.name));
         if cable.state != CableState::Whole {
             Self::Cut
-        } else if cable.dialer.iter().chain([&cable.target]).any(is_down) {
+        } else if states.iter().any(|run| !run.is_alive()) {
             Self::Down
+        } else if states.contains(&&RunState::Frozen) {
+            Self::Frozen
         } else if let Some(behind) = behind.flatten() {
             match behind.health {
                 balancer::Health::FailsChecks => Self::NotConnected,
@@ -74,7 +77,7 @@ impl Condition {
     pub(super) fn stroke(self, palette: &Palette) -> (Stroke, bool) {
         match self {
             Self::Cut | Self::Down => (Stroke::new(2.0, palette.bad), true),
-            Self::NotConnected => (Stroke::new(1.5, palette.warn), true),
+            Self::Frozen | Self::NotConnected => (Stroke::new(1.5, palette.warn), true),
             Self::Idle => (Stroke::new(1.5, palette.field_edge), false),
             Self::InUse => (Stroke::new(3.5, palette.accent), false),
         }
@@ -103,6 +106,7 @@ pub(super) fn label(
         Condition::Cut if cable.state == CableState::Silent => (Some("cut silently"), Level::Bad),
         Condition::Cut => (Some("cut"), Level::Bad),
         Condition::Down => (Some("down").filter(|_| !has_own_state), Level::Bad),
+        Condition::Frozen => (Some("no answer").filter(|_| !has_own_state), Level::Warn),
         Condition::NotConnected => (Some("not connected").filter(|_| !has_own_state), Level::Warn),
         _ if cable.is_holding() => (Some("holds packets"), Level::Warn),
         _ if !cable.faults.is_empty() => (Some("has a fault"), Level::Warn),
@@ -157,9 +161,7 @@ fn usual_label(
     } else if bridges.len() > 1 {
         (label("", Vec::new()), false)
     } else if bridges.is_empty() {
-        let node = cx.system.find(&NodeName::new(cable.name.as_str()));
-        let is_http =
-            matches!(node.map(|node| &node.role), Some(Role::Program(own)) if own.link.http);
+        let is_http = parts::is_http_client(&cx.system, &NodeName::new(cable.name.as_str()));
         let protocol = is_http.then_some("HTTP");
         (
             label(

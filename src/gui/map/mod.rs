@@ -27,6 +27,8 @@ mod picture;
 mod routes;
 mod rule;
 mod scene;
+#[cfg(test)]
+pub(super) mod statements;
 mod traffic;
 mod wires;
 

@@ -30,7 +30,7 @@ use crate::text::{capitalized, counted, shortened};
 use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 use crate::world::request::Request;
-use crate::world::snapshot::{BrokerView, HostView, NodeView, ProgramView, RunState};
+use crate::world::snapshot::{BrokerCounts, BrokerView, HostView, NodeView, ProgramView, RunState};
 
 /// A broker with more retained messages than this shows only their number.
 const MAX_RETAINED: usize = 4;
@@ -52,9 +52,9 @@ pub(super) struct NodeCard {
     /// Whether it has a second button, *Stop*, while it runs.
     can_stop: bool,
     /// How many messages are queued for a program that is not running.
-    queued: usize,
+    pub queued: usize,
     /// What a broker retains and has queued.
-    holdings: Option<Holdings>,
+    pub holdings: Option<Holdings>,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
     has_disk_trouble: bool,
     /// What a program shows of sensors, its own first.
@@ -83,11 +83,13 @@ pub(super) enum CardAction {
 }
 
 #[derive(Debug)]
-struct Holdings {
+pub(super) struct Holdings {
     /// The first topics with a retained message, and the number of all.
     topics: Vec<String>,
-    retained: usize,
-    queued: usize,
+    pub retained: usize,
+    pub queued: usize,
+    /// What the card says in place of these if the broker has ended, in ever fewer words. Its disk is not read.
+    pub after_end: Option<Vec<String>>,
 }
 
 impl NodeCard {
@@ -153,7 +155,10 @@ impl NodeCard {
             None => Line::Badges("No request yet".to_owned(), Vec::new()),
         });
         if !broker.run.is_alive() {
-            (card.state, card.runs) = (("Closed".to_owned(), Level::Normal), false);
+            card.state = ("Closed".to_owned(), Level::Normal);
+            card.runs = false;
+        } else if broker.run == RunState::Frozen {
+            card.state = ("Frozen".to_owned(), Level::Warn);
         }
         Some(card)
     }
@@ -220,6 +225,7 @@ impl NodeCard {
             topics: topics.take(MAX_RETAINED).map(ToString::to_string).collect(),
             retained: broker.counts.retained,
             queued: broker.counts.queued,
+            after_end: (!broker.run.is_alive()).then(|| texts_after_end(broker)),
         });
     }
 
@@ -248,12 +254,12 @@ impl NodeCard {
             self.icon = Icon::Monitor;
         }
         // The cable of a program has its id.
-        self.state =
-            match (sources.cut.contains(program.name.as_str()), state.connection.is_online()) {
-                (true, _) => ("Cable cut".to_owned(), Level::Bad),
-                (false, true) => ("Connected".to_owned(), Level::Good),
-                (false, false) => ("Not connected".to_owned(), Level::Warn),
-            };
+        self.state = if sources.cut.contains(program.name.as_str()) {
+            ("Cable cut".to_owned(), Level::Bad)
+        } else {
+            let (words, level) = parts::connection(&sources.cx.system, program);
+            (words.to_owned(), level)
+        };
         if let Some((numbers, level)) = state.shown.summary() {
             let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
             // A tally counts only numbers, and only since its start.
@@ -296,8 +302,11 @@ impl NodeCard {
             self.lines.push(Line::Received(received.cloned()));
         }
         let filters = facts.subscribes.iter().map(|(filter, _)| filter);
-        self.lines
-            .push(Line::Session(clients::session_texts(!facts.session.clean_session, filters)));
+        self.lines.push(Line::Session(if parts::is_http_client(system, &program.name) {
+            [http::CLIENT, "HTTP client"].map(str::to_owned).to_vec()
+        } else {
+            clients::session_texts(!facts.session.clean_session, filters)
+        }));
         if !program.setup.is_built_in() {
             self.describe_own(sources.cx, program);
         }
@@ -595,10 +604,24 @@ impl NodeCard {
     }
 }
 
+fn texts_after_end(broker: &BrokerView) -> Vec<String> {
+    let BrokerCounts { retained, queued, .. } = broker.counts;
+    if !broker.persistent {
+        vec!["No persistence, so nothing is stored".to_owned(), "Nothing stored".to_owned()]
+    } else if retained + queued > 0 {
+        vec![format!("Last seen: {retained} retained, {queued} queued")]
+    } else {
+        Vec::new()
+    }
+}
+
 impl Holdings {
     /// Shows the retained topics, or their number if they do not fit, and the number of queued messages.
     fn show(&self, canvas: &Canvas<'_>, mut room: Rect, runs: bool) {
         let palette = canvas.palette;
+        if let Some(texts) = &self.after_end {
+            return canvas.remark(room, texts, palette.weak);
+        }
         let pale = event_text::tint(palette, Level::Normal);
         let queued = (self.queued > 0).then(|| format!("{} queued", self.queued));
         let widths =
@@ -608,7 +631,7 @@ impl Holdings {
         if self.retained == 0 && queued.is_none() {
             canvas.remark(room, &["Nothing retained or queued", "Nothing stored"], palette.weak);
         }
-        for words in if are_named { &self.topics[..] } else { &count[..] } {
+        for words in if are_named || self.retained == 0 { &self.topics[..] } else { &count[..] } {
             let tint = if runs { (palette.accent_fill, palette.accent) } else { pale };
             room = canvas.chip(room, Icon::Pin, words, tint);
         }

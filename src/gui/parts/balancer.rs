@@ -5,7 +5,7 @@ use crate::gui::widgets::names;
 use crate::system::{CableName, Role};
 use crate::text::counted;
 use crate::world::Snapshot;
-use crate::world::snapshot::{BalancerView, CableState, HostView, RunState};
+use crate::world::snapshot::{BalancerView, BrokerView, CableState, HostView, RunState};
 
 /// One broker behind a balancer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(crate) struct Behind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Health {
     Healthy,
-    /// It is down or cut off, and the balancer has not seen enough failed checks yet.
+    /// It is down, frozen or cut off, and the balancer has not seen enough failed checks yet.
     NotNoticed,
     FailsChecks,
     /// The balancer does not run.
@@ -65,8 +65,10 @@ pub(crate) fn brokers(snapshot: &Snapshot, balancer: &BalancerView) -> Vec<Behin
     let role = snapshot.system.find(&balancer.name).map(|node| &node.role);
     let takes_turns = matches!(role, Some(Role::Balancer(own)) if own.round_robin);
     let all = (1..).zip(&balancer.targets).map(|(rank, target)| {
-        let is_reachable =
-            target.state == CableState::Whole && !super::is_down(snapshot, &target.host);
+        let runs = |(host, broker): (&HostView, &BrokerView)| {
+            host.name != target.host || broker.run == RunState::Running
+        };
+        let is_reachable = target.state == CableState::Whole && snapshot.brokers().all(runs);
         let forwarded = snapshot.lab.forwarded.iter();
         let clients = forwarded
             .filter(|own| own.balancer.as_ref().is_some_and(|(_, cable)| *cable == target.cable));

@@ -7,6 +7,9 @@ use crate::text::visible;
 use crate::world::Snapshot;
 use crate::world::history::requests::HttpRequest;
 
+/// What is said of a program with HTTP in place of its session.
+pub(crate) const CLIENT: &str = "HTTP client: one request for each message";
+
 /// The first listener of a broker with `protocol http_api`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Listener {

@@ -7,6 +7,7 @@ pub(super) mod http;
 pub(super) mod queue;
 pub(super) mod standby;
 
+use crate::gui::widgets::event_text::Level;
 use crate::system::{Broker, HostName, NodeName, Role, System, Target};
 use crate::world::Snapshot;
 use crate::world::history::What;
@@ -28,6 +29,16 @@ pub(crate) fn is_down(snapshot: &Snapshot, board: &HostName) -> bool {
 pub(crate) fn is_http_client(system: &System, program: &NodeName) -> bool {
     let role = system.find(program).map(|node| &node.role);
     matches!(role, Some(Role::Program(program)) if program.link.http)
+}
+
+/// The state of a running program's connection, in a word or two.
+pub(crate) fn connection(system: &System, program: &ProgramView) -> (&'static str, Level) {
+    match (is_http_client(system, &program.name), program.state.connection.is_online()) {
+        (false, true) => ("Connected", Level::Good),
+        (false, false) => ("Not connected", Level::Warn),
+        (true, true) => ("Running", Level::Good),
+        (true, false) => ("Request failed", Level::Warn),
+    }
 }
 
 /// Whether the system has a balancer, a cluster, a standby or an HTTP listener.

@@ -5,8 +5,7 @@ use crate::gui::widgets::event_text::Level;
 use crate::system::CableName;
 use crate::text::counted;
 use crate::world::Snapshot;
-use crate::world::snapshot::RunState;
-use crate::world::snapshot::{BrokerView, HostView};
+use crate::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
 
 /// What a machine does now, in ever fewer words; none if its broker has no standby and is none.
 pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>, Level)> {
@@ -14,11 +13,17 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
     if let Some(lines) = text_lines(snapshot, host) {
         return Some((lines, Level::Warn));
     }
+    let replication = Replication::of(snapshot, &CableName::new(&options.cable));
     let (texts, level): (&[&str], _) = match host.broker().and_then(role_now) {
-        _ if Replication::of(snapshot, &CableName::new(&options.cable))
-            == Some(Replication::Split) =>
-        {
+        _ if replication == Some(Replication::Split) => {
             (&["Split brain: both machines serve clients", "Split brain"], Level::Bad)
+        }
+        _ if host.broker().is_some_and(|broker| broker.run == RunState::Frozen) => {
+            (&["Frozen: answers nobody", "Frozen"], Level::Warn)
+        }
+        // It acknowledges nothing until the standby answers, or until it gives that up.
+        Some(Role::Primary { is_copied: true }) if replication != Some(Replication::InSync) => {
+            (&["Waits for an answer of its standby", "Waits for its standby"], Level::Warn)
         }
         Some(Role::Primary { is_copied }) => (
             match (options.is_standby, is_copied) {
@@ -62,7 +67,7 @@ fn role_now(broker: &BrokerView) -> Option<Role> {
 pub(crate) enum Replication {
     /// The standby has all that the primary has acknowledged, and its alive checks are answered.
     InSync,
-    /// The standby gets no answer, and takes over unless one comes in time.
+    /// One machine gets no answer from the other one, and goes on alone unless one comes in time.
     Unanswered,
     /// Both machines serve clients.
     Split,
@@ -85,14 +90,18 @@ impl Replication {
         if pair.len() == 2 && pair.iter().all(serves) {
             return Some(Self::Split);
         }
+        let is_cut = |view: &CableView| view.name == *cable && view.state != CableState::Whole;
+        let can_answer = pair.iter().all(|broker| broker.run == RunState::Running)
+            && !snapshot.cables.iter().any(is_cut);
         let roles: Vec<_> = pair.into_iter().map(role_now).collect();
         let has = |role| roles.contains(&Some(role));
         roles.first()?;
         let is_ready = has(Role::Standby { can_take_over: true });
         // The primary may be outside the system.
-        Some(if has(Role::Primary { is_copied: true }) || is_ready && roles.len() == 1 {
+        let is_copied = has(Role::Primary { is_copied: true }) || is_ready && roles.len() == 1;
+        Some(if is_copied && can_answer {
             Self::InSync
-        } else if is_ready {
+        } else if is_copied || is_ready {
             Self::Unanswered
         } else {
             Self::Broken

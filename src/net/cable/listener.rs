@@ -12,6 +12,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
+use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::event::Observer;
@@ -70,6 +71,29 @@ impl CableConnector {
             switchboard,
             connector: self.clone(),
         })
+    }
+
+    /// Serves a client with HTTP. The server stands for a part of the broker, so it answers only while that runs.
+    async fn answer_requests(self, client: TcpStream, translator: &Translator) {
+        let mut target = self.target.clone();
+        if self.is_cut() || *target.borrow() == Target::Nowhere {
+            self.cable.count_attempt();
+            return reset(Stream::Tcp(client));
+        }
+        let has_ended = async {
+            // Without a listener, the target stays as it is.
+            if target.wait_for(|target| *target == Target::Nowhere).await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        };
+        tokio::select! {
+            () = has_ended => {}
+            answered = translator.answer(client, self.for_http()) => {
+                if let Err(reason) = answered {
+                    tracing::debug!(reason, "a client with HTTP was not accepted");
+                }
+            }
+        }
     }
 
     /// Opens the MQTT connections of HTTP requests.
@@ -135,10 +159,8 @@ impl CableListener {
             let switchboard = switchboard.clone();
             async move {
                 match translator {
-                    Some(translator) if translator.is_http() && !connector.is_cut() => {
-                        if let Err(reason) = translator.answer(near, connector.for_http()).await {
-                            tracing::debug!(reason, "a client with HTTP was not accepted");
-                        }
+                    Some(translator) if translator.is_http() => {
+                        connector.answer_requests(near, &translator).await;
                     }
                     translator => match (connector.new_connection(switchboard), translator) {
                         (None, _) => reset(Stream::Tcp(near)),

@@ -232,9 +232,18 @@ impl Pair {
             Phase::Primary { .. } if self.broker.is_some() => Role::Primary { is_copied },
             Phase::Starting | Phase::Primary { .. } | Phase::Stopping => Role::Waiting,
         };
-        let copy = || Status { retained: self.state.retained.len(), ..Status::default() };
-        let status = self.broker.as_ref().map_or_else(copy, Broker::status);
+        let status = self.broker.as_ref().map_or_else(|| self.status_of_copy(), Broker::status);
         Status { role: Some(role), ..status }
+    }
+
+    /// How much the machine holds while it serves no clients.
+    fn status_of_copy(&self) -> Status {
+        let retained = self.state.retained.keys().filter(|topic| !topic.is_dollar()).count();
+        let mut status = Status { retained, ..Status::default() };
+        let sessions = self.state.sessions.values();
+        status.topics.copy.sessions = sessions.len();
+        status.topics.copy.queued = sessions.map(|session| session.deliveries.len()).sum();
+        status
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {

@@ -3,6 +3,7 @@
 use super::world::{Node, NodeKind, World};
 use crate::broker::status::TopicTable;
 use crate::system::Role;
+use crate::world::snapshot::BrokerCounts;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 
 impl World {
@@ -16,6 +17,8 @@ impl World {
                 let status = sim.status(*number);
                 if let Some(status) = &status {
                     *counts = view::broker_counts(broker, status);
+                } else if !broker.settings.persistence {
+                    *counts = BrokerCounts::default();
                 }
                 Some(NodeInfo::Broker(BrokerInfo {
                     relays: std::collections::BTreeMap::new(),

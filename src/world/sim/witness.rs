@@ -96,6 +96,16 @@ impl World {
         (self.sim.broker(node), self.sim.disk(node).stored_state())
     }
 
+    /// A board's broker or standby while it is neither ended nor frozen.
+    pub(crate) fn answering_replica(&self, board: &HostName) -> Option<&crate::standby::Replica> {
+        let node = &self.sim.nodes[self.sim.node_number(&NodeName::new(board.as_str())).0];
+        if node.is_frozen() { None } else { node.broker.as_ref() }
+    }
+
+    pub(crate) fn has_disk_fault(&self, board: &HostName) -> bool {
+        self.sim.disk(self.sim.node_number(&NodeName::new(board.as_str()))).fault().is_some()
+    }
+
     /// Connects a new client to a board's broker. It publishes these messages, and stays connected.
     pub(crate) fn publish_from_outside(
         &mut self,

@@ -241,6 +241,11 @@ fn session_of(board: &HostView, program: &ProgramView) -> Option<SessionView> {
 }
 
 fn program_part(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, program: &ProgramView) {
+    if parts::is_http_client(&snapshot.system, &program.name) {
+        controls::part_state(ui, board.power, &program.run);
+        controls::remark(ui, parts::http::CLIENT);
+        return;
+    }
     if board.power && program.run == RunState::Running {
         let session = session_of(board, program);
         let queued = session.as_ref().map(waiting_text).unwrap_or_default();

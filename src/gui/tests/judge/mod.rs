@@ -1,7 +1,7 @@
 //! Plays random schedules, and asks two questions. Is what the Lab says true? Does the system work again after a repair?
 //!
 //! ```text
-//! schedule ---> world --+--> trace ---> ledger ---> journeys, counts, header --+
+//! schedule ---> world --+--> trace ---> ledger ---> journeys, header, cards ---+
 //!                       |                                                      +--> claims: what is false
 //!                       '--> queues, disks, packets at their receivers: truth -+
 //!                                                                              +--> recovery: what does not happen
@@ -11,6 +11,7 @@
 //! `truth` and `promises` share no code with the ledger. `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system.
 //! With a single seed, a failure also prints its trace.
 
+mod cards;
 mod claims;
 mod examples;
 mod generator;
@@ -26,9 +27,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::cards::SeenStates;
 use self::claims::{Claims, Falsehood};
 use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
+use crate::gui::widgets::context::ViewContext;
 use crate::system::{Command, NodeName};
 use crate::testing::sample;
 use crate::text::listed;
@@ -43,6 +46,7 @@ struct Run {
     world: World,
     truth: Truth,
     claims: Claims,
+    states: SeenStates,
     /// The programs that must get each message that is published after the first wait.
     subscribers: BTreeSet<NodeName>,
 }
@@ -52,7 +56,13 @@ impl Run {
         let mut world = World::new(Arc::clone(&lab.system), seed).expect("a built-in system");
         let mut truth = Truth::new(&lab.system);
         truth.look(&mut world);
-        Self { world, truth, claims: Claims::default(), subscribers: BTreeSet::new() }
+        Self {
+            world,
+            truth,
+            claims: Claims::default(),
+            states: SeenStates::default(),
+            subscribers: BTreeSet::new(),
+        }
     }
 
     /// Closes the lab (`cleanly`) or kills it, and starts it again.
@@ -62,6 +72,8 @@ impl Run {
         self.world = next;
         self.truth = std::mem::take(&mut self.truth).for_next_start();
         self.claims = Claims::default();
+        // Only the live world notes the states for the next start.
+        self.states = SeenStates::default();
         // A verdict knows only its own start, and so cannot explain a session that was lost before.
         if self.truth.may_have_lost_sessions() {
             self.subscribers.clear();
@@ -82,7 +94,11 @@ impl Run {
         }
         let mut snapshot = self.world.snapshot();
         self.world.inspect(&mut snapshot);
-        self.claims.check(Arc::new(snapshot), &self.truth)
+        let snapshot = Arc::new(snapshot);
+        let cx = ViewContext::new(Arc::clone(&snapshot));
+        cards::check_cards(&cx, &self.world)?;
+        self.states.check(&cx)?;
+        self.claims.check(snapshot, &self.truth)
     }
 }
 
@@ -110,6 +126,7 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
             Action::Script(text) => {
                 let command = lab.command(text)?;
                 run.truth.before(&command);
+                run.states.before(&command);
                 run.world.execute(command);
             }
             Action::RestartLab { cleanly } => {

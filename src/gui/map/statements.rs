@@ -1,0 +1,46 @@
+//! For the judge of the tests: what the cards of a map say.
+
+use super::line::Line;
+use super::traffic::Traffic;
+use super::{Cards, Selection};
+use crate::gui::widgets::context::ViewContext;
+
+/// What one card says.
+#[derive(Debug)]
+pub(crate) struct Statement {
+    pub part: Selection,
+    /// Its state, and the longest text of each line.
+    pub texts: Vec<String>,
+    /// How many messages a running broker is said to retain, and to have queued.
+    pub holdings: Option<(usize, usize)>,
+    /// How many messages are said to be queued for a program.
+    pub queued: usize,
+    /// Whether a node is shown as running, or a cable as one that packets pass.
+    pub works: bool,
+}
+
+pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
+    let cards = Cards::new(cx, &Traffic::default(), None, false);
+    let nodes = cards.boards.iter().flat_map(|board| &board.nodes).map(|node| {
+        let lines = node.lines.iter().filter_map(|line| match line {
+            Line::State(texts, _) | Line::Session(texts) => texts.first().cloned(),
+            _ => None,
+        });
+        let holdings = node.holdings.as_ref().filter(|holdings| holdings.after_end.is_none());
+        Statement {
+            part: node.part.clone(),
+            texts: lines.chain([node.state.0.clone()]).collect(),
+            holdings: holdings.map(|holdings| (holdings.retained, holdings.queued)),
+            queued: node.queued,
+            works: node.runs,
+        }
+    });
+    let cables = cards.cables.iter().map(|cable| Statement {
+        part: Selection::Cable(cable.id.clone()),
+        texts: cable.label.notes.iter().take(1).chain(&cable.state.0[..1]).cloned().collect(),
+        holdings: None,
+        queued: 0,
+        works: cable.condition.works(),
+    });
+    nodes.chain(cables).collect()
+}
