@@ -12,6 +12,7 @@ use crate::gui::map::Selection;
 use crate::gui::widgets::tokens::{NARROW, space};
 use crate::gui::widgets::{controls, theme};
 use crate::run::course::Course;
+use crate::run::story::HANDSHAKE;
 
 /// From this width on, the lesson stays beside the map while its messages move; in points.
 const WIDE: f32 = 1150.0;
@@ -19,6 +20,10 @@ const WIDE: f32 = 1150.0;
 impl Lab {
     /// Shows a lesson about the files of [`Self::edit_rules`] beside the map. It replaces the hints.
     pub(crate) fn teach(&mut self, lesson: Lesson) {
+        let packets = || lesson.tasks().filter_map(|task| task.packet.as_ref());
+        if packets().any(|decisive| HANDSHAKE.contains(&decisive.packet)) {
+            self.ladder.show_each_packet();
+        }
         let folder = self
             .rules
             .folder()

@@ -335,7 +335,9 @@ fn each_part_has_one_name_and_internal_topics_are_hidden() {
     ];
     let check = |app: &TestApp| {
         // A client id and the name of a file are data.
-        let is_data = |text: &str| text.starts_with("Client id") || text.contains(".conf");
+        let is_data = |text: &str| {
+            text.starts_with("Client id") || text.starts_with("CONNECT ") || text.contains(".conf")
+        };
         let has_id = |text: &&str| !is_data(text) && ids.iter().any(|id| text.contains(id));
         assert_eq!(app.painted().into_iter().filter(has_id).collect::<Vec<_>>(), [""; 0]);
     };

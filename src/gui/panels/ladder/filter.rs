@@ -1,34 +1,26 @@
 //! Which entries of the trace have a row in the ladder. This file knows no window.
 
+use std::collections::BTreeSet;
+
 use crate::broker;
-use crate::mqtt::{Filter, Packet, PacketKind};
+use crate::mqtt::{Filter, Packet};
 use crate::trace::{Event, PacketEvent};
 
 /// What the user wants to see.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a switch of its own")]
 pub(crate) struct RowFilter {
     words: Vec<Word>,
-    /// Whether PUBACK, PUBREC, PUBREL and PUBCOMP are shown.
-    pub acknowledgements: bool,
+    /// Whether all packets of a message are shown. Otherwise only its first one is, unless it is unfolded.
+    pub each_packet: bool,
+    /// The first packets of the messages that are unfolded.
+    pub unfolded: BTreeSet<u64>,
     /// Whether PINGREQ and PINGRESP are shown.
     pub pings: bool,
     /// Whether the commits of brokers are marked.
     pub commits: bool,
     /// Whether an HTTP request is shown as the MQTT packets that carry it.
     pub mqtt_of_http: bool,
-}
-
-impl Default for RowFilter {
-    fn default() -> Self {
-        Self {
-            words: Vec::new(),
-            acknowledgements: true,
-            pings: false,
-            commits: true,
-            mqtt_of_http: false,
-        }
-    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,9 +33,11 @@ struct Word {
 }
 
 impl RowFilter {
-    /// A filter that hides nothing that can have a row.
-    pub(crate) fn all() -> Self {
-        Self { pings: true, mqtt_of_http: true, ..Self::default() }
+    /// Lets everything have a row that is not folded into a message.
+    pub(crate) fn show_all_kinds(&mut self) {
+        self.words.clear();
+        self.pings = true;
+        self.mqtt_of_http = true;
     }
 
     /// Sets the words that a row must have. A word with a minus sign before it must be absent.
@@ -81,13 +75,7 @@ impl RowFilter {
     }
 
     fn shows_kind(&self, packet: &PacketEvent) -> bool {
-        match packet.packet().map(Packet::kind) {
-            Some(PacketKind::PINGREQ | PacketKind::PINGRESP) => self.pings,
-            Some(
-                PacketKind::PUBACK | PacketKind::PUBREC | PacketKind::PUBREL | PacketKind::PUBCOMP,
-            ) => self.acknowledgements,
-            _ => true,
-        }
+        self.pings || !packet.packet().is_some_and(|packet| packet.kind().is_ping())
     }
 }
 

@@ -10,7 +10,7 @@ use crate::verdict::journey::{Journey, JourneyKey};
 
 /// The sender and the receiver of a PUBLISH, and its packet id. A handshake can continue on a new
 /// connection, so the connection is not part of it.
-type Handshake = (Endpoint, Endpoint, PacketId);
+pub(super) type Handshake = (Endpoint, Endpoint, PacketId);
 
 #[derive(Debug)]
 pub(crate) struct MessagePackets {
@@ -113,7 +113,7 @@ impl MessagePackets {
 }
 
 /// The handshake that a packet belongs to; none for a PUBLISH with QoS 0 and for other packets.
-fn handshake(event: &PacketEvent) -> Option<Handshake> {
+pub(super) fn handshake(event: &PacketEvent) -> Option<Handshake> {
     let (sender, receiver, id) = match event.packet()? {
         Packet::Publish(publish) => (event.sender(), event.receiver(), publish.packet_id?),
         Packet::PubRel(ack) => (event.sender(), event.receiver(), ack.id),

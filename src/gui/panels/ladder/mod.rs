@@ -1,4 +1,4 @@
-//! The ladder: a column for each node, an arrow for each packet.
+//! The ladder: a column for each node, and an arrow for each message, which unfolds to all its packets.
 //!
 //! ```text
 //! EntryLog --- RowFilter ---> RowList ---> the visible rows ---> Diagram
@@ -13,6 +13,7 @@ mod draw;
 mod fence;
 mod fields;
 mod filter;
+mod folds;
 mod http;
 pub(crate) mod message;
 mod rows;
@@ -24,7 +25,7 @@ use std::sync::Arc;
 
 use egui::text::LayoutJob;
 use egui::{
-    EventFilter, Id, Key, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense,
+    Align2, EventFilter, Id, Key, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense,
     TextFormat, Ui, WidgetInfo, vec2,
 };
 
@@ -38,7 +39,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::text::times;
-use crate::gui::widgets::tokens::{Palette, space};
+use crate::gui::widgets::tokens::{Palette, Sizes, space};
 use crate::gui::widgets::{controls, names, theme};
 use crate::system::{CableName, System};
 use crate::text::visible;
@@ -56,6 +57,9 @@ const WIDE: f32 = 800.0;
 const DETAILS_WIDTH: f32 = 380.0;
 /// The least height of the details below the rows, in points: two lines.
 const DETAILS_MIN_HEIGHT: f32 = 42.0;
+
+/// The width of the column for the buttons that unfold messages, in heights of a button.
+const FOLD_COLUMN: f32 = 3.0;
 
 const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topics, or kinds of \
                            packets.\nPUBLISH    sensors/#    -$SYS (without this word)\n\
@@ -90,7 +94,19 @@ pub(crate) struct LadderView {
     scrolls_to_selected: bool,
 }
 
+#[derive(Debug, Clone, Copy)]
+enum RowClick {
+    Select(u64),
+    /// Folds or unfolds the message that begins with this entry.
+    Fold(u64),
+}
+
 impl LadderView {
+    /// Unfolds all messages, for a lesson about handshakes.
+    pub(crate) fn show_each_packet(&mut self) {
+        self.filter.each_packet = true;
+    }
+
     /// Shows the ladder in all of `ui`.
     pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext) {
         let palette = theme::palette(ui);
@@ -157,9 +173,13 @@ impl LadderView {
             let hint = "Stop scrolling. Otherwise, the diagram scrolls to each new row.\n\
                         Scrolling up also stops it, and scrolling to the end resumes it.";
             self.is_held ^= Button::choice("Hold", self.is_held).hint(hint).clicked(ui);
-            let RowFilter { acknowledgements, commits, pings, .. } = &mut self.filter;
+            let RowFilter { each_packet, commits, pings, .. } = &mut self.filter;
             for (shown, text, hint) in [
-                (acknowledgements, "Acknowledgements", "Show PUBACK, PUBREC, PUBREL and PUBCOMP"),
+                (
+                    each_packet,
+                    "Each packet",
+                    "Unfold all messages: each hop, with its acknowledgements",
+                ),
                 (
                     commits,
                     "Disk writes",
@@ -189,15 +209,11 @@ impl LadderView {
 
     /// Reads the new entries, and finds the place of the visible rows again.
     fn update(&mut self, cx: &ViewContext) {
-        let log = &cx.entries;
         let (top, below_top) = (self.rows.number(self.top), self.offset - self.height_of(self.top));
-        let went_back = self.rows.update(log, &self.filter);
+        let went_back = self.rows.update(cx, &self.filter);
         if let Some(selected) = self.selected {
-            if self.scrolls_to_selected && !self.rows.contains(selected) {
-                // The filter hides it.
-                self.words.clear();
-                self.filter = RowFilter::all();
-                self.rows.update(log, &self.filter);
+            if self.scrolls_to_selected {
+                self.reveal(selected, cx);
             }
             if std::mem::take(&mut self.is_new_selection) || went_back {
                 self.message = MessagePackets::find(cx, selected);
@@ -217,6 +233,19 @@ impl LadderView {
             if !view.contains(&place) {
                 self.offset = (place - (self.height - self.row_height) / 2.0).clamp(0.0, end);
             }
+        }
+    }
+
+    /// Changes the filter so that an entry has a row.
+    fn reveal(&mut self, number: u64, snapshot: &Snapshot) {
+        if !self.rows.contains(number) && self.rows.folds.head_of(number).is_none() {
+            self.words.clear();
+            self.filter.show_all_kinds();
+            self.rows.update(snapshot, &self.filter);
+        }
+        if let Some(head) = self.rows.folds.head_of(number) {
+            self.filter.unfolded.insert(head);
+            self.rows.update(snapshot, &self.filter);
         }
     }
 
@@ -240,7 +269,8 @@ impl LadderView {
             });
         let view = output.inner_rect;
         let left = view.left() - output.state.unclamped_offset().x;
-        Diagram::new(&self.columns, view.width()).show_header(ui, cx, header, left);
+        let width = view.width() - self.fold_column_width(ui);
+        Diagram::new(&self.columns, width).show_header(ui, cx, header, left);
         self.follow_or_hold(output.state.unclamped_offset().y, view.height());
         if (self.height - view.height()).abs() > 0.5 {
             // The newest row or the selected one may be out of view now.
@@ -249,10 +279,17 @@ impl LadderView {
         } else {
             self.scrolls_to_selected = false;
         }
-        if let Some(number) = output.inner {
-            self.show_entry(number);
-            ui.ctx().request_repaint();
+        match output.inner {
+            None => return,
+            Some(RowClick::Select(number)) => self.show_entry(number),
+            Some(RowClick::Fold(head)) => {
+                self.is_held = true;
+                if !self.filter.unfolded.remove(&head) {
+                    self.filter.unfolded.insert(head);
+                }
+            }
         }
+        ui.ctx().request_repaint();
     }
 
     /// Keeps the place to which the user scrolled.
@@ -292,20 +329,25 @@ impl LadderView {
         http::Arrow::of(snapshot, entry, *self.rows.http.get(&entry.number)?)
     }
 
-    /// Draws the visible rows. Returns the entry that the user selects.
+    /// Draws the visible rows. Returns what the user has clicked.
     fn draw_rows(
         &self,
         ui: &mut Ui,
         cx: &ViewContext,
         palette: &Palette,
         entries: &[&Arc<Entry>],
-    ) -> Option<u64> {
-        let (left, visible) = (ui.max_rect().left(), ui.clip_rect());
+    ) -> Option<RowClick> {
+        let left = ui.max_rect().left();
+        let whole = ui.clip_rect();
+        let fold_column_width = self.fold_column_width(ui);
+        let visible = whole.with_max_x(whole.right() - fold_column_width);
+        ui.set_clip_rect(visible);
         let diagram = Diagram::new(&self.columns, visible.width());
         diagram.draw_columns(ui.painter(), left, palette.edge);
         let (mut chosen, mut commits) = (None, Vec::new());
         for (row, entry) in (self.top..).zip(entries) {
-            let (_, rect) = ui.allocate_space(vec2(diagram.width(), self.row_height));
+            let size = vec2(diagram.width() + fold_column_width, self.row_height);
+            let (_, rect) = ui.allocate_space(size);
             let rect = Rect::from_x_y_ranges(visible.x_range(), rect.y_range());
             commits
                 .extend(self.rows.commits_after(row).map(|number| (number, rect.bottom() - 1.0)));
@@ -350,11 +392,16 @@ impl LadderView {
             );
             if response.clicked() {
                 response.request_focus();
-                chosen = Some(entry.number);
+                chosen = Some(RowClick::Select(entry.number));
             }
             if response.has_focus() {
-                chosen = self.neighbour(ui, entry.number).or(chosen);
+                chosen = self.neighbour(ui, entry.number).map(RowClick::Select).or(chosen);
             }
+            ui.set_clip_rect(whole);
+            if self.show_fold_button(ui, rect, entry.number) {
+                chosen = Some(RowClick::Fold(entry.number));
+            }
+            ui.set_clip_rect(visible);
         }
         // They lie over the text of the next row.
         for (number, y) in commits {
@@ -366,6 +413,30 @@ impl LadderView {
             }
         }
         chosen
+    }
+
+    fn fold_column_width(&self, ui: &Ui) -> f32 {
+        if self.filter.each_packet { 0.0 } else { theme::sizes(ui).target * FOLD_COLUMN }
+    }
+
+    /// Shows the button that unfolds a message, at the right of its row. Returns whether it was clicked.
+    fn show_fold_button(&self, ui: &Ui, row: Rect, head: u64) -> bool {
+        let more = self.rows.folds.size_of(head);
+        if more == 0 {
+            return false;
+        }
+        let is_unfolded = self.filter.unfolded.contains(&head);
+        let (verb, icon) =
+            if is_unfolded { ("Fold", Icon::ChevronUp) } else { ("Unfold", Icon::ChevronDown) };
+        let sizes = theme::sizes(ui);
+        let button = Button::new((more + 1).to_string())
+            .icon(icon)
+            .hint(format!("{verb} the {} packets of this message", more + 1))
+            .named(format!("{verb} the message of entry {head}"))
+            .sized(Sizes { control: sizes.target, text: sizes.small, ..sizes });
+        let size = vec2(button.size(ui).x, sizes.target);
+        let place = Align2::LEFT_CENTER.anchor_size(row.right_center(), size);
+        button.show_at(ui, row_id(head).with("fold"), place).clicked()
     }
 
     /// The entry above or below that an arrow key selects.

@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::fence::Fences;
 use super::filter::RowFilter;
+use super::folds::Folds;
 use super::http::{Connections, Part};
 use crate::broker;
 use crate::trace::{EntryLog, Event};
+use crate::world::Snapshot;
 
 /// The greatest number of commits that are marked between two rows.
 const MAX_COMMITS: usize = 20;
@@ -17,6 +19,7 @@ pub(crate) struct RowList {
     filter: RowFilter,
     fences: Fences,
     connections: Connections,
+    pub(super) folds: Folds,
     /// The rows that are HTTP requests and answers, by the numbers of their entries.
     pub http: BTreeMap<u64, Part>,
     /// The numbers of the entries, oldest first.
@@ -33,14 +36,18 @@ pub(crate) struct RowList {
 impl RowList {
     /// Adds the new entries of `log`, and removes those that it does not have any more. Returns
     /// whether the run went back in time.
-    pub(crate) fn update(&mut self, log: &EntryLog, filter: &RowFilter) -> bool {
+    pub(crate) fn update(&mut self, snapshot: &Snapshot, filter: &RowFilter) -> bool {
+        let log = &snapshot.entries;
         let mut shared = log.last_shared(&self.log);
         let went_back = shared < self.log.last_number();
-        if self.filter != *filter {
+        // The groups cannot be taken back to an earlier entry.
+        if went_back || self.filter != *filter {
             self.filter = filter.clone();
+            self.folds = Folds::default();
             shared = 0;
         }
         let first = log.first_number();
+        self.folds.forget_before(first);
         for numbers in [&mut self.numbers, &mut self.commits] {
             numbers.truncate(numbers.partition_point(|number| *number <= shared));
             numbers.drain(..numbers.partition_point(|number| *number < first));
@@ -62,7 +69,14 @@ impl RowList {
                     self.numbers.push_back(entry.number);
                 }
             } else if filter.matches(&entry.event) {
-                self.numbers.push_back(entry.number);
+                let head = if filter.each_packet {
+                    None
+                } else {
+                    self.folds.add(entry, &snapshot.lab.journeys)
+                };
+                if head.is_none_or(|head| filter.unfolded.contains(&head)) {
+                    self.numbers.push_back(entry.number);
+                }
             } else if filter.commits
                 && matches!(
                     entry.event,

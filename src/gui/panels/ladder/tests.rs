@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use egui::{Key, Vec2, vec2};
 use egui_kittest::Harness;
-use egui_kittest::kittest::Queryable;
+use egui_kittest::kittest::{NodeT, Queryable};
 
 use super::*;
 use crate::broker;
@@ -104,8 +104,9 @@ fn harness(snapshot: Snapshot, size: Vec2) -> Harness<'static, State> {
     let show = move |ui: &mut Ui, (ladder, snapshot): &mut State| {
         ladder.show(ui, &fixtures::context(snapshot));
     };
-    let mut harness =
-        fixtures::harness(size).build_ui_state(show, (LadderView::default(), snapshot));
+    let mut ladder = LadderView::default();
+    ladder.show_each_packet();
+    let mut harness = fixtures::harness(size).build_ui_state(show, (ladder, snapshot));
     harness.run();
     harness
 }
@@ -155,14 +156,15 @@ fn words_and_switches_filter_the_rows() {
     world.add(Event::Cable { cable: CableName::new("up"), command: CableCommand::cut() });
     let rows = |words: &str, change: fn(&mut RowFilter)| {
         let (mut filter, mut rows) = (RowFilter::default(), RowList::default());
+        filter.each_packet = true;
         filter.set_words(words);
         change(&mut filter);
-        rows.update(&world.snapshot.entries, &filter);
+        rows.update(&world.snapshot, &filter);
         (0..rows.len()).filter_map(|row| rows.number(row)).collect::<Vec<_>>()
     };
     assert_eq!(rows("", |_| {}), [1, 2, 3, 4, 5, 6, 7, 8, 10]);
     assert_eq!(rows("", |filter| filter.pings = true).len(), 10);
-    assert_eq!(rows("", |filter| filter.acknowledgements = false), [1, 5, 10]);
+    assert_eq!(rows("", |filter| filter.each_packet = false), [1, 5, 10]);
     assert_eq!(rows("CARD1 publish", |_| {}), [1, 10]);
     assert_eq!(rows("a/#", |_| {}), [1, 2, 3, 4, 10]);
     assert_eq!(rows("-card1 -pubrec -", |_| {}), [5, 7, 8, 10]);
@@ -181,14 +183,16 @@ fn commits_are_marks_between_the_rows() {
     world.add(commit(1));
     world.packet(CARD, In, &Packet::PubRec(packet_id(1).into()));
     let (mut filter, mut rows) = (RowFilter::default(), RowList::default());
-    rows.update(&world.snapshot.entries, &filter);
+    filter.each_packet = true;
+    filter.commits = true;
+    rows.update(&world.snapshot, &filter);
     let marks = |rows: &RowList, row| rows.commits_after(row).collect::<Vec<_>>();
     assert_eq!((rows.len(), marks(&rows, 0), marks(&rows, 1)), (2, vec![2], vec![]));
     (0..1_000).for_each(|number| _ = world.add(commit(number)));
-    rows.update(&world.snapshot.entries, &filter);
+    rows.update(&world.snapshot, &filter);
     assert!(rows.len() == 2 && marks(&rows, 1).len() < 50, "the work for one row is limited");
     filter.commits = false;
-    rows.update(&world.snapshot.entries, &filter);
+    rows.update(&world.snapshot, &filter);
     assert!(marks(&rows, 0).is_empty());
 }
 
@@ -228,7 +232,7 @@ fn the_newest_row_is_followed_until_the_rows_are_held() {
     assert_eq!(place(&harness), before);
 
     // A filter does not move them away, either.
-    harness.get_by_label("Acknowledgements").click();
+    harness.get_by_label("Each packet").click();
     harness.run();
     assert!(shows(&harness, "PUBLISH 28") && !shows(&harness, "PUBREL"));
     harness.get_by_label("Hold").click();
@@ -333,4 +337,51 @@ fn a_frame_reads_only_new_entries() {
     harness.run();
     assert_eq!(harness.state().0.rows.compared, compared + 10);
     assert!(harness.query_all_by_label_contains("everything begins again").count() < 15);
+}
+
+#[test]
+fn a_message_has_one_row_until_it_is_unfolded() {
+    let mut lab = SimLab::builtin("dual-board");
+    let before = lab.snapshot().entries.last_number();
+    let snapshot = lab.click("card1_monitor", 2).snapshot();
+    let mut harness = harness(snapshot.clone(), vec2(1200.0, 900.0));
+    harness.state_mut().0 = LadderView::default();
+    harness.run();
+    let new_rows = |harness: &Harness<'_, State>| {
+        let rows = &harness.state().0.rows;
+        Vec::from_iter((rows.index_of(before + 1)..rows.len()).filter_map(|row| rows.number(row)))
+    };
+    let rows = new_rows(&harness);
+    let texts = rows
+        .iter()
+        .map(|row| text(&snapshot.system, &snapshot.entries.get(*row).expect("an entry").event));
+    let texts: Vec<_> = texts.collect();
+    assert!(
+        matches!(&texts[..], [card1, all] if card1.starts_with("Card 1 monitor -> Board 1: PUBLISH")
+            && all.starts_with("Card 2 monitor -> Board 2: PUBLISH")),
+        "{texts:?}"
+    );
+    // To the broker, back to its publisher, over the bridge, and to the other monitor: four packets each.
+    harness.get_by_label(&format!("Unfold the message of entry {}", rows[0])).click();
+    harness.run();
+    assert_eq!(new_rows(&harness).len(), 4 * 4 + 1);
+    harness.get_by_label(&format!("Fold the message of entry {}", rows[0])).click();
+    harness.run();
+    assert_eq!(new_rows(&harness), rows);
+}
+
+#[test]
+fn a_dropped_packet_and_a_late_delivery_have_rows_of_their_own() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.drop_next("bridge_to_broker1").click("card1_monitor", 2).wait(Duration::from_secs(2));
+    lab.cut("bridge_to_broker1").mend("bridge_to_broker1").wait(Duration::from_secs(6));
+    let mut harness = harness(lab.snapshot(), vec2(1200.0, 900.0));
+    harness.state_mut().0 = LadderView::default();
+    harness.run();
+    let over_bridge = harness.query_all_by_label_contains("Board 1 -> Board 2: PUBLISH");
+    let over_bridge: Vec<_> = over_bridge.filter_map(|row| row.accesskit_node().label()).collect();
+    assert!(
+        matches!(&over_bridge[..], [.., dropped, again] if dropped.contains("dropped") && again.contains("DUP")),
+        "{over_bridge:?}"
+    );
 }
