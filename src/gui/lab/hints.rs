@@ -7,11 +7,11 @@ use super::demo::can_play;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::cable::CableCommand;
-use crate::gui::parts;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::names;
 use crate::gui::widgets::text::capitalized;
+use crate::gui::{map, parts};
 use crate::program::Origin;
 use crate::trace::Event;
 use crate::world::Snapshot;
@@ -127,7 +127,11 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
             sensors().any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
         ),
         (None, Some((host, counter))) => (
-            format!("In {}, click \"{}\", and then \"Publish one\".", host.title, name(counter)),
+            format!(
+                "In {}, click \"{}\", and let it publish a message.",
+                host.title,
+                name(counter)
+            ),
             "publish again",
             counters().any(|(_, program)| program.state.shown.number("published") != Some(0)),
         ),
@@ -146,7 +150,21 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     let is_mended =
         events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));
     let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
-    let steps =
-        if is_cut { capitalized(again) } else { format!("Click \"Cut\" at a bridge, {again}") };
-    (has_bridges && !is_mended).then(|| format!("{steps}, and then click \"Mend\"."))
+    if !has_bridges || is_mended {
+        return None;
+    }
+    // Only the open card of a bridge has these buttons on the map.
+    Some(match (map::has_open_cards(snapshot), is_cut) {
+        (true, false) => format!("Click \"Cut\" at a bridge, and {again}."),
+        (true, true) => format!("{}, and then click \"Mend\".", capitalized(again)),
+        (false, false) if parts::has_cluster(&snapshot.system) => {
+            format!(
+                "Select the broker of a node, cut one of its links in the details, and {again}."
+            )
+        }
+        (false, false) => {
+            format!("Select a link between two brokers, cut it in the details, and {again}.")
+        }
+        (false, true) => format!("{}, and then mend the link in its details.", capitalized(again)),
+    })
 }

@@ -68,7 +68,7 @@ use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{Entry, PacketEvent};
 use crate::verdict::ledger::SessionKey;
 use crate::world::Snapshot;
-use crate::world::snapshot::CableState;
+use crate::world::snapshot::{CableState, HostView};
 use std::time::Duration;
 
 /// With more boards than this, cables are wires.
@@ -174,6 +174,23 @@ enum Style {
     Tiles,
 }
 
+impl Style {
+    fn of(snapshot: &Snapshot, hosts: &[&HostView]) -> Self {
+        let is_node = |host: &&HostView| parts::cluster::is_node(&snapshot.system, &host.name);
+        match hosts.len() {
+            1..=MANY if hosts.iter().all(is_node) => Self::Network,
+            ..=FEW => Self::Open,
+            count if count <= MANY => Self::Wires,
+            _ => Self::Tiles,
+        }
+    }
+}
+
+/// Whether the map shows each cable as a card, with its rules and buttons.
+pub(crate) fn has_open_cards(snapshot: &Snapshot) -> bool {
+    Style::of(snapshot, &shown_hosts(snapshot)) == Style::Open
+}
+
 impl Cards {
     fn new(
         cx: &ViewContext,
@@ -182,16 +199,7 @@ impl Cards {
         can_edit: bool,
     ) -> Self {
         let hosts = shown_hosts(cx);
-        let style = match hosts.len() {
-            1..=MANY
-                if hosts.iter().all(|host| parts::cluster::is_node(&cx.system, &host.name)) =>
-            {
-                Style::Network
-            }
-            ..=FEW => Style::Open,
-            count if count <= MANY => Style::Wires,
-            _ => Style::Tiles,
-        };
+        let style = Style::of(cx, &hosts);
         let are_tiles = style == Style::Tiles;
         let cut = cx.cables.iter().filter(|cable| cable.state != CableState::Whole);
         let sources = Sources {

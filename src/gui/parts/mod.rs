@@ -41,6 +41,10 @@ pub(crate) fn connection(system: &System, program: &ProgramView) -> (&'static st
     }
 }
 
+pub(crate) fn has_cluster(system: &System) -> bool {
+    system.brokers().any(|(.., broker)| broker.settings.cluster.is_some())
+}
+
 /// Whether the system has a balancer, a cluster, a standby or an HTTP listener.
 pub(crate) fn has_any(system: &System) -> bool {
     system.hosts.iter().flat_map(|host| &host.nodes).any(|node| match &node.role {

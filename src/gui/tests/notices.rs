@@ -59,16 +59,16 @@ fn hints_go_away_when_they_are_followed() {
     app.update(&fixtures::dual_board());
     assert!(
         !app.shows_part("Click a sensor of Card 1 monitor")
-            && app.shows_part("at a bridge, click a sensor again")
+            && app.shows_part("at a bridge, and click a sensor again")
     );
     let mut mended = fixtures::dual_board();
     let (cable, command) = (CableName::new("bridge_to_broker1"), CableCommand::Mend);
     let event = Event::Cable { cable, command };
     mended.trace.push_back(Arc::new(Entry { number: 2, at: Duration::from_secs(9), event }));
     app.update(&mended);
-    assert!(!app.shows_part("at a bridge, click a sensor again"));
+    assert!(!app.shows_part("at a bridge, and click a sensor again"));
     app.update(&fixtures::dual_board());
-    assert!(!app.shows_part("at a bridge, click a sensor again"), "they do not come again");
+    assert!(!app.shows_part("at a bridge, and click a sensor again"), "they do not come again");
 }
 
 #[test]
@@ -180,4 +180,28 @@ fn actions_confirm_themselves() {
     app.expect(&["Board 1: power off."]);
     app.click_all(&["Save run", "Copy link"]);
     app.expect(&["Copied"]);
+}
+
+#[test]
+fn a_hint_names_only_buttons_that_are_there() {
+    for name in ["dual-board", "redundant-tree", "cluster"] {
+        let mut app = TestApp::playing(name, LAPTOP);
+        app.frames(20);
+        if name == "redundant-tree" {
+            app.select("Shop");
+            app.click("Publish one*");
+        } else {
+            app.press(Key::Num1);
+        }
+        app.frames(20);
+        let names = app.names();
+        let is_hint = |text: &&String| {
+            text.contains("click a sensor again") || text.contains("publish again")
+        };
+        let hint = names.iter().find(is_hint);
+        let hint = hint.unwrap_or_else(|| panic!("{name}: {names:?}"));
+        for button in hint.split('"').skip(1).step_by(2) {
+            assert!(app.find(&format!("{button} *")).is_some(), "{name}: {hint}");
+        }
+    }
 }
