@@ -1,25 +1,54 @@
 //! Finds a message that is missing or came twice although no promise was broken.
 
+use crate::broker::event::DropReason;
 use crate::gui::widgets::context::ViewContext;
 use crate::mqtt::QoS;
-use crate::verdict::journey::{Beginning, Hop, HopState, Journey};
+use crate::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Receiver, Refusal};
+use crate::world::snapshot::ProgramView;
 
 /// So many of the newest messages are searched.
 const MAX_JOURNEYS: usize = 5_000;
 
-/// The number of the entry with the last PUBLISH of the newest such message; none if the trace does not have it any more.
+/// The number of the entry with the last PUBLISH of the newest message that the header counts; none if the trace does not
+/// have it any more. A missing message comes before a duplicate.
 pub(super) fn last_packet(cx: &ViewContext) -> Option<u64> {
     let (follower, first) = (cx.follower(), cx.entries.first_number());
     let newest =
         cx.lab.journeys.since(first).rev().filter(Beginning::is_message).take(MAX_JOURNEYS);
-    newest.filter_map(|own| follower.journey(own.key)).find_map(|journey| {
-        let lost = journey.stops().find(|hop| hop.state.is_loss());
-        let hop = lost.or_else(|| journey.hops.iter().rfind(|hop| is_repeated(&journey, hop)))?;
-        hop.publishes()
-            .next_back()
-            .map(|(entry, _)| entry.number)
-            .or(journey.visit_of(hop).map(|visit| visit.entry))
+    let counts = &cx.verdict.counts;
+    let is_any_missing = counts.lost_on_the_way + counts.dropped > 0
+        || cx.programs().any(|(_, program)| misses_numbers(program));
+    newest.filter_map(|beginning| follower.journey(beginning.key)).find_map(|journey| {
+        let hop = if is_any_missing {
+            journey.stops().find(|hop| is_counted_as_missing(cx, hop))?
+        } else {
+            journey.hops.iter().rfind(|hop| is_repeated(&journey, hop))?
+        };
+        let last_publish = hop.publishes().next_back().map(|(entry, _)| entry.number);
+        last_publish.or(journey.visit_of(hop).map(|visit| visit.entry))
     })
+}
+
+fn misses_numbers(program: &ProgramView) -> bool {
+    program.state.shown.number("missing").is_some_and(|missing| missing > 0)
+}
+
+/// Not each loss is counted: a client with a clean session expects nothing while it is offline, for example.
+fn is_counted_as_missing(cx: &ViewContext, hop: &Hop) -> bool {
+    let counts = &cx.verdict.counts;
+    let receiver = hop.to.program().and_then(|name| cx.program(name));
+    let is_any_tally_short = cx.programs().any(|(_, program)| misses_numbers(program));
+    match &hop.state {
+        HopState::Lost(Loss::OnCable) if counts.lost_on_the_way > 0 => true,
+        HopState::Dropped(reason) if counts.dropped > 0 && *reason != DropReason::Away => true,
+        HopState::Refused(Refusal::Outdated | Refusal::Repeated) => false,
+        state if !state.is_loss() => false,
+        _ => match receiver {
+            Some((_, program)) => misses_numbers(program),
+            // It was lost before the last hop, so a tally behind that place misses it.
+            None => is_any_tally_short && !matches!(hop.to, Receiver::Client { .. }),
+        },
+    }
 }
 
 /// Whether the receiver of a hop has got the message twice. With QoS 2, it recognizes a repeated PUBLISH.

@@ -18,6 +18,7 @@ use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::map::Map;
 use crate::gui::map::{Callout, Request};
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::{EventText, Level};
 use crate::gui::widgets::findings::mistake_text;
 use crate::gui::widgets::names;
@@ -253,7 +254,9 @@ impl Lab {
         let (restored, command) = (self.restored(snapshot), self.line.command(ui, snapshot));
         // A new callout that has no room on the map matters more than the last confirmation.
         let unplaced = self.map.unplaced.as_ref().map(|own| (own.place.clone(), own.tone));
-        if unplaced.is_some() && self.line.unplaced != unplaced {
+        let has_suggestion =
+            self.line.confirmation.as_ref().is_some_and(|shown| shown.suggestion.is_some());
+        if unplaced.is_some() && self.line.unplaced != unplaced && !has_suggestion {
             self.line.confirmation.take_if(|own| own.since + 1.0 < ui.input(|input| input.time));
         }
         self.line.unplaced = unplaced;
@@ -262,7 +265,8 @@ impl Lab {
         });
         let urgent = (self.line.error(&errors).or(drawing))
             .or_else(|| missing_rule::notice(snapshot, &self.line.declined_rules))
-            .or_else(|| self.republish_notice(snapshot))
+            // A suggestion is made only once, and the warning can wait.
+            .or_else(|| if has_suggestion { None } else { self.republish_notice(snapshot) })
             .or_else(|| self.line.confirmation(ui, now.outbox.sent()))
             .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.line.mistake(snapshot))

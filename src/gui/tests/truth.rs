@@ -6,6 +6,7 @@ use egui::Key;
 
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
+use crate::gui::widgets::job::Runner;
 use crate::system::Action;
 use crate::world::truth;
 
@@ -144,7 +145,7 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
         app.expect(&["The displays are behind", expected]);
         app.click("Mend cable bridge_to_broker1");
         wait(&mut app, 10);
-        app.expect(&[RIGHT, "It was not queued. The retained message has brought the state"]);
+        app.expect(&[RIGHT, "The retained message has brought the state after"]);
     }
 }
 
@@ -334,7 +335,7 @@ fn why_explains_the_restart_that_has_happened() {
     wait(&mut app, 1);
     app.click("Why?");
     app.expect(&[
-        "Card 1 monitor started: sensors 1, 2, 3 came from the retained message on sensors/card1. That is because a broker sends",
+        "Card 1 monitor: sensors 1, 2, 3 came from the retained message on sensors/card1.\nA broker sends",
         "The smallest change that loses a state: no program sets the retain flag.",
     ]);
 }
@@ -400,4 +401,24 @@ fn a_lost_click_is_named_in_the_header_and_in_the_line_until_the_user_closes_it(
     assert!(!app.shows_part("The displays show the truth"));
     app.click("Close the note about lost states");
     app.expect(&["The displays show the truth"]);
+}
+
+#[test]
+fn why_computes_over_many_frames_and_can_be_closed_meanwhile() {
+    let mut app = lab();
+    Runner::Frames(Duration::ZERO).install(&app.harness.ctx);
+    app.click("Restart Card 1 monitor on the map");
+    wait(&mut app, 1);
+    app.click("Why?");
+    app.expect(&["Simulating this restart: run 1 of at most"]);
+    app.press(Key::Escape);
+    assert!(!app.shows_part("Simulating this restart"));
+
+    app.click("Why?");
+    for _ in 0..5_000 {
+        if app.shows_part("Simulating this restart") {
+            app.frames(1);
+        }
+    }
+    app.expect(&["The smallest change that loses a state: no program sets the retain flag."]);
 }

@@ -95,26 +95,35 @@ impl<'a> Way<'a> {
                 filter.group().is_none() && topic.is_some_and(|topic| filter.matches(topic))
             })
         };
-        if let Some(missing) =
-            self.viewers.iter().find(|own| wants(own) && self.arrival(own).is_none())
-            && self.stop_before(Some(missing)).is_some()
-        {
-            return self.stop(Some(missing));
-        }
         let reached =
             self.viewers.iter().filter_map(|own| Some((*own, self.arrival(own)?.1.arrived_at()?)));
         let (viewers, times): (Vec<_>, Vec<_>) = reached.unzip();
-        let has_trouble = self.stop_before(None).is_some_and(|(_, hop)| !hop.state.is_unwanted());
+        let mut missing = self.viewers.iter().copied();
+        let missing = missing.find(|viewer| wants(viewer) && self.arrival(viewer).is_none());
+        let missing = missing.filter(|missing| self.stop_before(Some(missing)).is_some());
+        let has_trouble = missing.is_some()
+            || self.stop_before(None).is_some_and(|(_, hop)| !hop.state.is_unwanted());
         match times.into_iter().max() {
+            None => self.stop(missing),
             Some(last) if !has_trouble => self.delivered(&viewers, last),
-            _ => self.stop(None),
+            Some(_) => {
+                let mut position = self.stop(missing);
+                let delivered = text::delivered(&self.names(&viewers));
+                let why = &mut position.caption.why;
+                *why = format!("{why} It was {delivered}.").trim_start().to_owned();
+                position
+            }
         }
+    }
+
+    fn names(&self, programs: &[&ProgramView]) -> Vec<String> {
+        let system = &self.snapshot().system;
+        programs.iter().map(|program| names::part(system, program.name.as_str())).collect()
     }
 
     pub(super) fn delivered(&self, viewers: &[&ProgramView], at: Duration) -> Position {
         let system = &self.snapshot().system;
-        let names: Vec<_> =
-            viewers.iter().map(|own| names::part(system, own.name.as_str())).collect();
+        let names = self.names(viewers);
         let took = at.saturating_sub(self.began);
         let mut arrivals = viewers.iter().filter_map(|viewer| self.arrival(viewer));
         let why = if took < Duration::from_secs(1) {

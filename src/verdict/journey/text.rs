@@ -251,9 +251,18 @@ pub(crate) fn delay(
     way.iter().find_map(|hop| {
         let was_lost = hop.publishes().next().is_some_and(|(_, first)| !first.outcome.arrived());
         Some(match &hop.delay {
-            _ if hop.is_retained => format!(
-                "It was not queued. The retained message has brought the state after {seconds:.0} s, on the next connection."
-            ),
+            _ if hop.is_retained => {
+                let brought = format!(
+                    "The retained message has brought the state after {seconds:.0} s, on the next connection."
+                );
+                match way.iter().find(|other| other.delay == Some(HopState::Queued)) {
+                    Some(queued) => format!(
+                        "{brought} On its way, it was queued for {}.",
+                        receiver(&queued.to, system)
+                    ),
+                    None => brought,
+                }
+            }
             Some(HopState::Queued) => {
                 let broker = names::broker(system, &journey.visit_of(hop)?.broker);
                 format!("It was queued at {broker} for {seconds:.0} s.")
