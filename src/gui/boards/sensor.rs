@@ -8,6 +8,8 @@ use egui::{
     WidgetInfo, pos2, vec2,
 };
 
+use lucide_icons::Icon;
+
 use crate::gui::widgets::clock::Clock;
 use crate::gui::widgets::tokens::WRONG;
 use crate::gui::widgets::tokens::{ON_STATE, Sizes, bold_family, radius, space};
@@ -191,6 +193,32 @@ impl SensorFace<'_> {
         }
     }
 
+    /// If a broker had kept the message with the state, this paints "retained" or "queued" at the right edge of `room`, or
+    /// the icon that the broker's card has for that. `taken` is the width that must stay free. Returns the width that it has
+    /// used. It is for a tile without a line for its origin.
+    fn paint_kept(&self, painter: &Painter, room: Rect, taken: f32, colour: Color32) -> f32 {
+        let is_plain = matches!(self.accuracy, Accuracy::Right | Accuracy::Late(_));
+        let (word, icon) = match self.sensor.message.as_ref().and_then(|message| message.kept) {
+            _ if !self.runs || !is_plain || self.sensor.text.is_some() => return 0.0,
+            Some(Kept::Retained) => ("retained", Icon::Pin),
+            Some(Kept::Session) => ("queued", Icon::Mail),
+            None => return 0.0,
+        };
+        let free = room.width() - taken;
+        if let Some(galley) = text::fitting(painter, &[word], &self.sizes.small_font(), free) {
+            let place =
+                text::put(painter, room.right_center(), Align2::RIGHT_CENTER, galley, colour);
+            return place.width();
+        }
+        let size = self.sizes.small;
+        if free < size {
+            return 0.0;
+        }
+        let centre = room.right_center() - vec2(size / 2.0, 0.0);
+        text::icon(painter, centre, icon, FontId { size, ..self.sizes.icon_font() }, colour);
+        size
+    }
+
     /// The name, the state below it, and perhaps the origin.
     fn paint_lines(&self, painter: &Painter, room: Rect, has_origin: bool, colour: Color32) {
         let sizes = self.sizes;
@@ -212,12 +240,12 @@ impl SensorFace<'_> {
             room.width(),
         );
         text::put(painter, top, Align2::LEFT_TOP, galley, colour);
-        self.paint_state(
-            painter,
-            top + vec2(0.0, name + state / 2.0),
-            (room.width(), points),
-            colour,
-        );
+        let mut width = room.width();
+        if !has_origin {
+            let line = room.with_min_y(top.y + name).with_max_y(top.y + name + state);
+            width -= self.paint_kept(painter, line, points, colour);
+        }
+        self.paint_state(painter, top + vec2(0.0, name + state / 2.0), (width, points), colour);
         if has_origin && self.runs {
             let bold = FontId::new(sizes.small, bold_family());
             let (texts, font) = match self.accuracy {
@@ -253,6 +281,8 @@ impl SensorFace<'_> {
         let whole = text::line(painter, self.value(), self.sizes.bold_font(), f32::INFINITY);
         let state = if self.sensor.text.is_some() { whole.size().x } else { points * 0.7 };
         let is_number = self.sensor.name.number().is_some();
+        let taken = if is_number { points * 1.7 } else { room.width() * 0.8 };
+        let room = room.with_max_x(room.right() - self.paint_kept(painter, room, taken, colour));
         let for_name = room.width() - state - if is_number { points * 2.5 } else { space::XS };
         let font = self.sizes.small_font();
         let name = text::line(
