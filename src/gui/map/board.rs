@@ -30,6 +30,8 @@ pub(super) struct BoardCard {
     power: bool,
     pub kind: Kind,
     pub nodes: Vec<NodeCard>,
+    /// How many of the last cards are clients from outside for which the map does not rearrange itself.
+    visitors: usize,
 }
 
 /// What the cards of all boards are made of.
@@ -44,6 +46,8 @@ pub(super) struct Sources<'a> {
     pub can_edit: bool,
     /// Whether the boards are only tiles, which need no details.
     pub are_tiles: bool,
+    /// Whether the cables are wires. Another look would move every board then.
+    pub has_wires: bool,
     /// Whether the sensors may be reduced to a remark, because the system is about something else.
     pub folds_sensors: bool,
     /// Where the last message in a cluster has gone.
@@ -52,7 +56,7 @@ pub(super) struct Sources<'a> {
 
 impl BoardCard {
     pub(super) fn node_count(&self) -> usize {
-        self.nodes.len()
+        self.nodes.len() - self.visitors
     }
 
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
@@ -67,6 +71,12 @@ impl BoardCard {
         }
         let clients =
             if sources.are_tiles { Vec::new() } else { client::outside_cards(sources.cx, host) };
+        if let Some(broker) = nodes.first_mut().filter(|_| sources.has_wires && !clients.is_empty())
+            && let Some(port) = broker.remarks.last()
+        {
+            // Their cards may be out of view.
+            broker.remarks.insert(0, format!("{port}, with outside clients"));
+        }
         Self {
             id: host.name.clone(),
             title: host.title.clone(),
@@ -76,6 +86,7 @@ impl BoardCard {
                 (None, Some(_)) => Kind::Balancer,
                 (None, None) => Kind::Clients,
             },
+            visitors: if sources.has_wires { clients.len() } else { 0 },
             nodes: nodes.into_iter().chain(clients).collect(),
         }
     }
@@ -95,6 +106,13 @@ impl BoardCard {
         let rect = Rect::from_min_size(egui::Pos2::ZERO, vec2(width, 0.0));
         let bottom = self.nodes(rect, look).last().map_or(look.head(), |(_, last)| last.bottom());
         bottom + look.padding()
+    }
+
+    /// The part of its height that the map does not make room for: it scrolls instead.
+    pub(super) fn height_of_visitors(&self, look: Look, width: f32) -> f32 {
+        let visitors = &self.nodes[self.nodes.len() - self.visitors..];
+        let width = width - 2.0 * look.padding();
+        visitors.iter().map(|card| card.height(look, width) + look.gap()).sum()
     }
 
     /// The nodes that are shown and their places, if the board is at `rect`.

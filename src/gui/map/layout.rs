@@ -128,6 +128,8 @@ pub(super) struct Places {
     /// The distance between two cards.
     pub gap: Vec2,
     pub height: f32,
+    /// How far the cards of outside clients make the map higher than that.
+    pub overhang: f32,
     columns: Columns,
 }
 
@@ -335,9 +337,24 @@ impl Draft<'_> {
                 )
             }
         };
-        let height = rows.last().map_or(0.0, |row| row.max) + below;
+        let overhang = self.overhang(look, &cells, &rows);
+        let height = rows.last().map_or(0.0, |row| row.max) + below - overhang;
         let gap = vec2(columns.step - columns.width, gap.y);
-        Places { look, boards, cables, rows, gap, height, columns }
+        Places { look, boards, cables, rows, gap, height, overhang, columns }
+    }
+
+    /// How much lower all rows together would be without the cards of outside clients.
+    fn overhang(&self, look: Look, cells: &[Cell], rows: &[Rangef]) -> f32 {
+        if !matches!(self.cards.style, Style::Wires | Style::Network) {
+            return 0.0;
+        }
+        let width = self.columns().width;
+        let mut lowest = vec![0.0_f32; rows.len()];
+        for (board, cell) in self.cards.boards.iter().zip(cells) {
+            let row = &mut lowest[usize::from(cell.row.unsigned_abs())];
+            *row = row.max(board.height(look, width) - board.height_of_visitors(look, width));
+        }
+        rows.iter().zip(lowest).map(|(row, lowest)| row.span() - lowest).sum::<f32>().round()
     }
 }
 

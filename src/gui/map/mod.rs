@@ -209,6 +209,7 @@ impl Cards {
             can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
+            has_wires: matches!(style, Style::Wires | Style::Network),
             folds_sensors: matches!(style, Style::Wires | Style::Network)
                 && parts::has_any(&cx.system),
             forwarding: (style == Style::Network)
@@ -288,7 +289,8 @@ impl Map {
         let area = ScrollArea::vertical().id_salt(("map", &cx.system.name));
         let area = area.auto_shrink(false).min_scrolled_height(0.0);
         let shown = area.show(ui, |ui| {
-            let (id, all) = ui.allocate_space(vec2(view.x, height.max(view.y - 1.0)));
+            let (id, all) =
+                ui.allocate_space(vec2(view.x, (height + places.overhang).max(view.y - 1.0)));
             // A lesson gets no more boards, so it can stand in the middle.
             let above =
                 if self.is_of_lesson { ((view.y - height) / 2.0).max(0.0).floor() } else { 0.0 };

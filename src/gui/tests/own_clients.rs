@@ -222,3 +222,19 @@ fn the_button_test_cuts_a_client_off_and_stopping_it_mends_the_cable() {
     lab.app.click("Stop the test");
     lab.wait_until(|lab| !is_cut(lab) && lab.app.shows("Test the client ann"));
 }
+
+#[test]
+fn an_outside_client_moves_no_button() {
+    let mut lab = LiveLab::start(&Folder::builtin("primary-backup").expect("built in"));
+    lab.app.harness.set_size(LAPTOP);
+    lab.wait_until(|lab| lab.app.shows_part("Serves clients"));
+    lab.app.select("Primary's broker");
+    let buttons = ["Kill*", "Restart Primary's broker on the map", "Power off Backup"];
+    let before = buttons.map(|name| lab.app.place(name));
+    let primary = lab.snapshot.hosts.iter().find(|host| host.name.as_str() == "primary");
+    let port = primary.and_then(|host| host.broker()).expect("a broker").port;
+    let _ann = connect(([127, 0, 0, 1], port).into(), *b"ann").expect("a connection");
+    lab.wait_for_clients(1);
+    lab.app.frames(10);
+    assert_eq!(buttons.map(|name| lab.app.place(name)), before);
+}
