@@ -114,7 +114,7 @@ pub(crate) fn publish_button(window: &ProgramWindow<'_>) -> Option<(Button<'stat
 fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'static>, Command)> {
     let target = format!("the program {}", window.heading());
     let act = |action| Command::Node { node: window.program.name.clone(), action };
-    let stop = Button::quiet("Stop").icon(Icon::Square).of(&target);
+    let stop = Button::quiet("Stop").icon(Icon::CircleStop).of(&target);
     let stop = stop.hint("It misses all messages until you start it again");
     let restart = Button::quiet("Restart").icon(Icon::RotateCcw).of(&target);
     let restart = restart.hint("It forgets all states, and restores them from its broker (R)");

@@ -537,7 +537,7 @@ impl NodeCard {
     fn show_button(&self, canvas: &Canvas<'_>, action: &CardAction, rect: Rect) {
         let (button, verb, icon): (fn(_) -> _, _, _) = match action {
             CardAction::Node(Action::Restart) => (Button::quiet, "Restart", Icon::RotateCcw),
-            CardAction::Node(Action::Stop) => (Button::quiet, "Stop", Icon::Square),
+            CardAction::Node(Action::Stop) => (Button::quiet, "Stop", Icon::CircleStop),
             CardAction::KeepCounting => (Button::primary, "Continue", Icon::Play),
             CardAction::Node(Action::Thaw) => (Button::primary, "Thaw", Icon::Play),
             CardAction::Node(_) => (Button::primary, "Start", Icon::Play),

@@ -40,7 +40,7 @@ pub(crate) fn actions(
     let start = if exists { Button::new("Start") } else { Button::primary("Start") };
     let mut all = vec![
         (start.icon(Icon::Play).enabled(power && !exists), Action::Start),
-        (Button::new("Stop").icon(Icon::Square).enabled(runs), Action::Stop),
+        (Button::new("Stop").icon(Icon::CircleStop).enabled(runs), Action::Stop),
         (Button::new("Restart").icon(Icon::RotateCcw).enabled(runs), Action::Restart),
         (Button::new("Kill").icon(Icon::Zap).enabled(exists), Action::Kill),
     ];
