@@ -297,7 +297,7 @@ mod tests {
         let lost = lost_states(&lab.snapshot());
         let board = HostName::new("board2");
         assert!(
-            matches!(&lost[..], [loss] if loss.reason == LossReason::NoPersistence(board.clone())),
+            matches!(&lost[..], [state] if state.reason == LossReason::NoPersistence(board.clone())),
             "{lost:?}"
         );
     }

@@ -303,7 +303,7 @@ impl<'a> Disks<'a> {
             queues().map(|(client, _)| names::client(&snapshot.system, client.as_str())).collect();
         let names = match clients.len() {
             0 => return String::new(),
-            ..=MAX_NAMES => joined(clients, "and"),
+            1..=MAX_NAMES => joined(clients, "and"),
             count => counted(count, "client"),
         };
         let messages: usize = queues().map(|(_, count)| count).sum();

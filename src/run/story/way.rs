@@ -110,7 +110,12 @@ impl<'a> Way<'a> {
                 let mut position = self.stop(missing);
                 let delivered = text::delivered(&self.names(&viewers));
                 let why = &mut position.caption.why;
-                *why = format!("{why} It was {delivered}.").trim_start().to_owned();
+                if !why.is_empty() {
+                    why.push(' ');
+                }
+                why.push_str("It was ");
+                why.push_str(&delivered);
+                why.push('.');
                 position
             }
         }

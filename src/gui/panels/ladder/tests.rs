@@ -349,7 +349,9 @@ fn a_message_has_one_row_until_it_is_unfolded() {
     harness.run();
     let new_rows = |harness: &Harness<'_, State>| {
         let rows = &harness.state().0.rows;
-        Vec::from_iter((rows.index_of(before + 1)..rows.len()).filter_map(|row| rows.number(row)))
+        (rows.index_of(before + 1)..rows.len())
+            .filter_map(|row| rows.number(row))
+            .collect::<Vec<_>>()
     };
     let rows = new_rows(&harness);
     let texts = rows
