@@ -23,7 +23,6 @@ pub(crate) mod lab_view;
 mod last_action;
 #[cfg(feature = "live")]
 pub mod live;
-pub(crate) mod lost_states;
 mod observed;
 mod record;
 pub(crate) mod request;

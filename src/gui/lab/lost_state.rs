@@ -13,7 +13,7 @@ use crate::program::SensorName;
 use crate::program::sensor::list;
 use crate::system::{NodeName, System, Target};
 use crate::text::{capitalized, counted, visible};
-use crate::world::lost_states::{LossReason, LostState};
+use crate::world::truth::lost_states::{LossReason, LostState};
 
 /// More sensors than these are counted, not named.
 const MAX_NAMES: usize = 6;

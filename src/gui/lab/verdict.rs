@@ -22,9 +22,9 @@ use crate::system::Target;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
 use crate::verdict::Cause as Finding;
-use crate::world::lost_states::LostState;
 use crate::world::snapshot::{CableState, RunState};
 use crate::world::truth::Tile;
+use crate::world::truth::lost_states::LostState;
 use crate::world::{Snapshot, is_at_rest};
 
 /// In real time, programs and cables report one after the other. What they show is a fault only after this time, in

@@ -16,8 +16,8 @@ use crate::trace::Entry;
 use crate::world::Snapshot;
 use crate::world::crossing::Crossings;
 use crate::world::follower::Follower;
-use crate::world::lost_states::{LostState, lost_states};
 use crate::world::snapshot::ProgramView;
+use crate::world::truth::lost_states::{LostState, lost_states};
 use crate::world::truth::{self, Tile};
 
 /// It dereferences to its snapshot.

@@ -13,8 +13,8 @@ use crate::verdict::journey::{self, HopState, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::follower::Follower;
 use crate::world::history::{Change, What};
-use crate::world::lost_states::REORDERED;
 use crate::world::snapshot::ProgramView;
+use crate::world::truth::lost_states::REORDERED;
 use crate::world::truth::{Owner, Tile};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

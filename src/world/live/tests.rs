@@ -8,8 +8,8 @@ use crate::cable::{CableCommand, Direction, Fault};
 use crate::files::folder::Folder;
 use crate::program::ConnectionState;
 use crate::system::{Action, CableName, HostName, NodeName};
-use crate::world::lost_states::{LossReason, lost_states};
 use crate::world::snapshot::{ProgramView, RunState};
+use crate::world::truth::lost_states::{LossReason, lost_states};
 
 /// Starts the dual board with this port in the conf file of board 1, and another one that is in use for board 2.
 fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpListener) {

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Snapshot;
-use super::history::{Change, What};
-use super::snapshot::{HostView, ProgramView};
 use crate::program::{Origin, SensorName, SensorState};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{self, Journey};
+use crate::world::Snapshot;
+use crate::world::history::{Change, What};
+use crate::world::snapshot::{HostView, ProgramView};
 
 /// Threads report in any order, so a packet can be so many entries and so much time before the change that it carries.
 pub(crate) const REORDERED: (u64, Duration) = (50, Duration::from_millis(5));

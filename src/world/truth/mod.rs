@@ -1,6 +1,8 @@
 //! Compares what programs show of a sensor with the state of that sensor at its own board, or with what its device has
 //! published. The verdict of the command line and the windows both use it.
 
+pub(crate) mod lost_states;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
