@@ -28,11 +28,11 @@ const OVERDUE: Duration = Duration::from_millis(100);
 const LONG_FRAME: Duration = Duration::from_millis(50);
 
 /// Runs the windows, as [`eframe::run_native`] does. The window that is put into `needs_frame` gets one frame.
-pub(crate) fn run<'a>(
+pub(crate) fn run(
     name: &str,
     mut options: NativeOptions,
-    create: AppCreator<'a>,
-    needs_frame: &'a Cell<Option<WindowId>>,
+    create: AppCreator<'_>,
+    needs_frame: &Cell<Option<WindowId>>,
 ) -> eframe::Result {
     // A process can make only one.
     thread_local!(static EVENT_LOOP: Cell<Option<EventLoop<UserEvent>>> = const { Cell::new(None) });
