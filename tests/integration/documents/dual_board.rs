@@ -153,6 +153,12 @@ fn each_click_and_key_acts_once_although_its_frame_is_late() {
         let desk = Desk::new();
         let _broker =
             Job::start(desk.command("twinboard broker -c board1.conf").stderr(Stdio::null()));
+        // Without board 2, the monitor can get its first states only from a retained message.
+        let all_ok = r#"{"sensor_1":true,"sensor_2":true,"sensor_3":true}"#;
+        wait_until("the broker retains the first states", || {
+            let publish = format!("mosquitto_pub -t sensors/card1 -q 2 -r -m {all_ok}");
+            desk.command(&publish).output().expect("the command starts").status.success()
+        });
         let (program, window) = desk.open("twinboard --program card1_monitor", "Card.1", 0);
         desk.wait_for_tiles(window, "ooo");
         let mut witness = desk.command("mosquitto_sub -t sensors/card1 -q 2 -C 9 -W 60");
