@@ -23,7 +23,7 @@ use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::job::{FRAME_TIME, Stopwatch};
+use crate::gui::widgets::job::FRAME_TIME;
 use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{dialog, theme};
 use crate::run::lesson;
@@ -242,9 +242,9 @@ impl Page {
         let requests: Vec<_> = self.requests.try_iter().collect();
         self.last_request = requests.last().cloned().or(self.last_request.take());
         self.controller.submit(requests.into_iter());
-        let stopwatch = Stopwatch::start();
+        let began = web_time::Instant::now();
         // Tests count frames.
-        let has_time = || cfg!(test) || stopwatch.elapsed() < FRAME_TIME;
+        let has_time = || cfg!(test) || began.elapsed() < FRAME_TIME;
         // Nothing runs on after `Quit`: another run takes the place of this one.
         let _ = self.controller.work_while(has_time);
         let is_busy = self.controller.is_busy();

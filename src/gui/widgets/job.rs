@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use egui::{Context, Id, Ui};
+use web_time::Instant;
 
 use super::{IN_BROWSER, controls, theme};
 use crate::run::slices::next_slice;
 
-/// How long a frame computes in a browser. On a desktop, it waits so long for a new job, so that a short one shows no
+/// How long a frame computes in a browser. On a desktop, it waits this long for a new job, so that a short one shows no
 /// spinner.
 pub(crate) const FRAME_TIME: Duration = Duration::from_millis(25);
 /// A spinner turns in steps of this time. More frames would take the processor from the job.
@@ -77,12 +78,12 @@ impl<T: Send + 'static> Job<T> {
             self.thread = Some(Worker::start(work, ctx.clone()));
             return self.receive(FRAME_TIME);
         };
-        let stopwatch = Stopwatch::start();
+        let began = Instant::now();
         loop {
             if let Some(result) = next_slice(work.as_mut()) {
                 return Some(result);
             }
-            if stopwatch.elapsed() >= limit {
+            if began.elapsed() >= limit {
                 self.work = Some(work);
                 ctx.request_repaint();
                 return None;
@@ -158,38 +159,6 @@ pub(crate) fn show_progress(ui: &mut Ui, text: &str) {
         controls::remark(ui, text);
     });
     ui.ctx().request_repaint_after(SPINNER_STEP);
-}
-
-/// Measures real time, also in a browser, which has no [`std::time::Instant`].
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Stopwatch {
-    #[cfg(not(target_arch = "wasm32"))]
-    began: std::time::Instant,
-    /// In milliseconds.
-    #[cfg(target_arch = "wasm32")]
-    began: f64,
-}
-
-#[cfg(not(target_arch = "wasm32"))]
-impl Stopwatch {
-    pub(crate) fn start() -> Self {
-        Self { began: std::time::Instant::now() }
-    }
-
-    pub(crate) fn elapsed(self) -> Duration {
-        self.began.elapsed()
-    }
-}
-
-#[cfg(target_arch = "wasm32")]
-impl Stopwatch {
-    pub(crate) fn start() -> Self {
-        Self { began: web_sys::js_sys::Date::now() }
-    }
-
-    pub(crate) fn elapsed(self) -> Duration {
-        Duration::from_secs_f64((web_sys::js_sys::Date::now() - self.began).abs() / 1_000.0)
-    }
 }
 
 #[cfg(test)]
