@@ -38,28 +38,28 @@ impl crate::system::System {
 
 /// The findings for a scenario without mistakes.
 pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
-    let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
-    check_here(&system(&opened.scenario, confs, Vec::new()))
+    without_old_mosquitto(check(&checked_system(opened)))
 }
 
 /// The same findings without the simulations that verify their fixes.
 pub(crate) fn check_scenario_quickly(opened: &CheckedScenario) -> Vec<Finding> {
-    let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
-    let mut findings = super::check_without_fixes(&system(&opened.scenario, confs, Vec::new()));
-    findings.retain(|finding| !finding.is_about_old_mosquitto());
-    findings
+    without_old_mosquitto(super::check_without_fixes(&checked_system(opened)))
 }
 
-/// The findings about a system that runs here.
-fn check_here(system: &System) -> Vec<Finding> {
-    let mut findings = check(system);
+fn checked_system(opened: &CheckedScenario) -> System {
+    let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
+    system(&opened.scenario, confs, Vec::new())
+}
+
+/// Findings about old versions of mosquitto do not apply to a system that runs in the lab.
+fn without_old_mosquitto(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| !finding.is_about_old_mosquitto());
     findings
 }
 
 /// The findings for a scenario that may have mistakes.
 pub fn check_partial(partial: PartialScenario) -> Vec<Finding> {
-    check_here(&partial_system(partial))
+    without_old_mosquitto(check(&partial_system(partial)))
 }
 
 /// The linter's view of a scenario that may have mistakes.
