@@ -34,6 +34,7 @@ use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::follower::Follower;
+use crate::world::truth::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use lucide_icons::Icon;
 use std::collections::BTreeSet;
 
@@ -55,9 +56,6 @@ const LIT: (f64, f64) = (2.0, 6.0);
 const MAX_SHOWN_AGAIN: usize = 40;
 /// What belongs to a click comes with pauses of at most this, in seconds.
 const PAUSE: f64 = 1.0;
-/// How far apart reports of the same moment can be in the trace, in entries.
-const REORDERED: u64 = 50;
-const SAME_MOMENT: Duration = Duration::from_millis(5);
 /// A cable is in use for so long after a message.
 const IN_USE: Duration = Duration::from_millis(2_500);
 /// The traffic of a cable is steady when it has been in use for so long.
@@ -343,8 +341,8 @@ impl Traffic {
             if event.message().is_some_and(|publish| CountMessage::parse(&publish.payload).is_ok()));
         let number = journeys.key_of(first).filter(|_| is_number);
         // The cable may have reported the first packet before the program reported the click.
-        let from = first.number.saturating_sub(REORDERED);
-        let is_after = |entry: &&Arc<Entry>| entry.at + SAME_MOMENT >= first.at;
+        let from = first.number.saturating_sub(REORDERED_ENTRIES);
+        let is_after = |entry: &&Arc<Entry>| entry.at + REORDERED_TIME >= first.at;
         let mut before = first.at;
         for entry in snapshot.entries.since(from).filter(is_after) {
             let Event::Packet(event) = &entry.event else { continue };

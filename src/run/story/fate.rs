@@ -14,7 +14,7 @@ use crate::world::Snapshot;
 use crate::world::follower::Follower;
 use crate::world::history::{Change, What};
 use crate::world::snapshot::ProgramView;
-use crate::world::truth::lost_states::REORDERED;
+use crate::world::truth::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use crate::world::truth::{Owner, Tile};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -88,10 +88,10 @@ fn message_of(
     sensor: &SensorState,
     change: &Change,
 ) -> Option<JourneyKey> {
-    let first = change.number.saturating_sub(REORDERED.0);
+    let first = change.number.saturating_sub(REORDERED_ENTRIES);
     let find = |topic: Option<_>| {
         next_message(snapshot, owner, first, |own| {
-            own.at + REORDERED.1 >= change.at && topic.is_none_or(|topic| own.topic == topic)
+            own.at + REORDERED_TIME >= change.at && topic.is_none_or(|topic| own.topic == topic)
         })
     };
     find(sensor.topic.as_ref()).or_else(|| find(None))
@@ -151,7 +151,7 @@ fn of_sensor(
 /// When a tile first showed the state of its sensor after a change.
 fn shown_at(snapshot: &Snapshot, tile: &Tile<'_>, change: &Change) -> Option<Duration> {
     let lane = snapshot.lab.history.sensor(&tile.viewer.name, &tile.shown.name);
-    let mut later = lane.iter().filter(|own| own.at + REORDERED.1 >= change.at);
+    let mut later = lane.iter().filter(|own| own.at + REORDERED_TIME >= change.at);
     later.find(|own| own.has_value_of(tile.truth)).map(|own| own.at)
 }
 
@@ -173,7 +173,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<(Capti
         return None;
     }
     let receiver = Endpoint::Program(id.clone());
-    let deliveries = snapshot.entries.since(change.number).take_while(|entry| entry.at <= at + REORDERED.1).filter(|entry| {
+    let deliveries = snapshot.entries.since(change.number).take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {
         matches!(&entry.event, Event::Packet(packet)
             if packet.message().is_some() && *packet.receiver() == receiver && packet.topic() == tile.shown.topic.as_ref())
     });
@@ -196,7 +196,7 @@ fn ignored(way: &Way<'_>, viewer: &ProgramView) -> Option<(Caption, Duration)> {
     let name = names::part(&way.follower.snapshot.system, viewer.name.as_str());
     let caption = Caption::at(&viewer.name, Tone::Ends, format!(": ignored by {name}"))
         .because(format!("It cannot use the payload on {}: {}.", last.topic, last.reason));
-    (last.at + REORDERED.1 >= arrived).then_some((caption, last.at))
+    (last.at + REORDERED_TIME >= arrived).then_some((caption, last.at))
 }
 
 fn of_message(follower: &Follower<'_>, program: &NodeName) -> Option<Fate> {

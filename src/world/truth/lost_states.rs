@@ -14,8 +14,10 @@ use crate::world::Snapshot;
 use crate::world::history::{Change, What};
 use crate::world::snapshot::{HostView, ProgramView};
 
-/// Threads report in any order, so a packet can be so many entries and so much time before the change that it carries.
-pub(crate) const REORDERED: (u64, Duration) = (50, Duration::from_millis(5));
+/// Threads report in any order, so a packet can be this many entries before the change that it carries.
+pub(crate) const REORDERED_ENTRIES: u64 = 50;
+/// For the same reason, the packet's time can be this much earlier than the time of the change.
+pub(crate) const REORDERED_TIME: Duration = Duration::from_millis(5);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LostState {
@@ -185,11 +187,12 @@ impl Sensor<'_> {
         let until = next_process.map_or(Duration::MAX, |connected| connected.at);
 
         let origin = journey::Origin::Client(Endpoint::Program(name.clone()));
-        let later = self.snapshot.lab.journeys.since(change.number.saturating_sub(REORDERED.0));
+        let later =
+            self.snapshot.lab.journeys.since(change.number.saturating_sub(REORDERED_ENTRIES));
         let first = later.take_while(|message| message.at < until).find(|message| {
             *message.origin == origin
                 && message.is_message()
-                && message.at + REORDERED.1 >= change.at
+                && message.at + REORDERED_TIME >= change.at
         })?;
         self.snapshot.follower().journey(first.key)
     }
