@@ -510,7 +510,6 @@ impl Editor {
                 return;
             }
             self.build_at = None;
-            self.read();
             self.begin_check();
         }
         let Some((reading, system)) = job::take_result(&mut self.check, ui.ctx()) else { return };

@@ -16,11 +16,11 @@ pub(super) fn last_packet(cx: &ViewContext) -> Option<u64> {
     let newest =
         cx.lab.journeys.since(first).rev().filter(Beginning::is_message).take(MAX_JOURNEYS);
     let counts = &cx.verdict.counts;
-    let is_any_missing = counts.lost_on_the_way + counts.dropped > 0
-        || cx.programs().any(|(_, program)| misses_numbers(program));
+    let is_any_tally_short = cx.programs().any(|(_, program)| misses_numbers(program));
+    let is_any_missing = counts.lost_on_the_way + counts.dropped > 0 || is_any_tally_short;
     newest.filter_map(|beginning| follower.journey(beginning.key)).find_map(|journey| {
         let hop = if is_any_missing {
-            journey.stops().find(|hop| is_counted_as_missing(cx, hop))?
+            journey.stops().find(|hop| is_counted_as_missing(cx, hop, is_any_tally_short))?
         } else {
             journey.hops.iter().rfind(|hop| is_repeated(&journey, hop))?
         };
@@ -34,10 +34,9 @@ fn misses_numbers(program: &ProgramView) -> bool {
 }
 
 /// Not each loss is counted: a client with a clean session expects nothing while it is offline, for example.
-fn is_counted_as_missing(cx: &ViewContext, hop: &Hop) -> bool {
+fn is_counted_as_missing(cx: &ViewContext, hop: &Hop, is_any_tally_short: bool) -> bool {
     let counts = &cx.verdict.counts;
     let receiver = hop.to.program().and_then(|name| cx.program(name));
-    let is_any_tally_short = cx.programs().any(|(_, program)| misses_numbers(program));
     match &hop.state {
         HopState::Lost(Loss::OnCable) if counts.lost_on_the_way > 0 => true,
         HopState::Dropped(reason) if counts.dropped > 0 && *reason != DropReason::Away => true,
