@@ -115,7 +115,7 @@ fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'
     let target = format!("the program {}", window.heading());
     let act = |action| Command::Node { node: window.program.name.clone(), action };
     let stop = Button::quiet("Stop").icon(Icon::CircleStop).of(&target);
-    let stop = stop.hint("It misses all messages until you start it again");
+    let stop = stop.hint("It receives no messages until you start it again");
     let restart = Button::quiet("Restart").icon(Icon::RotateCcw).of(&target);
     let restart = restart.hint("It forgets all states, and restores them from its broker (R)");
     let mut all = Vec::from_iter(publish_button(window));
