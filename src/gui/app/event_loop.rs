@@ -22,7 +22,7 @@ use winit::window::WindowId;
 
 /// Whether the system can leave a visible window without its frame.
 const STARVES_WINDOWS: bool = cfg!(windows);
-/// There, a window is painted without waiting for the system when its frame is so late.
+/// On such a system, all windows are painted when a requested frame is this late.
 const OVERDUE: Duration = Duration::from_millis(100);
 /// The debug log names each frame that takes longer.
 const LONG_FRAME: Duration = Duration::from_millis(50);
@@ -68,7 +68,7 @@ pub(crate) fn run(
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Input {
     Press,
-    /// It also stands for each part of a touch.
+    /// The beginning and the end of a touch count as releases, too.
     Release,
     /// Anything that may share a frame, or be lost.
     Other,
@@ -98,7 +98,7 @@ struct RequestedFrame {
 
 struct Handler<'a> {
     eframe: EframeWinitApplication<'a>,
-    /// It is there when the first window is open.
+    /// Empty until the first window is open.
     ctx: &'a OnceCell<Context>,
     needs_frame: &'a Cell<Option<WindowId>>,
     /// A press that eframe has not got yet. If its release is the next event, both share a frame.

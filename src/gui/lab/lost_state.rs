@@ -24,7 +24,7 @@ pub(super) struct KnownLosses(BTreeSet<(NodeName, SensorName, Option<Duration>)>
 
 impl KnownLosses {
     /// The losses that the user has not closed.
-    pub(super) fn others<'a>(&mut self, cx: &'a ViewContext) -> Vec<&'a LostState> {
+    pub(super) fn undismissed<'a>(&mut self, cx: &'a ViewContext) -> Vec<&'a LostState> {
         let all = cx.lost_states();
         self.0.retain(|known| all.iter().any(|loss| key(loss) == *known));
         all.iter().filter(|loss| !self.0.contains(&key(loss))).collect()
@@ -32,7 +32,7 @@ impl KnownLosses {
 
     /// Closes the losses that the line shows now.
     pub(super) fn close_shown(&mut self, cx: &ViewContext) {
-        let shown = first_group(&self.others(cx));
+        let shown = first_group(&self.undismissed(cx));
         self.0.extend(shown.into_iter().map(key));
     }
 }

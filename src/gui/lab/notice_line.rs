@@ -302,7 +302,7 @@ impl Lab {
         if self.demos.is_open() {
             return None;
         }
-        let losses = self.line.known_losses.others(cx);
+        let losses = self.line.known_losses.undismissed(cx);
         lost_state::notice(&cx.system, &losses, self.hints.draft.is_some())
     }
 

@@ -78,7 +78,8 @@ impl Verdict {
         Self { cause, ..self }
     }
 
-    /// `wrong` are the tiles that are marked, and `losses` the lost states that the user has not dismissed. `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
+    /// `wrong` are the tiles that are marked, and `losses` the lost states that the user has not dismissed.
+    /// `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
     pub(crate) fn of(
         cx: &ViewContext,
         wrong: &[Tile<'_>],
@@ -362,7 +363,7 @@ impl Lab {
         let verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
-            let losses = self.line.known_losses.others(cx);
+            let losses = self.line.known_losses.undismissed(cx);
             Verdict::of(cx, wrong, &losses, |name, holds| {
                 lasts(ui, id.with(name), holds, SETTLE_TIME)
             })

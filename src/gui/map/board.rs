@@ -31,7 +31,7 @@ pub(super) struct BoardCard {
     pub kind: Kind,
     pub nodes: Vec<NodeCard>,
     /// How many of the last cards are clients from outside for which the map does not rearrange itself.
-    visitors: usize,
+    overhanging_cards: usize,
 }
 
 /// What the cards of all boards are made of.
@@ -46,7 +46,7 @@ pub(super) struct Sources<'a> {
     pub can_edit: bool,
     /// Whether the boards are only tiles, which need no details.
     pub are_tiles: bool,
-    /// Whether the cables are wires. Another look would move every board then.
+    /// Whether the cables are wires. A new card must then not change the layout, because every board would move.
     pub has_wires: bool,
     /// Whether the sensors may be reduced to a remark, because the system is about something else.
     pub folds_sensors: bool,
@@ -56,7 +56,7 @@ pub(super) struct Sources<'a> {
 
 impl BoardCard {
     pub(super) fn node_count(&self) -> usize {
-        self.nodes.len() - self.visitors
+        self.nodes.len() - self.overhanging_cards
     }
 
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
@@ -86,7 +86,7 @@ impl BoardCard {
                 (None, Some(_)) => Kind::Balancer,
                 (None, None) => Kind::Clients,
             },
-            visitors: if sources.has_wires { clients.len() } else { 0 },
+            overhanging_cards: if sources.has_wires { clients.len() } else { 0 },
             nodes: nodes.into_iter().chain(clients).collect(),
         }
     }
@@ -109,10 +109,10 @@ impl BoardCard {
     }
 
     /// The part of its height that the map does not make room for: it scrolls instead.
-    pub(super) fn height_of_visitors(&self, look: Look, width: f32) -> f32 {
-        let visitors = &self.nodes[self.nodes.len() - self.visitors..];
+    pub(super) fn overhang(&self, look: Look, width: f32) -> f32 {
+        let cards = &self.nodes[self.node_count()..];
         let width = width - 2.0 * look.padding();
-        visitors.iter().map(|card| card.height(look, width) + look.gap()).sum()
+        cards.iter().map(|card| card.height(look, width) + look.gap()).sum()
     }
 
     /// The nodes that are shown and their places, if the board is at `rect`.

@@ -128,7 +128,7 @@ pub(super) struct Places {
     /// The distance between two cards.
     pub gap: Vec2,
     pub height: f32,
-    /// How far the cards of outside clients make the map higher than that.
+    /// The height that the cards of outside clients add to `height`. The map scrolls to show it.
     pub overhang: f32,
     columns: Columns,
 }
@@ -345,14 +345,14 @@ impl Draft<'_> {
 
     /// How much lower all rows together would be without the cards of outside clients.
     fn overhang(&self, look: Look, cells: &[Cell], rows: &[Rangef]) -> f32 {
-        if !matches!(self.cards.style, Style::Wires | Style::Network) {
+        if !self.cards.style.has_wires() {
             return 0.0;
         }
         let width = self.columns().width;
         let mut lowest = vec![0.0_f32; rows.len()];
         for (board, cell) in self.cards.boards.iter().zip(cells) {
             let row = &mut lowest[usize::from(cell.row.unsigned_abs())];
-            *row = row.max(board.height(look, width) - board.height_of_visitors(look, width));
+            *row = row.max(board.height(look, width) - board.overhang(look, width));
         }
         rows.iter().zip(lowest).map(|(row, lowest)| row.span() - lowest).sum::<f32>().round()
     }

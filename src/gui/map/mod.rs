@@ -184,6 +184,10 @@ impl Style {
             _ => Self::Tiles,
         }
     }
+
+    fn has_wires(self) -> bool {
+        matches!(self, Self::Wires | Self::Network)
+    }
 }
 
 /// Whether the map shows each cable as a card, with its rules and buttons.
@@ -209,9 +213,8 @@ impl Cards {
             can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
-            has_wires: matches!(style, Style::Wires | Style::Network),
-            folds_sensors: matches!(style, Style::Wires | Style::Network)
-                && parts::has_any(&cx.system),
+            has_wires: style.has_wires(),
+            folds_sensors: style.has_wires() && parts::has_any(&cx.system),
             forwarding: (style == Style::Network)
                 .then(|| parts::cluster::last_forwarding(cx))
                 .flatten(),

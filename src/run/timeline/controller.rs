@@ -44,7 +44,7 @@ enum Task {
 /// Finds what each failure of a broker, a balancer or a bridge would lose now.
 struct WhatIf {
     failures: Vec<Failure>,
-    /// Those of the first failures.
+    /// One for each failure that has been simulated so far.
     outcomes: Vec<FailureOutcome>,
     /// The counts at the end of the run without any failure.
     baseline: Counts,

@@ -246,7 +246,7 @@ impl Data {
     pub fn archive_state(&self, now: OffsetDateTime) -> Result<Option<PathBuf>, DataError> {
         let of_edited_system = self.states_of_edited_system();
         if of_edited_system.exists() {
-            // Who asks for another state does not miss these.
+            // The user has asked for another state, so the next start must not call these states lost.
             fs::remove_file(&of_edited_system)
                 .map_err(error("cannot remove", &of_edited_system))?;
         }

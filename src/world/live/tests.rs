@@ -85,7 +85,7 @@ fn states_and_sessions_are_found_again_at_other_ports() {
 /// Makes sensor 2 fail in one start of the lab, and returns what the next start calls lost.
 fn lost_at_the_second_start(
     folder: &Folder,
-    before_the_end: impl Fn(&Data),
+    between_the_starts: impl Fn(&Data),
 ) -> Vec<(String, String, LossReason)> {
     let data = tempfile::tempdir().expect("a folder");
     let world = start(folder, PortChoice::Free, data.path());
@@ -94,7 +94,7 @@ fn lost_at_the_second_start(
     world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
     world.end();
-    before_the_end(&Data::new(Some(data.path()), "dual-board").expect("a root is given"));
+    between_the_starts(&Data::new(Some(data.path()), "dual-board").expect("a root is given"));
 
     let world = start(folder, PortChoice::Free, data.path());
     let has_restored = |snapshot: &Snapshot| {
