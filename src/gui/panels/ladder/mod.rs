@@ -39,7 +39,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::text::times;
-use crate::gui::widgets::tokens::{Palette, Sizes, space};
+use crate::gui::widgets::tokens::{NARROW, Palette, Sizes, space};
 use crate::gui::widgets::{controls, names, theme};
 use crate::system::{CableName, System};
 use crate::text::visible;
@@ -281,7 +281,12 @@ impl LadderView {
         }
         match output.inner {
             None => return,
-            Some(RowClick::Select(number)) => self.show_entry(number),
+            Some(RowClick::Select(number)) => {
+                if !self.has_fold_column(ui) && self.rows.folds.size_of(number) > 0 {
+                    self.filter.unfolded.insert(number);
+                }
+                self.show_entry(number);
+            }
             Some(RowClick::Fold(head)) => {
                 self.is_held = true;
                 if !self.filter.unfolded.remove(&head) {
@@ -415,14 +420,19 @@ impl LadderView {
         chosen
     }
 
+    /// A phone needs its whole width for the text. There, a message unfolds when its row is selected.
+    fn has_fold_column(&self, ui: &Ui) -> bool {
+        !self.filter.each_packet && ui.ctx().content_rect().width() >= NARROW
+    }
+
     fn fold_column_width(&self, ui: &Ui) -> f32 {
-        if self.filter.each_packet { 0.0 } else { theme::sizes(ui).target * FOLD_COLUMN }
+        if self.has_fold_column(ui) { theme::sizes(ui).target * FOLD_COLUMN } else { 0.0 }
     }
 
     /// Shows the button that unfolds a message, at the right of its row. Returns whether it was clicked.
     fn show_fold_button(&self, ui: &Ui, row: Rect, head: u64) -> bool {
         let more = self.rows.folds.size_of(head);
-        if more == 0 {
+        if more == 0 || !self.has_fold_column(ui) {
             return false;
         }
         let is_unfolded = self.filter.unfolded.contains(&head);

@@ -373,6 +373,26 @@ fn a_message_has_one_row_until_it_is_unfolded() {
 }
 
 #[test]
+fn on_a_phone_a_message_unfolds_when_its_row_is_selected() {
+    let mut lab = SimLab::builtin("dual-board");
+    let before = lab.snapshot().entries.last_number();
+    let snapshot = lab.click("card1_monitor", 2).snapshot();
+    let mut harness = harness(snapshot, vec2(390.0, 844.0));
+    harness.state_mut().0 = LadderView::default();
+    harness.run();
+    let new_rows = |harness: &Harness<'_, State>| {
+        let rows = &harness.state().0.rows;
+        rows.len() - rows.index_of(before + 1)
+    };
+    assert_eq!(new_rows(&harness), 2);
+    assert!(harness.query_all_by_label_contains("Unfold the message").next().is_none());
+    let rows = harness.get_all_by_label_contains("Card 1 monitor -> Board 1: PUBLISH");
+    rows.last().expect("a row").click();
+    harness.run();
+    assert_eq!(new_rows(&harness), 4 * 4 + 1);
+}
+
+#[test]
 fn a_dropped_packet_and_a_late_delivery_have_rows_of_their_own() {
     let mut lab = SimLab::builtin("dual-board");
     lab.drop_next("bridge_to_broker1").click("card1_monitor", 2).wait(Duration::from_secs(2));
