@@ -151,9 +151,11 @@ mod tests {
         let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
         let bridge = folder.files.get_mut("board2.conf").expect("a file");
         *bridge = bridge.replace("topic sensors/card1 in 2", "topic sensor/card1 in 1");
+        let line = (1..).zip(bridge.lines()).find(|(_, line)| line.contains("sensor/card1"));
+        let (line, _) = line.expect("the changed rule");
         let findings = check_scenario(&folder.open("host").expect("a scenario"));
         let found: Vec<_> = findings.iter().map(|finding| (finding.id, finding.line)).collect();
-        assert_eq!(found, [("idle-rule", Some(33))], "{findings:#?}");
+        assert_eq!(found, [("idle-rule", Some(line))], "{findings:#?}");
         let bridge = folder.files.get_mut("board2.conf").expect("a file");
         *bridge = bridge.replace("topic sensor/card1 in 1", "topic sensors/card1 in 1");
         let findings = check_scenario(&folder.open("host").expect("a scenario"));
