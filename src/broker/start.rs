@@ -202,6 +202,7 @@ impl Broker {
         });
         self.bridges.push(Bridge::new(session));
         self.subscribe_out_rules(number);
+        self.note_changed_rules(number);
         // Else `dial` does it, after the retained messages.
         if !self.settings.limits.has(Difference::RetainedAgain) {
             self.notify_locally(number, false);

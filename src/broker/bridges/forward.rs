@@ -207,10 +207,21 @@ impl Broker {
         }
     }
 
-    /// A digest of the outgoing rules, to notice when they change.
-    pub(super) fn out_rules_digest(&self, bridge: BridgeNumber) -> Digest {
+    /// A digest of the rules, to notice when they change. An incoming rule without a prefix is left out, because the
+    /// granted subscriptions show its changes.
+    pub(super) fn rules_digest(&self, bridge: BridgeNumber) -> Digest {
         let rules = self.bridge_settings(bridge).rules.iter();
-        Digest::of_lines(rules.filter(|rule| rule.goes(Direction::Out)).map(ToString::to_string))
+        let rules = rules.filter(|rule| rule.goes(Direction::Out) || rule.has_prefix());
+        Digest::of_lines(rules.map(ToString::to_string))
+    }
+
+    /// Lets the next connection exchange the retained messages if the rules have changed, even if they change back
+    /// before that. Messages that are published meanwhile may be queued under another topic, or not at all.
+    pub(in crate::broker) fn note_changed_rules(&mut self, bridge: BridgeNumber) {
+        let key = self.bridges[bridge.0].session;
+        if self.sessions[key].retained_sent_for != Some(self.rules_digest(bridge)) {
+            self.sessions[key].set_retained_sent_for(None, &mut self.journal);
+        }
     }
 
     /// Notes that a bridge's session, here or of a remote bridge, missed a retained message. The

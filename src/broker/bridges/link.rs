@@ -153,16 +153,21 @@ impl Broker {
             self.subscribe_each_rule(bridge, conn);
             self.send_waiting(key);
             self.deliver_retained_out(bridge);
-            let rules = self.out_rules_digest(bridge);
+            let rules = self.rules_digest(bridge);
             self.sessions[key].set_retained_sent_for(Some(rules), &mut self.journal);
             return self.send_waiting(key);
         }
         self.send_waiting(key);
-        self.subscribe_remote(bridge, conn, session_present);
-        let rules = Some(self.out_rules_digest(bridge));
-        if self.sessions[key].retained_sent_for != rules
-            || defect::is_planted(Defect::BridgeResendsRetained)
+        let rules = Some(self.rules_digest(bridge));
+        let exchanges_retained = self.sessions[key].retained_sent_for != rules;
+        if exchanges_retained
+            && !settings.peer
+            && !defect::is_planted(Defect::BridgeStaysUnsubscribed)
         {
+            self.plan_subscribing_again(bridge);
+        }
+        self.subscribe_remote(bridge, conn, session_present);
+        if exchanges_retained || defect::is_planted(Defect::BridgeResendsRetained) {
             self.deliver_retained_out(bridge);
             self.sessions[key].set_retained_sent_for(rules, &mut self.journal);
         }

@@ -27,6 +27,19 @@ impl Broker {
         }
     }
 
+    /// Counts the filters of the incoming rules as not granted, so that the bridge subscribes to them again and gets
+    /// their retained messages. That is stored, because the connection or the broker may end before SUBACK.
+    pub(super) fn plan_subscribing_again(&mut self, bridge: BridgeNumber) {
+        let key = self.bridges[bridge.0].session;
+        for (filter, _) in self.filters_of_rules(bridge) {
+            if self.sessions[key].subscriptions.remove(&filter).is_some() {
+                self.sessions[key]
+                    .journal(&mut self.journal)
+                    .record(|client| Record::Unsubscribe { client, filter });
+            }
+        }
+    }
+
     /// Subscribes at the remote broker to the filters of the incoming rules that it has not granted
     /// yet, and unsubscribes from those that no rule has any more.
     pub(super) fn subscribe_remote(

@@ -56,22 +56,38 @@ fn the_last_sentence_of_a_demo_ends_with_the_next_command() {
     assert!(!app.shows_part("All three brokers run again"));
 }
 
+/// The dual board with another rule for the sensors of card 1.
+fn with_rule(rule: &str) -> Command {
+    let mut folder = Folder::builtin("dual-board").expect("built in");
+    for text in folder.files.values_mut() {
+        *text = text.replace("sensors/card1 in 2", rule);
+    }
+    Command::ChangeSystem(SimLab::of(&folder).snapshot().system, Arc::new(folder))
+}
+
 #[test]
-fn a_state_that_was_sent_with_an_undone_prefix_is_corrected_with_one_click() {
-    let change = |rule| {
-        let mut folder = Folder::builtin("dual-board").expect("built in");
-        folder.files.values_mut().for_each(|text| *text = text.replace("sensors/card1 in 2", rule));
-        Command::ChangeSystem(SimLab::of(&folder).snapshot().system, Arc::new(folder))
-    };
+fn a_state_that_was_sent_with_a_prefix_is_corrected_when_that_is_undone() {
     let mut lab = SimLab::builtin("dual-board");
-    lab.execute(change("sensors/card1 in 2 far/ \"\"")).click("card1_monitor", 3);
+    lab.execute(with_rule("sensors/card1 in 2 far/ \"\"")).click("card1_monitor", 3);
     let mut app = TestApp::new(&lab.snapshot());
     app.frames(10);
     app.click("Close the explanation");
+    assert!(!app.shows_part("The displays show the truth"));
     assert!(app.find("Publish again").is_none(), "the prefix is still there");
-    app.update(&lab.execute(change("sensors/card1 in 2")).snapshot());
+    app.update(&lab.execute(with_rule("sensors/card1 in 2")).snapshot());
+    app.frames(10);
+    app.expect(&["The displays show the truth"]);
+}
+
+#[test]
+fn a_state_that_was_dropped_is_corrected_with_one_click() {
+    let mut app = dual_board();
+    app.click_all(&["QoS 0 for sensors/card1 on the map", "Slow motion on bridge_to_broker1"]);
+    app.frames(100);
+    app.click_all(&["Click sensor 2 of *", "Drop this packet", "Slow motion on bridge_to_broker1"]);
+    app.frames(100);
     app.click("Publish again");
-    app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
+    app.frames(20);
     app.expect(&["The displays show the truth"]);
 }
 

@@ -154,11 +154,13 @@ impl<'a> Way<'a> {
             Some((journey, hop))
                 if hop.state.is_unwanted() && self.has_lost_its_prefix(journey) =>
             {
-                let place = self.place(viewer);
-                Caption::at(place, Tone::Lost, ": sent with a prefix that is gone now").because(
-                    "The rules are right again, but nobody sends that message a second time. Publish a new one: for example, \
-                     click the sensor again.",
-                )
+                let (tone, why) = if journey.visits.iter().all(|visit| visit.retain) {
+                    (Tone::Waits, "The bridge brings the retained message when it connects again.")
+                } else {
+                    (Tone::Lost, "It is not retained, so only a new message brings the state.")
+                };
+                Caption::at(self.place(viewer), tone, ": sent with a prefix that is gone now")
+                    .because(why)
             }
             Some((journey, hop)) if hop.state != HopState::InFlight => {
                 Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system)

@@ -157,6 +157,49 @@ fn resumed_bridge_session_sends_only_changes() {
     assert!(!bench.take_sent(link).iter().any(unsubscribes));
 }
 
+/// The remote broker sends its retained messages for each SUBSCRIBE. [MQTT-3.8.4-3]
+#[test]
+fn a_changed_prefix_subscribes_again_until_that_is_granted() {
+    for (old, new) in [("a/", ""), ("", "a/"), ("a/", "b/")] {
+        let mut bench = bench_with_bridge(&[("i", Direction::In, Q2, old, "")]);
+        let link = bench.connect_bridge(false);
+        bench.take_bridge_sent(link);
+        bench.power_cycle(|settings| {
+            settings.bridges = vec![bridge(&[("i", Direction::In, Q2, new, "")])];
+        });
+        let link = bench.connect_bridge(true);
+        assert_eq!(requested_filters(&bench.take_sent(link)), [(filter("i"), Q2)]);
+
+        bench.power_cycle(|_| {});
+        let link = bench.connect_bridge(true);
+        assert_eq!(requested_filters(&bench.take_sent(link)), [(filter("i"), Q2)]);
+        bench.cut(link);
+        let link = bench.connect_bridge(true);
+        bench.take_bridge_sent(link);
+        bench.cut(link);
+        let link = bench.connect_bridge(true);
+        assert_eq!(requested_filters(&bench.take_sent(link)), []);
+    }
+}
+
+#[test]
+fn a_rule_that_changes_back_before_the_next_connection_sends_what_it_has_missed() {
+    let set_direction = |direction| {
+        move |settings: &mut Settings| {
+            settings.bridges = vec![bridge(&[("o", direction, Q0, "", "")])];
+        }
+    };
+    let mut bench = TestBench::with(set_direction(Direction::Out));
+    let link = bench.connect_bridge(false);
+    bench.take_bridge_sent(link);
+    bench.power_cycle(set_direction(Direction::In));
+    let a = bench.connect("a", true);
+    bench.publish(a, retain(publish("o", "1", Q1, 1)));
+    bench.power_cycle(set_direction(Direction::Out));
+    let link = bench.connect_bridge(true);
+    assert!(bench.take_bridge_sent(link).contains(&retain(publish("o", "1", Q0, 0))));
+}
+
 /// Mosquitto does so at each connection. [mosquitto.conf manual, `bridge_attempt_unsubscribe`]
 #[test]
 fn a_bridge_without_memory_unsubscribes_from_what_only_goes_out() {
