@@ -19,6 +19,8 @@ pub mod spec;
 pub(crate) mod story;
 pub(crate) mod take_away;
 #[cfg(test)]
+mod teacher_tests;
+#[cfg(test)]
 mod tests;
 pub mod timeline;
 pub(crate) mod trials;

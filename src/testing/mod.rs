@@ -1,6 +1,8 @@
 //! Helpers for the tests of all modules.
 
 pub(crate) mod manual;
+#[cfg(all(feature = "live", target_os = "linux"))]
+pub(crate) mod real_mosquitto;
 pub(crate) mod sample;
 
 /// A free port on the loopback that no other test gets while it is closed. The system may give away one of its own choice at once.

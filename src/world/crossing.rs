@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use super::snapshot::{BridgeState, CableState, ProgramView, RunState, Snapshot};
 use crate::broker::BridgeSettings;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
+use crate::mqtt::packet::ProtocolLevel;
+use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
 use crate::program::{ConnectionState, SensorState};
 use crate::system::{HostName, System};
 
@@ -20,7 +21,7 @@ pub(crate) struct Crossing<'a> {
     pub from: &'a HostName,
     pub to: &'a HostName,
     pub bridge: &'a BridgeSettings,
-    direction: Direction,
+    pub direction: Direction,
     /// Whether messages pass now.
     pub works: bool,
 }
@@ -69,6 +70,30 @@ impl<'a> Crossing<'a> {
     /// The name of a topic after the bridge; none if no rule forwards it.
     pub(crate) fn forward(&self, topic: &Topic) -> Option<Topic> {
         Some(self.bridge.rules.forward(self.direction, topic)?.1)
+    }
+
+    /// Whether the other direction of the same bridge takes back what this one has brought.
+    fn echoes(&self) -> bool {
+        !self.bridge.try_private && self.bridge.level != ProtocolLevel::V5
+    }
+
+    /// A rule that forwards a topic under its own name, and leaves the other direction as it is. Peers and the nodes of
+    /// a cluster have no rules.
+    fn rule_for(&self, topic: &Topic, qos: QoS) -> Option<BridgeRule> {
+        if self.bridge.peer {
+            return None;
+        }
+        let old = &self.bridge.rules;
+        let backward = |rules: &BridgeRules| rules.matching(self.direction.opposite(), topic).len();
+        // An `out` rule ends the subscription of an `in` rule with the same pattern.
+        [self.direction, Direction::Both].into_iter().find_map(|direction| {
+            let rule =
+                BridgeRule::new(&BridgeRule::pattern_for(topic), direction, qos, "", "").ok()?;
+            let all = old.iter().chain([&rule]).cloned().collect();
+            let new = BridgeRules::new(all, self.bridge.attempt_unsubscribe);
+            let (_, name) = new.forward(self.direction, topic)?;
+            (name == *topic && backward(&new) == backward(old)).then_some(rule)
+        })
     }
 
     /// The name of a topic before the bridge; none if no rule brings it.
@@ -128,7 +153,37 @@ pub(crate) struct Route {
     pub missing: Vec<(String, BridgeRule)>,
 }
 
-impl Crossings<'_> {
+impl<'a> Crossings<'a> {
+    /// A rule with which a crossing would forward a topic, and the brokers that would then get it, each with its name
+    /// there. None if there is no valid rule, or it would make a loop.
+    pub(crate) fn new_rule(
+        &self,
+        first: &Crossing<'a>,
+        topic: &Topic,
+        qos: QoS,
+    ) -> Option<(BridgeRule, Vec<(&'a HostName, Topic)>)> {
+        let rule = first.rule_for(topic, qos)?;
+        let mut reached = Vec::new();
+        let mut next = vec![(first, topic.clone())];
+        while let Some((came_by, name)) = next.pop() {
+            if came_by.to == first.from && name == *topic || reached.len() > MAX_SOURCES {
+                return None;
+            }
+            if reached.contains(&(came_by.to, name.clone())) {
+                continue;
+            }
+            for crossing in self.all.iter().filter(|crossing| crossing.from == came_by.to) {
+                let is_way_back = crossing.bridge.name == came_by.bridge.name;
+                let is_between_peers = crossing.bridge.peer && came_by.bridge.peer;
+                if (crossing.echoes() || !is_way_back) && !is_between_peers {
+                    next.extend(crossing.forward(&name).map(|name| (crossing, name)));
+                }
+            }
+            reached.push((came_by.to, name));
+        }
+        Some((rule, reached))
+    }
+
     /// Whether rules bring messages from a broker to this topic at this other one.
     pub(crate) fn brings(&self, from: &HostName, (to, topic): (&HostName, &Topic)) -> bool {
         sources(&self.all, Some(to), topic, false).values().any(|brokers| brokers.contains(from))
@@ -148,13 +203,9 @@ impl Crossings<'_> {
                 let mut route = route.clone();
                 if let Some(topic) = crossing.forward(&route.topic) {
                     next.push_front((crossing.to, Route { topic, ..route }));
-                } else if let Ok(rule) = BridgeRule::new(
-                    &BridgeRule::pattern_for(&route.topic),
-                    crossing.direction,
-                    QoS::ExactlyOnce,
-                    "",
-                    "",
-                ) {
+                } else if let Some((rule, _)) =
+                    self.new_rule(crossing, &route.topic, QoS::ExactlyOnce)
+                {
                     route.missing.push((crossing.bridge.name.clone(), rule));
                     next.push_back((crossing.to, route));
                 }

@@ -1,6 +1,7 @@
 //! Follows messages through a snapshot. The ledger knows only packets, so this adds what the world knows besides them:
 //! cables that hold packets or are cut silently, and programs and bridges that have no session.
 
+use super::advice::add_advice;
 use super::history::What;
 use super::snapshot::Snapshot;
 use crate::cable::CableState;
@@ -92,6 +93,7 @@ impl Follower<'_> {
         for (index, came_by) in came_by.iter().enumerate() {
             self.add_absent(&mut journey, index, came_by.as_deref());
         }
+        add_advice(self.snapshot, &mut journey);
         Some(journey)
     }
 

@@ -3,6 +3,7 @@
 //! Both share the requests (`request`, `commands`), the trace and the verdict (`record`), and the snapshots
 //! (`view`). Each has its own actions on nodes and cables (`backend`).
 
+pub(crate) mod advice;
 mod backend;
 #[cfg(feature = "live")]
 mod cable_events;

@@ -63,7 +63,7 @@ impl WorldRecord {
     /// Follows the tiles of the system that runs now. Returns the event that tells the trace of that system.
     #[must_use]
     pub(super) fn follow_system(&mut self, system: &System) -> Event {
-        self.history.follow_tiles(system, &self.ledger);
+        self.history.follow_system(system, &self.ledger);
         Fact::System(SystemFacts::of(system)).into()
     }
 

@@ -9,8 +9,9 @@ use crate::program::{Origin, SensorName, SensorState};
 use crate::system::NodeName;
 use crate::text::capitalized;
 use crate::trace::{Endpoint, Event, names};
-use crate::verdict::journey::{self, HopState, JourneyKey};
+use crate::verdict::journey::{self, HopState, Journey, JourneyKey};
 use crate::world::Snapshot;
+use crate::world::advice::is_mosquitto;
 use crate::world::follower::Follower;
 use crate::world::history::{Change, What};
 use crate::world::snapshot::ProgramView;
@@ -178,16 +179,37 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<(Capti
             if packet.message().is_some() && *packet.receiver() == receiver && packet.topic() == tile.shown.topic.as_ref())
     });
     let last = deliveries.last().and_then(|entry| way.follower.journey_with(entry));
-    let caption = match last.filter(|journey| journey.began >= change.at).map(|journey| journey.origin) {
-        Some(journey::Origin::Client(other)) if way.owner.is_some_and(|own| other.name() != own.name.as_str()) => {
-            let other = names::endpoint(&snapshot.system, &other);
-            Caption::at(id, Tone::Lost, ": overwritten by another client").because(format!("{other} has published {shown} after it."))
+    let other_client = match &last {
+        Some(Journey { began, origin: journey::Origin::Client(client), .. })
+            if *began >= change.at =>
+        {
+            way.owner.filter(|owner| client.name() != owner.name.as_str()).map(|_| client)
         }
-        _ => Caption::at(id, Tone::Lost, ": overwritten by an older message").because(format!(
+        _ => None,
+    };
+    let caption = if let Some(client) = other_client {
+        let client = names::endpoint(&snapshot.system, client);
+        Caption::at(id, Tone::Lost, ": overwritten by another client")
+            .because(format!("{client} has published {shown} after it."))
+    } else {
+        let mut why = format!(
             "A message with {shown} was published earlier, but reached {name} later. Only a new message corrects the state."
-        )),
+        );
+        if last.is_some_and(|journey| is_resent_by_mosquitto(snapshot, &journey)) {
+            why += " Mosquitto's bridge sends old retained messages again when it connects, also those that came over it.";
+        }
+        Caption::at(id, Tone::Lost, ": overwritten by an older message").because(why)
     };
     Some((caption, at))
+}
+
+/// Whether a bridge of mosquitto has brought a message as a retained one.
+fn is_resent_by_mosquitto(snapshot: &Snapshot, journey: &Journey) -> bool {
+    let brokers = snapshot.system.brokers().filter(|(.., broker)| is_mosquitto(broker));
+    let bridges: Vec<_> = brokers.flat_map(|(.., broker)| &broker.bridges).collect();
+    let mut cables =
+        journey.hops.iter().filter(|hop| hop.is_retained).filter_map(|hop| hop.to.cable());
+    cables.any(|cable| bridges.iter().any(|bridge| bridge.name.as_str() == cable))
 }
 
 /// The message has reached the program, which could not use it.

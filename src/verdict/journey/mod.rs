@@ -99,6 +99,20 @@ pub(crate) struct Hop {
     pub is_inferred: bool,
     /// Its packets, and the broker's report if that has dropped it.
     pub entries: Vec<Arc<Entry>>,
+    /// The line of a config file that would forward it to somebody who wants it.
+    pub missing_rule: Option<String>,
+    pub in_mosquitto: Option<InMosquitto>,
+}
+
+/// Why a message that has stopped at a bridge would arrive with mosquitto.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum InMosquitto {
+    /// The bridge keeps the subscription of a rule that was removed.
+    OldSubscription,
+    /// The bridge subscribes for an `in` rule, and gets the retained message, before a later `out` rule cancels that.
+    CancelledRule,
+    /// The bridge exchanges all retained messages on its next connection.
+    RetainedAgain,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -260,6 +274,8 @@ impl Hop {
             is_retained: false,
             is_inferred: false,
             entries: Vec::new(),
+            missing_rule: None,
+            in_mosquitto: None,
         }
     }
 

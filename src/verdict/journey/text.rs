@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Hop, HopState, Journey, Loss, Origin, Receiver, Refusal, Visit};
+use super::{Hop, HopState, InMosquitto, Journey, Loss, Origin, Receiver, Refusal, Visit};
 use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, Filter, QoS};
 use crate::system::{NodeName, System};
@@ -15,7 +15,7 @@ const MAX_NAMES: usize = 5;
 const MAX_VISITS: usize = 8;
 
 pub(crate) const FORGOTTEN: &str = "Its packets are too old: the Lab has discarded them.";
-pub(crate) const NEVER_AGAIN: &str = "With QoS 0, a message is never sent again.";
+pub(crate) const NEVER_AGAIN: &str = "With QoS 0, this packet is not sent again.";
 pub(crate) const CLEAN_SESSION: &str = "The session is clean, so it is not sent again.";
 pub(crate) const ONLY_ON_A_NEW_CONNECTION: &str =
     "The sender waits for an answer. MQTT sends the packet again only on a new connection.";
@@ -41,6 +41,30 @@ pub(crate) fn words(journey: &Journey, hop: &Hop, state: &HopState, system: &Sys
 
 /// The same for the receivers `to`, which all have that state.
 fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &System) -> Words {
+    let mut words = words_of_state(journey, hop, state, to, system);
+    words.why += match hop.in_mosquitto {
+        Some(InMosquitto::OldSubscription) => {
+            " Mosquitto would still forward it, because it keeps the subscription of a removed rule."
+        }
+        Some(InMosquitto::CancelledRule) => {
+            " The later \"out\" rule cancels the \"in\" rule, but mosquitto would still bring the retained message each \
+             time its bridge connects."
+        }
+        Some(InMosquitto::RetainedAgain) => {
+            " Only mosquitto brings the retained message again when its bridge reconnects."
+        }
+        None => "",
+    };
+    words
+}
+
+fn words_of_state(
+    journey: &Journey,
+    hop: &Hop,
+    state: &HopState,
+    to: &str,
+    system: &System,
+) -> Words {
     let visit = journey.visit_of(hop);
     let broker = visit.map(|visit| names::broker(system, &visit.broker)).unwrap_or_default();
     let topic = visit.map_or(&hop.topic, |visit| &visit.topic);
@@ -91,14 +115,13 @@ fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &
                 _ => "A persistent session keeps it until it is acknowledged.",
             },
         ),
-        HopState::NoRule { direction, local } => Words::new(
-            format!("not forwarded by {to}"),
-            format!(
-                "No rule matches it in this direction. Add a rule such as \"topic {topic} {direction} {}\" to {}.",
-                hop.qos.level(),
-                conf_file(system, local)
-            ),
-        ),
+        HopState::NoRule { local, .. } => {
+            let mut why = "No rule matches it in this direction.".to_owned();
+            if let Some(rule) = &hop.missing_rule {
+                why += &format!(" Add a rule such as \"{rule}\" to {}.", conf_file(system, local));
+            }
+            Words::new(format!("not forwarded by {to}"), why)
+        }
         HopState::NoSubscriber => match visit.and_then(|visit| journey.renamed_from(visit)) {
             Some(before) => Words::new(
                 format!("renamed, and not delivered by {broker}"),
@@ -132,6 +155,10 @@ fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &
 
 fn refusal_words(refusal: Refusal, broker: &str) -> Words {
     let (what, why) = match refusal {
+        // The publisher gets the usual acknowledgement, unless it speaks MQTT 5.
+        Refusal::Reported(DropReason::NotAllowed) => {
+            ("dropped", "The ACL does not allow its publisher to write this topic.".to_owned())
+        }
         Refusal::Reported(reason) => ("refused", drop_reason(reason, "the client")),
         Refusal::Code(reason) => ("refused", format!("Its answer: {reason}.")),
         Refusal::Outdated => {
@@ -217,7 +244,7 @@ fn drop_reason(reason: DropReason, reader: &str) -> String {
         DropReason::SlowReader => {
             format!("It has QoS 0, and {reader} is not reading from its connection.")
         }
-        DropReason::NotAllowed => format!("The ACL does not allow this topic for {reader}."),
+        DropReason::NotAllowed => format!("The ACL does not allow {reader} to read this topic."),
         DropReason::Expired => format!("It has expired in the queue of {reader}."),
         DropReason::Store => "The disk of the broker is full, or cannot be written.".to_owned(),
         other => format!("The reason: {other}."),

@@ -3,6 +3,7 @@
 
 mod course;
 mod numbers;
+mod old_subscriptions;
 pub(crate) mod readings;
 pub(crate) mod requests;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::numbers::{Numbers, NumbersByProgram};
+use self::old_subscriptions::OldSubscriptions;
 use self::readings::Readings;
 use self::requests::Requests;
 use crate::broker::Event as BrokerEvent;
@@ -98,6 +100,7 @@ pub(crate) struct History {
     numbers: NumbersByProgram,
     pub requests: Arc<Requests>,
     pub readings: Arc<Readings>,
+    pub old_subscriptions: Arc<OldSubscriptions>,
     /// When a primary last answered the alive check of its standby, by the cable between them.
     alive_checks: Arc<BTreeMap<CableName, Duration>>,
 }
@@ -137,15 +140,20 @@ impl History {
         commands
     }
 
-    /// Follows the tiles of the system that runs now.
-    pub(super) fn follow_tiles(&mut self, system: &System, ledger: &Ledger) {
+    /// Follows the tiles and the bridges of the system that runs now.
+    pub(super) fn follow_system(&mut self, system: &System, ledger: &Ledger) {
+        Arc::make_mut(&mut self.old_subscriptions).follow(system);
         self.readings = Arc::new(self.readings.of(system, ledger));
     }
 
     /// The ledger has recorded the entry already.
     pub(super) fn record(&mut self, entry: &Arc<Entry>, ledger: &Ledger) {
         if matches!(entry.event, Event::Fresh) {
-            *self = Self { readings: Arc::new(self.readings.forgotten()), ..Self::default() };
+            *self = Self {
+                readings: Arc::new(self.readings.forgotten()),
+                old_subscriptions: Arc::clone(&self.old_subscriptions),
+                ..Self::default()
+            };
         }
         self.start.get_or_insert((entry.number, entry.at));
         Readings::record(&mut self.readings, entry, ledger);
@@ -237,6 +245,10 @@ impl History {
                 let open = Arc::make_mut(&mut self.connections).entry(cable.as_str().into());
                 open.or_default().insert(packet.connection.client.clone(), *number);
                 self.add(cable.as_str(), entry, What::Connected(target.as_board().cloned()));
+                if self.old_subscriptions.has_bridge(cable) {
+                    Arc::make_mut(&mut self.old_subscriptions)
+                        .record_connection(cable, answer.session_present);
+                }
             }
             _ => {}
         }

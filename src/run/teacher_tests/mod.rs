@@ -1,0 +1,257 @@
+//! Plays what a teacher does with the dual board on Twinboard's broker and on mosquitto, and compares how both end.
+//! `TWINBOARD_DEMOS=0..200` chooses the seeds.
+
+mod actions;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use self::actions::{Act, BRIDGE, Files, NODES, sequence};
+use super::player::{ScriptPlayer, ScriptTarget, WaitFor};
+use super::story::{Fate, Subject};
+use crate::cable::CableState;
+use crate::conf::Engine;
+use crate::conf::scenario::PrivateStep;
+use crate::system::command::to_command;
+use crate::system::{Command, NodeName};
+use crate::trace::Event;
+use crate::world::sim::World;
+use crate::world::snapshot::{BridgeState, RunState};
+use crate::world::{Snapshot, truth};
+
+/// A system is at rest when no packet has passed for so long.
+const QUIET: Duration = Duration::from_millis(700);
+
+/// How a sequence ends, when all parts run and the bridge is whole again.
+#[derive(Debug, PartialEq, Eq)]
+struct End {
+    /// What each program shows of each sensor.
+    displays: BTreeMap<String, String>,
+    /// The payloads by broker and topic.
+    retained: BTreeMap<String, String>,
+    /// The labels of the tiles that do not show the true state.
+    wrong_tiles: Vec<String>,
+}
+
+fn is_connected(snapshot: &Snapshot) -> bool {
+    let runs = |board: Option<&_>| {
+        let mut brokers = snapshot.brokers();
+        brokers.any(|(host, broker)| Some(&host.name) == board && broker.run == RunState::Running)
+    };
+    let mut programs = snapshot.programs().map(|(_, program)| program);
+    let are_programs_online = programs.all(|program| {
+        program.is_online() || !program.run.is_alive() || !runs(snapshot.broker_of(program))
+    });
+    let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+    let bridge = bridges.find(|bridge| bridge.name.as_str() == BRIDGE).expect("a bridge");
+    let can_connect = bridge.cable == CableState::Whole
+        && snapshot.hosts.iter().all(|host| runs(Some(&host.name)));
+    are_programs_online && can_connect == matches!(bridge.state, BridgeState::Connected { .. })
+}
+
+fn last_packet(snapshot: &Snapshot) -> Option<u64> {
+    let mut packets =
+        snapshot.entries.iter().filter(|entry| matches!(entry.event, Event::Packet(_)));
+    packets.next_back().map(|entry| entry.number)
+}
+
+fn come_to_rest(player: &mut ScriptPlayer<'_, impl ScriptTarget<Error = Infallible>>) {
+    for _ in 0..100 {
+        let before = Arc::clone(&player.snapshot);
+        let Ok(next) = player.target.next_snapshot(QUIET, WaitFor::End);
+        player.snapshot = next.unwrap_or_else(|| Arc::clone(&before));
+        let now = &player.snapshot;
+        let is_quiet = last_packet(now) == last_packet(&before);
+        if before.commands_done >= player.commands_sent && is_connected(now) && is_quiet {
+            return;
+        }
+    }
+    panic!("the system does not come to rest: {:#?}", player.snapshot.hosts);
+}
+
+fn execute(player: &mut ScriptPlayer<'_, impl ScriptTarget<Error = Infallible>>, command: Command) {
+    let Ok(()) = player.target.send(command);
+    player.commands_sent += 1;
+    come_to_rest(player);
+}
+
+fn play(target: &mut impl ScriptTarget<Error = Infallible>, mut files: Files, acts: &[Act]) -> End {
+    let Ok(mut player) = ScriptPlayer::new(target);
+    assert_eq!(player.start_error(), None);
+    come_to_rest(&mut player);
+    let repairs = NODES.into_iter().map(Act::Start).chain([Act::Mend]);
+    for act in acts.iter().copied().chain(repairs) {
+        let runs = |name| {
+            player
+                .snapshot
+                .node(&NodeName::new(name))
+                .is_some_and(|(_, node)| node.run().is_alive())
+        };
+        if matches!(act, Act::Start(name) if runs(name)) {
+            continue;
+        }
+        if let Some(command) = files.command(act) {
+            execute(&mut player, command);
+        }
+    }
+    let end = Arc::clone(&player.snapshot);
+    let mut displays = BTreeMap::new();
+    for (_, program) in end.programs() {
+        for sensor in program.state.sensors() {
+            displays.insert(format!("{} {}", program.name, sensor.name), sensor.words().to_owned());
+        }
+    }
+    let mut retained = BTreeMap::new();
+    for (number, board) in [(1, "board1"), (2, "board2")] {
+        let line = PrivateStep::Console(format!("mosquitto_sub -h {board} -t '#'"));
+        execute(&mut player, to_command(&line.into()));
+        let client = NodeName::new(&format!("mosquitto_sub {number}"));
+        let (_, client) = player.snapshot.program(&client).expect("a client");
+        for message in &client.state.shown.messages {
+            retained.insert(format!("{board} {}", message.topic), message.payload.clone());
+        }
+    }
+    End { displays, retained, wrong_tiles: labels_of_wrong_tiles(&end) }
+}
+
+fn labels_of_wrong_tiles(snapshot: &Snapshot) -> Vec<String> {
+    let tiles = truth::tiles(snapshot);
+    let wrong = tiles.iter().filter(|tile| tile.is_wrong());
+    let fates = wrong.map(|tile| Fate::of(&snapshot.follower(), &tiles, &Subject::of(tile)));
+    let label =
+        |fate: Fate| format!("{}{}. {}", fate.subject, fate.caption.words, fate.caption.why);
+    fates.map(|fate| fate.map_or_else(String::new, label)).collect()
+}
+
+fn simulate(engine: Engine, acts: &[Act]) -> End {
+    let files = Files::new(engine);
+    let mut world = World::new(Arc::new(files.system().0), 1).expect("a world");
+    play(&mut world, files, acts)
+}
+
+/// What differs without a label that says why.
+fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
+    let mut labels = ours.wrong_tiles.iter().chain(&mosquitto.wrong_tiles);
+    if labels.any(|label| label.to_lowercase().contains("mosquitto")) {
+        return None;
+    }
+    let mut lines = Vec::new();
+    for (tile, state) in &ours.displays {
+        if *state != mosquitto.displays[tile] {
+            lines.push(format!("{tile}: {state}, mosquitto: {}", mosquitto.displays[tile]));
+        }
+    }
+    // Mosquitto also sends back what has come over its bridge. That leaves copies under prefixes, which nobody reads,
+    // and can replace a copy by an older one.
+    for (topic, publisher) in [("sensors/card1", "board1"), ("sensors/all", "board2")] {
+        let newest = ours.retained.get(&format!("{publisher} {topic}"));
+        for key in ["board1", "board2"].map(|board| format!("{board} {topic}")) {
+            let (own, theirs) = (ours.retained.get(&key), mosquitto.retained.get(&key));
+            if own != theirs && (own != newest || key.starts_with(publisher)) {
+                lines.push(format!("{key}: {own:?}, mosquitto: {theirs:?}"));
+            }
+        }
+    }
+    if lines.is_empty() {
+        return None;
+    }
+    let labels = [&ours.wrong_tiles, &mosquitto.wrong_tiles].map(|labels| labels.first());
+    Some(format!("{}\nlabels: {labels:?}", lines.join("\n")))
+}
+
+fn simulated_difference(acts: &[Act]) -> Option<String> {
+    unexplained_difference(&simulate(Engine::Native, acts), &simulate(Engine::Mosquitto, acts))
+}
+
+/// The sequence without the acts that the difference does not need.
+fn shortest(mut acts: Vec<Act>) -> Vec<Act> {
+    for index in (0..acts.len()).rev() {
+        let mut fewer = acts.clone();
+        fewer.remove(index);
+        if simulated_difference(&fewer).is_some() {
+            acts = fewer;
+        }
+    }
+    acts
+}
+
+fn seeds(usual: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("TWINBOARD_DEMOS") else { return usual };
+    let (first, end) = text.split_once("..").expect("a range such as 0..200");
+    first.parse().expect("a number")..end.parse().expect("a number")
+}
+
+#[test]
+fn random_demos_end_as_with_mosquitto_or_a_label_says_why_not() {
+    let mut failures = Vec::new();
+    for seed in seeds(0..20) {
+        if simulated_difference(&sequence(seed)).is_some() {
+            let acts = shortest(sequence(seed));
+            let difference = simulated_difference(&acts).unwrap_or_default();
+            failures.push(format!("seed {seed}: {acts:?}\n{difference}"));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn an_undone_prefix_heals_the_displays() {
+    let prefix = Act::SetPrefixes(0, "b1/ \"\"");
+    let outgoing_prefix = Act::SetPrefixes(1, "\"\" b2/");
+    for acts in [
+        &[prefix, Act::Click(2), Act::Undo][..],
+        &[prefix, Act::Click(2), Act::Cut, Act::Undo],
+        &[prefix, Act::Click(2), Act::Stop("board2"), Act::Undo],
+        &[Act::SetQos(1, 0), prefix, Act::Click(2), Act::Cut, Act::Click(4), Act::Undo],
+        &[Act::Cut, outgoing_prefix, Act::Click(2), Act::Click(4), Act::Undo],
+    ] {
+        let ours = simulate(Engine::Native, acts);
+        assert_eq!(ours.displays["global_display 2"], "KO", "{acts:?}");
+        assert_eq!(ours, simulate(Engine::Mosquitto, acts), "{acts:?}");
+    }
+}
+
+#[test]
+fn the_label_says_that_mosquitto_keeps_a_removed_rule_only_where_it_does() {
+    for (acts, is_kept) in [
+        (&[Act::RemoveRule(0), Act::Click(2)][..], true),
+        (&[Act::Cut, Act::Click(2), Act::SetDirection(0, "out")], true),
+        (&[Act::SetDirection(0, "out"), Act::Click(2)], false),
+        (&[Act::SetDirection(0, "out"), Act::RemoveRule(0), Act::Click(2)], false),
+        (&[Act::SwitchCleanSession, Act::RemoveRule(0), Act::Click(2)], false),
+    ] {
+        let mosquitto = simulate(Engine::Mosquitto, acts);
+        assert_eq!(mosquitto.displays["global_display 2"] == "KO", is_kept, "{acts:?}");
+        let label = &simulate(Engine::Native, acts).wrong_tiles[0];
+        assert_eq!(label.contains("Mosquitto would still forward it"), is_kept, "{label}");
+    }
+}
+
+#[cfg(all(feature = "live", target_os = "linux"))]
+#[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn random_demos_end_alike_with_the_real_mosquitto() {
+    use crate::testing::real_mosquitto::RealMosquitto;
+
+    /// The sequences wait most of the time.
+    const AT_ONCE: usize = 10;
+    let compare = |seed: u64| {
+        let acts = sequence(seed);
+        let files = Files::new(Engine::Mosquitto);
+        let real = play(&mut RealMosquitto::start(files.system().0), files, &acts);
+        let difference = unexplained_difference(&simulate(Engine::Native, &acts), &real)?;
+        Some(format!("seed {seed}: {acts:?}\n{difference}"))
+    };
+    let mut failures = Vec::new();
+    for seeds in Vec::from_iter(seeds(0..10)).chunks(AT_ONCE) {
+        std::thread::scope(|scope| {
+            let threads: Vec<_> = seeds.iter().map(|seed| scope.spawn(|| compare(*seed))).collect();
+            failures
+                .extend(threads.into_iter().filter_map(|thread| thread.join().expect("no panic")));
+        });
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
