@@ -71,6 +71,7 @@ reasons! {
     Ending {
         TakenOver => "another connection has taken over the client id",
         Shutdown => "the broker stops",
+        NoPingAnswer => "PINGREQ was not answered within the keep-alive",
         RetainNotAvailable => "retained messages are not available",
         StartTypeOnce => "mosquitto never connects with `start_type once`",
     }

@@ -153,7 +153,7 @@ mod tests {
             ("first-message", 2, "board", Tone::Ends),
             ("topics", 1, "board", Tone::Ends),
             ("lower-qos", 1, "board", Tone::Lost),
-            ("who-remembers", 1, "broker", Tone::Lost),
+            ("who-remembers", 1, "clean", Tone::Lost),
             ("who-remembers", 2, "broker", Tone::Lost),
             ("last-will", 3, "board", Tone::Ends),
             ("same-id", 1, "board", Tone::Lost),

@@ -121,6 +121,18 @@ pub(super) fn changed(
     Ok(changed)
 }
 
+/// The files and the steps of a goal with a solution.
+pub(crate) fn solved(
+    folder: &Folder,
+    task: &Task,
+    solution: &Solution,
+) -> Result<(Folder, Task), String> {
+    Ok(match solution.console_line() {
+        Some(line) => (folder.clone(), task.with_line(line)),
+        None => (changed(folder, solution)?, task.clone()),
+    })
+}
+
 pub(super) fn system(folder: &Folder) -> Result<System, String> {
     System::build(&folder.name, folder.open(HOST).map_err(|error| error.to_string())?)
 }
@@ -262,11 +274,8 @@ impl Checker<'_> {
 
     /// Checks that the goal is reached with the solution, and not without it.
     fn check_solution(&mut self, solution: &Solution) -> Result<(), String> {
-        let typed = solution.console_line().map(|line| self.task.with_line(line));
-        let changed =
-            if typed.is_some() { Ok(self.folder.clone()) } else { changed(self.folder, solution) };
-        let changed = match changed {
-            Ok(changed) => changed,
+        let (changed, task) = match solved(self.folder, self.task, solution) {
+            Ok(solved) => solved,
             Err(why) => {
                 self.add(solution.line, why);
                 return Ok(());
@@ -287,9 +296,8 @@ impl Checker<'_> {
             }
         };
         let Ok(mut player) = ScriptPlayer::new(&mut solved);
-        let task = typed.as_ref().unwrap_or(self.task);
         let Ok(()) =
-            Checker { folder: self.folder, task, mistakes: self.mistakes }.play(&mut player);
+            Checker { folder: self.folder, task: &task, mistakes: self.mistakes }.play(&mut player);
         Ok(())
     }
 
@@ -312,6 +320,9 @@ fn is_on_map(snapshot: &Snapshot, name: &str) -> bool {
         || snapshot.programs().any(|(_, program)| program.name.as_str() == name)
         || bridges.any(|own| own.name == bridge)
 }
+
+#[cfg(test)]
+mod built_in_tests;
 
 #[cfg(test)]
 mod tests {

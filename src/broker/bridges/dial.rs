@@ -17,6 +17,7 @@ use crate::broker::event::Event;
 use crate::broker::ids::{BridgeNumber, ConnId};
 use crate::broker::io::{BridgeCommand, Output};
 use crate::broker::reasons::ConnectFailure;
+use crate::broker::reasons::Ending;
 use crate::broker::settings::differences::Difference;
 use crate::broker::settings::{Restart, StartType};
 use crate::broker::timers::Timer;
@@ -295,7 +296,7 @@ impl Broker {
             return self.probe_first_address(bridge);
         }
         if pinged.is_some_and(|at| at + interval <= self.now) {
-            return self.close(conn, "PINGREQ was not answered within the keep-alive");
+            return self.close(conn, Ending::NoPingAnswer.text());
         }
         let Some(connection) = self.connections.get(&conn) else { return };
         // A bridge that only sends would not notice a dead connection, so both directions count.

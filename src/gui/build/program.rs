@@ -143,8 +143,8 @@ pub(crate) fn check(key: &str, value: &toml_edit::Value) -> Result<(), String> {
     for text in texts {
         let why = match Filter::parse(text) {
             Ok(_) => continue,
-            Err(TopicError::MultiLevel) => "`#` stands for all remaining levels, so it must be the whole last level, as in `house/#`".to_owned(),
-            Err(TopicError::SingleLevel) => "`+` stands for exactly one level, so it must be a whole level, as in `house/+/light`".to_owned(),
+            Err(TopicError::MultiLevel) => "# stands for all remaining levels, so it must be the whole last level, as in house/#".to_owned(),
+            Err(TopicError::SingleLevel) => "+ stands for exactly one level, so it must be a whole level, as in house/+/light".to_owned(),
             Err(other) => other.to_string(),
         };
         let what = if subscribes { "topic filter" } else { "topic" };

@@ -45,6 +45,11 @@ impl Lab {
         (self.tab, self.map.is_of_lesson) = (Tab::Packets, true);
     }
 
+    #[cfg(test)]
+    pub(crate) fn lesson_mut(&mut self) -> &mut LessonPage {
+        self.lesson.as_mut().expect("a lesson")
+    }
+
     pub(crate) fn is_teaching(&self) -> bool {
         self.lesson.is_some()
     }

@@ -16,7 +16,7 @@ mod text;
 
 use std::sync::Arc;
 
-use egui::{Align, FontId, Label, RichText, ScrollArea, TextStyle, Ui};
+use egui::{Align, FontId, Label, Layout, RichText, ScrollArea, TextStyle, Ui};
 use lucide_icons::Icon;
 
 use self::answers::Tries;
@@ -43,6 +43,9 @@ pub(crate) use self::answers::Answers;
 /// In points.
 const ROOM_FOR_TITLE: f32 = 250.0;
 
+const CHANGED_BY_HAND: &str = "You have changed the system on the map. This task is about the system as it was, so \
+                               the lesson undoes your changes when it plays.";
+
 /// A lesson, and how far the learner has come.
 #[derive(Debug)]
 pub(crate) struct LessonPage {
@@ -63,6 +66,8 @@ struct PageState {
     /// The story that is being simulated.
     simulation: Option<(Purpose, Job<Result<Run, String>>)>,
     playback: Option<Playback>,
+    /// How many commands the story on the map has. Further ones are the learner's.
+    commands_of_story: Option<u64>,
     otherwise: Option<(Run, Comparison)>,
     /// A number, a line of the console, or the name of the learner.
     typed: String,
@@ -271,6 +276,7 @@ impl LessonPage {
         outbox.send(Command::ChangeSystem(Arc::clone(&story.system), Arc::clone(files)));
         outbox.send(Command::RunControl(RunControl::Pause));
         self.requests.push(PageRequest::ShowMap(None));
+        self.page.commands_of_story = Some(story.end.commands_done);
         self.page.playback.insert(Playback::new(Arc::clone(story)))
     }
 
@@ -295,21 +301,25 @@ impl LessonPage {
 
     fn show_buttons(&mut self, ui: &mut Ui) {
         if self.is_simulating_task() {
-            if Button::new("Cancel").of("the simulation").clicked(ui) {
+            if at_right(ui, |ui| Button::new("Cancel").of("the simulation").clicked(ui)) {
                 self.page.simulation = None;
             }
             return;
         }
         if let Some(playback) = &mut self.page.playback {
-            if Button::new("Skip").icon(Icon::SkipForward).clicked(ui) {
-                playback.skip();
-            }
-            let (text, icon) =
-                if playback.is_paused { ("Continue", Icon::Play) } else { ("Pause", Icon::Pause) };
-            playback.is_paused ^= Button::quiet(text).icon(icon).of("the messages").clicked(ui);
             let count = playback.story.played.len();
             ui.weak(format!("Scene {} of {count}", count.min(playback.at + 1)));
-            return;
+            return at_right(ui, |ui| {
+                if Button::new("Skip").icon(Icon::SkipForward).clicked(ui) {
+                    playback.skip();
+                }
+                let (text, icon) = if playback.is_paused {
+                    ("Continue", Icon::Play)
+                } else {
+                    ("Pause", Icon::Pause)
+                };
+                playback.is_paused ^= Button::quiet(text).icon(icon).of("the messages").clicked(ui);
+            });
         }
         let (page, count) = (self.answers.page, self.course.lesson.parts.len());
         let mut next = Button::new("Back").enabled(page > 0).clicked(ui).then(|| page - 1);
@@ -369,6 +379,9 @@ impl LessonPage {
         theme::card(palette).fill(palette.window).show(ui, |ui| {
             ui.set_min_width(ui.available_width());
             show_text(ui, &task.text);
+            if self.page.commands_of_story.is_some_and(|count| lab.snapshot.commands_done > count) {
+                ui.add(Label::new(RichText::new(CHANGED_BY_HAND).color(palette.warn)).wrap());
+            }
             self.show_result(ui, task, &tries, lab.snapshot);
             let result = match &task.answer {
                 Answer::Change(solution) => self.show_goal(ui, task, solution, lab),
@@ -416,7 +429,7 @@ impl LessonPage {
         }
         if let Some(hint) = &self.course.extras[self.answers.page - 1].hint
             && !tries.is_over()
-            && (self.page.shows_hint || !tries.given.is_empty())
+            && (self.page.shows_hint || !tries.given.is_empty() || self.page.error.is_some())
         {
             show_text(ui, &format!("Hint: {hint}"));
         }
@@ -542,6 +555,11 @@ impl LessonPage {
             self.page.otherwise = Some((run, comparison));
         }
     }
+}
+
+/// Keeps buttons that go away by themselves from the place of *Back*, which a late click would then hit.
+fn at_right<T>(ui: &mut Ui, buttons: impl FnOnce(&mut Ui) -> T) -> T {
+    ui.with_layout(Layout::right_to_left(Align::Center), buttons).inner
 }
 
 /// Simulates the story of the last question among the first `parts` parts.

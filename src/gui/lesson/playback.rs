@@ -58,7 +58,11 @@ impl Playback {
             ui.ctx().request_repaint_after(Duration::from_millis(30));
         }
         let time = self.scene().map_or(self.story.end.now, |(scene, done)| {
-            scene.at.saturating_sub(Duration::from_nanos((scene.is_packet() && done < 1.0).into()))
+            if scene.is_packet() && done < 1.0 {
+                scene.at.saturating_sub(Duration::from_nanos(1))
+            } else {
+                scene.until
+            }
         });
         if self.shown < Some(time) {
             self.shown = Some(time);

@@ -6,7 +6,7 @@ use crate::conf::builtin;
 use crate::conf::scenario::lesson::Answer;
 use crate::files::folder::Folder;
 use crate::gui::app::test_app::DESKTOP;
-use crate::gui::app::test_app::{PHONE, TestApp};
+use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::MemoryStorage;
 use crate::gui::widgets::clients::OutsideClient;
 use crate::run::lesson;
@@ -129,7 +129,7 @@ fn a_goal_is_reached_with_a_field() {
         "Try it",
         "Skip",
     ]);
-    learner.expect(&["Not yet: Ben has received nothing."]);
+    learner.expect(&["Not yet: Ben has not received \"shut\" on window."]);
     for (filter, why) in [
         ("door/#/x", "whole last level"),
         ("win#", "whole last level"),
@@ -246,4 +246,93 @@ fn a_goal_takes_a_line_of_the_console() {
         learner.click_all(&["Try it", "Skip"]);
         assert_eq!(learner.shows_part("You have reached the goal."), is_reached);
     }
+}
+
+/// Opens a lesson at its part with this number.
+fn at_part(name: &str, part: usize, size: egui::Vec2) -> TestApp {
+    let mut learner = TestApp::playing(name, size);
+    let page = learner.harness.state_mut().lab.lesson_mut();
+    page.answers.page = part - 1;
+    if let Some(tries) = page.tries() {
+        tries.is_right = true;
+    }
+    learner.frames(2);
+    learner.click("Next");
+    learner
+}
+
+/// Plays the story until its label has this text.
+fn play_until(learner: &mut TestApp, text: &str) {
+    for _ in 0..1_000 {
+        if learner.shows_part(text) {
+            return learner.frames(1);
+        }
+        learner.frames(1);
+    }
+    panic!("no scene says {text}");
+}
+
+#[test]
+fn the_cards_agree_with_the_label_of_a_scene() {
+    let mut learner = at_part("both-wrote", 1, LAPTOP);
+    learner.click("lamp1 is off and lamp2 is on");
+    play_until(&mut learner, "queued at Board 2's broker");
+    assert!(!learner.painted().contains(&"Nothing retained or queued"), "{:?}", learner.painted());
+
+    let mut learner = at_part("qos", 1, LAPTOP);
+    learner.write("Your answer", "50");
+    learner.click("Answer");
+    play_until(&mut learner, "Delivered to Tally 2: 50 numbers");
+    learner.expect(&["Select Tally 2: 51 received", "Scene 9 of 9"]);
+
+    let mut learner = at_part("retained", 3, LAPTOP);
+    learner.click_all(&["Neither broker", "Skip"]);
+    assert!(!learner.shows_part("Delivered to Late"));
+}
+
+#[test]
+fn a_silent_cut_looks_different_once_it_is_noticed() {
+    let mut learner = at_part("silent-cut", 2, LAPTOP);
+    learner.expect(&["Cut, not noticed"]);
+    learner.click("Yes");
+    play_until(&mut learner, "PINGREQ: not answered");
+    learner.click("Skip");
+    learner.expect(&["Cut, noticed"]);
+}
+
+#[test]
+fn two_programs_show_the_client_id_that_they_share() {
+    let learner = at_part("same-id", 1, LAPTOP);
+    let ids = learner.painted().into_iter().filter(|text| text.starts_with("Client id \"sensor\""));
+    assert_eq!(ids.count(), 2);
+}
+
+#[test]
+fn a_change_by_hand_is_not_undone_without_a_word() {
+    let mut learner = at_part("whose-in", 1, LAPTOP);
+    let warning = "the lesson undoes your changes";
+    assert!(!learner.shows_part(warning));
+    learner.click("Cut cable*");
+    learner.expect(&[warning]);
+    learner.click_all(&["Yes", "Skip"]);
+    assert!(!learner.shows_part(warning));
+}
+
+#[test]
+fn back_and_next_do_not_take_the_place_of_skip() {
+    for size in [PHONE, LAPTOP] {
+        let mut learner = at_part("first-message", 1, size);
+        learner.click("Ben");
+        let skip = learner.place("Skip");
+        learner.click("Skip");
+        assert!(!skip.intersects(learner.place("Back")) && !skip.intersects(learner.place("Next")));
+    }
+}
+
+#[test]
+fn the_hint_stays_after_an_error() {
+    let mut learner = at_part("last-will", 5, LAPTOP);
+    learner.write("Your line for the console", "mosquitto_sub --will-topic pump/state");
+    learner.click("Try it");
+    learner.expect(&["Hint: Begin with"]);
 }

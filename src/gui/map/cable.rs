@@ -140,7 +140,10 @@ impl CableCard {
             condition.with(Condition::of(sources, cable, Some(bridge)))
         });
         let (words, level) = match condition {
-            Condition::Cut if cable.state == CableState::Silent => ("Cut silently", Level::Bad),
+            Condition::Cut if link::is_unnoticed_cut(cx, cable, bridge) => {
+                ("Cut, not noticed", Level::Bad)
+            }
+            Condition::Cut if cable.state == CableState::Silent => ("Cut, noticed", Level::Bad),
             Condition::Cut => ("Cut", Level::Bad),
             Condition::Down => ("Down", Level::Bad),
             Condition::Frozen => ("No answer", Level::Warn),

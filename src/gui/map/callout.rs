@@ -106,7 +106,8 @@ impl Canvas<'_> {
         let boards = cards.boards.iter().zip(&places.boards);
         let nodes =
             boards.flat_map(|(board, rect)| board.nodes(*rect, places.look)).map(|(_, rect)| rect);
-        let others: Vec<_> = places.cards().chain(nodes).collect();
+        let earlier_callouts = self.taken.iter().copied().filter(|taken| *taken != rect);
+        let others: Vec<_> = places.cards().chain(nodes).chain(earlier_callouts).collect();
         painter.extend(card.map(|card| pointer(rect, card, &others, colour)));
         let place = Rect::from_min_size(rect.min + padding, galley.size());
         painter.galley(place.min, galley, self.palette.text);

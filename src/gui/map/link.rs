@@ -84,6 +84,15 @@ impl Condition {
     }
 }
 
+/// Whether a cable is cut silently, and who has connected through it still believes that it works.
+pub(super) fn is_unnoticed_cut(
+    snapshot: &Snapshot,
+    cable: &CableView,
+    bridge: Option<&BridgeView>,
+) -> bool {
+    cable.state == CableState::Silent && is_connected(snapshot, cable, bridge)
+}
+
 fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeView>) -> bool {
     if let Some(bridge) = bridge {
         return matches!(bridge.state, BridgeState::Connected { .. });
@@ -103,7 +112,10 @@ pub(super) fn label(
 ) -> Label {
     let (mut label, has_own_state) = usual_label(sources, cable, bridges, rules);
     let (fault, level) = match condition {
-        Condition::Cut if cable.state == CableState::Silent => (Some("cut silently"), Level::Bad),
+        Condition::Cut if is_unnoticed_cut(sources.cx, cable, bridges.first().copied()) => {
+            (Some("cut, not noticed"), Level::Bad)
+        }
+        Condition::Cut if cable.state == CableState::Silent => (Some("cut, noticed"), Level::Bad),
         Condition::Cut => (Some("cut"), Level::Bad),
         Condition::Down => (Some("down").filter(|_| !has_own_state), Level::Bad),
         Condition::Frozen => (Some("no answer").filter(|_| !has_own_state), Level::Warn),

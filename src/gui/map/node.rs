@@ -26,7 +26,7 @@ use crate::mqtt::Filter;
 use crate::program::fence::is_internal;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, Command, NodeName};
-use crate::text::{capitalized, counted, shortened};
+use crate::text::{capitalized, counted, shortened, visible};
 use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 use crate::world::request::Request;
@@ -304,6 +304,10 @@ impl NodeCard {
         let filters = facts.subscribes.iter().map(|(filter, _)| filter);
         self.lines.push(Line::Session(if parts::is_http_client(system, &program.name) {
             [http::CLIENT, "HTTP client"].map(str::to_owned).to_vec()
+        } else if shares_client_id(sources.cx, program) {
+            let id = format!("Client id \"{}\"", visible(&facts.session.client_id));
+            let session = clients::session_texts(!facts.session.clean_session, filters);
+            session.iter().map(|text| format!("{id}. {text}")).chain([id.clone()]).collect()
         } else {
             clients::session_texts(!facts.session.clean_session, filters)
         }));
@@ -602,6 +606,17 @@ impl NodeCard {
             canvas.clicked = Some(self.part.clone());
         }
     }
+}
+
+/// Whether another program uses the same client id at the same broker.
+fn shares_client_id(snapshot: &Snapshot, program: &ProgramView) -> bool {
+    let id = &program.setup.facts.session.client_id;
+    let has_same_id = |other: &ProgramView| {
+        other.setup.facts.session.client_id == *id
+            && other.name != program.name
+            && snapshot.broker_of(other) == snapshot.broker_of(program)
+    };
+    !id.as_str().is_empty() && snapshot.programs().any(|(_, other)| has_same_id(other))
 }
 
 fn texts_after_end(broker: &BrokerView) -> Vec<String> {

@@ -34,7 +34,8 @@ impl Canvas<'_> {
         }
         let mut title = scene_text::title(&scene.subject(), &scene.predicate());
         if let (Tone::Delivered, Some([_, to])) = (caption.tone, scene.ends()) {
-            title = format!("Delivered to {to}: {title}");
+            let is_moving = done.is_some_and(|done| done < 1.0);
+            title = format!("{} {to}: {title}", if is_moving { "Sent to" } else { "Delivered to" });
         }
         Callout::new(caption.place.id(), caption.tone, title, caption.why.clone())
     }

@@ -42,8 +42,10 @@ pub(crate) fn tint(palette: &Palette, tone: Tone) -> (Color32, Color32) {
 mod tests {
     use super::*;
     use crate::conf::builtin::LESSONS;
+    use crate::conf::scenario::lesson::Answer;
     use crate::files::folder::Folder;
-    use crate::run::lesson;
+    use crate::run::slices::finish;
+    use crate::run::{course, lesson};
 
     #[test]
     fn the_lessons_have_the_words_of_the_golden_file() {
@@ -52,7 +54,17 @@ mod tests {
             let course =
                 lesson::course(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
             for part in 1..=course.lesson.parts.len() {
-                let Ok(story) = crate::run::slices::finish(course.story(part)) else { continue };
+                let task = course.task(part - 1).expect("a task");
+                let story = match &task.answer {
+                    _ if task.engine.is_some() => continue,
+                    Answer::Change(solution) => {
+                        let (files, task) =
+                            lesson::solved(&course.folder, task, solution).expect("it fits");
+                        finish(course::play(&files, &[&task]))
+                    }
+                    _ => finish(course.story(part)),
+                };
+                let story = story.expect("a run");
                 text += &format!("\n# {name}, part {part}\n");
                 for (mark, scenes) in [("", &story.played), ("result: ", &story.result)] {
                     for scene in scenes {

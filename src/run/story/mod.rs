@@ -11,6 +11,7 @@ mod fate_tests;
 mod scene;
 mod selection;
 mod teller;
+mod unmet;
 mod way;
 
 use std::collections::BTreeMap;
@@ -23,13 +24,12 @@ pub(crate) use teller::{Focus, HANDSHAKE, tell_part};
 
 use super::lesson::{SEED, SETTLE};
 use super::player::{Progress, ScriptPlayer};
-use super::script::{Script, timeout_in_titles};
+use super::script::Script;
 use super::slices::end_slice;
-use crate::conf::scenario::{Expectation, Step};
+use crate::conf::scenario::{Expectation, Step, StepAction};
 use crate::system::System;
 use crate::trace::names;
 use crate::world::Snapshot;
-use crate::world::condition::unmet_in_titles;
 use crate::world::sim::World;
 use crate::world::snapshot::BridgeState;
 
@@ -74,23 +74,30 @@ impl Story {
             unmet = None;
             while let Some(left @ [_, ..]) = steps.get(done.len() - first..) {
                 let has_failed = play_until_failure(&mut player, left, &mut done).await;
-                if has_failed && unmet.is_none() {
-                    unmet = done.last().and_then(|step| timeout_in_titles(step, &player.snapshot));
+                if has_failed
+                    && unmet.is_none()
+                    && let Some(Step { action: StepAction::WaitUntil { condition, .. }, .. }) =
+                        done.last()
+                {
+                    unmet = unmet::sentence(condition, &player.snapshot);
                 }
                 if player.ended_by.is_some() {
                     break;
                 }
             }
             let Ok(_) = player.wait_for(expectations, SETTLE);
-            let first_unmet = expectations
-                .iter()
-                .find_map(|expected| unmet_in_titles(&expected.condition, &player.snapshot));
-            unmet = first_unmet.or(unmet);
+            unmet = first_unmet(expectations, &player.snapshot).or(unmet);
         }
         end_slice().await;
         world.run_until(world.now() + LAST_PACKETS);
         let mut end = world.snapshot();
         world.inspect(&mut end);
+        if let (Some(why), Some((_, expectations))) = (&mut unmet, acts.last())
+            && let Some(at_end) = first_unmet(expectations, &end)
+        {
+            // The map shows the end, and two clients that disconnect each other may have swapped by then.
+            *why = at_end;
+        }
         let scenes = teller::tell(&end, since, &done[first..], focus);
         let deciding = selection::deciding(&scenes, focus, &end);
         let result = selection::result(&deciding, focus, &end);
@@ -164,6 +171,10 @@ impl Story {
         }
         all
     }
+}
+
+fn first_unmet(expectations: &[Expectation], snapshot: &Snapshot) -> Option<String> {
+    expectations.iter().find_map(|expected| unmet::sentence(&expected.condition, snapshot))
 }
 
 /// Plays steps, and adds each to `done` with its time. Returns whether the last of them has failed.

@@ -93,9 +93,9 @@ impl Caption {
             (journey.visit_of(hop).map(|visit| visit.broker.name()), hop.to.cable());
         let place = match state {
             HopState::Held(cable) | HopState::Stalled(cable) => Some(cable.as_str()),
-            HopState::NoRule { .. } | HopState::Silenced | HopState::Lost(Loss::OnCable) => {
-                cable.or(broker)
-            }
+            HopState::NoRule { .. }
+            | HopState::Silenced
+            | HopState::Lost(Loss::OnCable | Loss::NoSession { .. }) => cable.or(broker),
             _ => broker.or(cable),
         };
         let is_retained = journey.visit_of(hop).is_some_and(|visit| visit.retain);
@@ -130,7 +130,9 @@ impl Caption {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Scene {
+    /// When it happens to the first and to the last message of its burst.
     pub at: Duration,
+    pub until: Duration,
     pub caption: Caption,
     pub(super) message: Option<Told>,
     /// The payloads of the burst, or an empty text for each time.

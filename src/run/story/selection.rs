@@ -122,7 +122,11 @@ fn without(scenes: Vec<Scene>, rule: Rule<'_>) -> Vec<Scene> {
 
 /// One copy of a message that loops: from its publisher round the brokers, and on to a reader for the second time.
 fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
-    let once = |scene: &Scene| Scene { payloads: scene.payloads[..1].to_vec(), ..scene.clone() };
+    let once = |scene: &Scene| Scene {
+        until: scene.at,
+        payloads: scene.payloads[..1].to_vec(),
+        ..scene.clone()
+    };
     let hops =
         || all.iter().filter(|scene| scene.has_arrived() && scene.caption.tone == Tone::Normal);
     let delivery = all.iter().find(|scene| {
@@ -171,9 +175,14 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
 /// because a right answer may be that a message is lost.
 pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Vec<Scene> {
     let mut result: Vec<Scene> = Vec::new();
-    for scene in played.iter().rev().filter(|scene| scene.caption.tone == Tone::Delivered) {
+    for (at, scene) in played.iter().enumerate().rev() {
         let name = scene.caption.place.id();
-        if (focus.readers.is_empty() || focus.readers.contains(name))
+        // After a restart, the program no longer shows what it had received.
+        let is_step_there =
+            |later: &Scene| later.caption.tone == Tone::Step && later.caption.place.id() == name;
+        if scene.caption.tone == Tone::Delivered
+            && !played[at..].iter().any(is_step_there)
+            && (focus.readers.is_empty() || focus.readers.contains(name))
             && result.iter().all(|own| own.caption.place.id() != name)
         {
             result.insert(0, scene.clone());
@@ -206,6 +215,8 @@ pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Ve
             || scene.caption.stop == Some(Stop::Missed(scene.caption.place.id().to_owned()))
     };
     let end = played.iter().rfind(|scene| scene.caption.tone == Tone::Ends && is_result(scene));
+    // That a new subscription gets nothing does not explain a later loss.
+    let end = end.filter(|end| end.message.is_some() || lost.is_none_or(|lost| lost.at < end.at));
     if let Some(mut scene) = end.or(lost).cloned() {
         scene.caption.tone = Tone::Ends;
         result.push(scene);

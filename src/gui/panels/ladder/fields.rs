@@ -8,7 +8,7 @@ use crate::program::fence::is_fence;
 /// The name, the value, and what that means.
 pub(crate) type Field = (&'static str, String, &'static str);
 
-const ID: &str = "Matches a packet with its acknowledgements, on this connection only.";
+const ID: &str = "Matches a packet with its acknowledgements. It belongs to the session, also after a reconnection.";
 
 /// `topic` is that of a PUBLISH, which may have only an alias for it.
 pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {

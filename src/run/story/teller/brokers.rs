@@ -3,9 +3,10 @@
 use super::Teller;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::reasons::Ending;
-use crate::run::story::scene::{Caption, Detail, Tone};
+use crate::cable::Direction;
+use crate::run::story::scene::{Caption, Detail, Place, Tone};
 use crate::system::HostName;
-use crate::trace::{Entry, Event, names};
+use crate::trace::{Endpoint, Entry, Event, names};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss, Receiver, text};
 
 impl<'a> Teller<'a> {
@@ -49,9 +50,12 @@ impl<'a> Teller<'a> {
             (BrokerEvent::BridgeUp { bridge, .. }, _) => {
                 return self.known.bridges_up.extend([bridge.as_str()]);
             }
-            (BrokerEvent::BridgeDown { bridge, .. }, _)
+            (BrokerEvent::BridgeDown { bridge, reason }, _)
                 if self.known.bridges_up.remove(bridge.as_str()) =>
             {
+                if Ending::parse(reason) == Some(Ending::NoPingAnswer) {
+                    self.unanswered_ping(board, bridge);
+                }
                 // After a silent cut, it matters when that is noticed.
                 let is_usual = !self.follower.is_cut_silently(bridge, entry.number);
                 let words = format!("The connection of {} ends", names::cable(system, bridge));
@@ -67,6 +71,18 @@ impl<'a> Teller<'a> {
             }
             _ => return,
         };
+        self.add(caption, None);
+    }
+
+    /// The trace has only packets that have come to an end of their cable, and a silent cut lets none through.
+    fn unanswered_ping(&mut self, board: &HostName, bridge: &str) {
+        let Some(cable) = self.end.cables.iter().find(|cable| cable.name.as_str() == bridge) else {
+            return;
+        };
+        let ends = [&Endpoint::Board(board.clone()), &cable.target].map(|end| self.name(end));
+        let place = Place::Way(cable.name.clone(), Direction::Out, ends);
+        let caption = Caption::new(place, Tone::Lost, "PINGREQ: not answered")
+            .because("The bridge has waited one keep-alive interval for PINGRESP.");
         self.add(caption, None);
     }
 

@@ -172,11 +172,19 @@ impl<'a> Teller<'a> {
             && !(key.is_none_or(|key| same.journeys.contains(&key))
                 && later.iter().any(|scene| scene.is_packet() && scene.message.is_none()))
         {
+            same.until = at;
             same.payloads.push(payload);
             same.journeys.extend(key);
         } else if self.scenes.len() < MAX_SCENES {
             let journeys = key.into_iter().collect();
-            self.scenes.push(Scene { at, caption, message, payloads: vec![payload], journeys });
+            self.scenes.push(Scene {
+                at,
+                until: at,
+                caption,
+                message,
+                payloads: vec![payload],
+                journeys,
+            });
         }
     }
 

@@ -11,7 +11,7 @@ use crate::trace::{Endpoint, Entry, PacketEvent, names};
 use crate::verdict::journey::{HopState, text};
 
 impl<'a> Teller<'a> {
-    fn name(&self, end: &Endpoint) -> String {
+    pub(super) fn name(&self, end: &Endpoint) -> String {
         match end {
             Endpoint::Board(_) => names::broker(&self.end.system, end),
             _ => names::endpoint(&self.end.system, end),

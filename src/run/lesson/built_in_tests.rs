@@ -1,0 +1,221 @@
+//! The built-in lessons also hold for mosquitto, and their exercises reject what a student would try in vain.
+
+use super::*;
+use crate::conf::builtin::LESSONS;
+use crate::conf::scenario::SCENARIO_FILE;
+use crate::run::course::play;
+use crate::run::slices::finish;
+
+fn with_mosquitto(name: &str) -> Folder {
+    let mut folder = Folder::builtin_lesson(name).expect("built in");
+    let scenario = folder.files.get_mut(SCENARIO_FILE).expect("a scenario");
+    *scenario = scenario.replace("\nconf = ", "\nengine = \"mosquitto\"\nconf = ");
+    folder
+}
+
+#[test]
+fn each_part_holds_for_the_simulated_mosquitto() {
+    let mut mistakes = Vec::new();
+    for (name, _) in LESSONS {
+        let found = check(&with_mosquitto(name)).expect("a lesson");
+        mistakes.extend(found.iter().map(|mistake| format!("{name}: {mistake}")));
+    }
+    assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+}
+
+#[cfg(all(feature = "live", target_os = "linux"))]
+#[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn each_part_holds_for_the_real_mosquitto() {
+    use crate::testing::real_mosquitto::RealMosquitto;
+
+    let play = |name: &str, folder: Folder, tasks: Vec<Task>| {
+        let mut world = RealMosquitto::start(system(&folder).expect("a system"));
+        let Ok(mut player) = ScriptPlayer::new(&mut world);
+        assert_eq!(player.start_error(), None, "{name}");
+        let mut mistakes = Vec::new();
+        for task in &tasks {
+            let Ok(()) =
+                Checker { folder: &folder, task, mistakes: &mut mistakes }.play(&mut player);
+        }
+        Vec::from_iter(mistakes.iter().map(|mistake| format!("{name}: {mistake}")))
+    };
+    let mistakes: Vec<String> = std::thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for (name, _) in LESSONS {
+            let folder = with_mosquitto(name);
+            let mut questions = Vec::new();
+            for task in
+                read(&folder).expect("a lesson").tasks().filter(|task| task.engine.is_none())
+            {
+                let Answer::Change(solution) = &task.answer else {
+                    questions.push(task.clone());
+                    continue;
+                };
+                let (files, task) = solved(&folder, task, solution).expect("it fits");
+                threads.push(scope.spawn(move || play(name, files, vec![task])));
+            }
+            threads.push(scope.spawn(move || play(name, folder, questions)));
+        }
+        threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
+    });
+    assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+}
+
+/// For each exercise, two texts in place of the new text of its solution, each with the sentence that it gets.
+const WRONG_SOLUTIONS: [(&str, [(&str, &str); 2]); 16] = [
+    (
+        "first-message",
+        [
+            (r#"topics = ["window"]"#, r#"Ben has not received "open" on door"#),
+            (r#"topics = ["door window"]"#, r#"Ben has not received "shut" on window"#),
+        ],
+    ),
+    (
+        "topics",
+        [
+            ("House/+", r#"Carla has not received "21" on house/kitchen/temperature"#),
+            ("/house/kitchen", r#"Carla has not received "21" on house/kitchen/temperature"#),
+        ],
+    ),
+    (
+        "last-will",
+        [
+            (
+                r#"payload = "gone" }, topics = ["pump/state"]"#,
+                r#"Late has not received "gone" on pump/state"#,
+            ),
+            (r#"payload = "gone" }, qos = 1"#, r#"Late has not received "gone" on pump/state"#),
+        ],
+    ),
+    (
+        "last-will",
+        [
+            (
+                "mosquitto_sub -t other --will-topic pump/state --will-payload stuck",
+                r#"mosquitto_sub 1 has not received "off" on pump/set"#,
+            ),
+            (
+                "mosquitto_sub -t pump/set --will-topic pump/set --will-payload stuck",
+                r#"Watcher has not received "stuck" on pump/state"#,
+            ),
+        ],
+    ),
+    (
+        "lower-qos",
+        [
+            (
+                r#"name = "anna", kind = "tally", topic = "careful", qos = 1, clean_session = true"#,
+                "Anna has missed 10 messages",
+            ),
+            (
+                r#"name = "anna", kind = "tally", topic = "fast", qos = 1"#,
+                "Anna has received no message",
+            ),
+        ],
+    ),
+    (
+        "who-remembers",
+        [
+            ("max_queued_messages 40", "Persistent has missed 10 messages"),
+            ("max_queued_messages 49", "Persistent has missed 1 message"),
+        ],
+    ),
+    (
+        "same-id",
+        [
+            (
+                "name = \"second\"\nkind = \"sensors\"\nclient_id = \"sensor\"\nforgets = true",
+                " is not connected",
+            ),
+            ("name = \"second\"\nkind = \"sensors\"\nclient_id = \"sensor\"", " is not connected"),
+        ],
+    ),
+    (
+        "passwords",
+        [("", "Ben is not connected"), ("# allow_anonymous true", "Ben is not connected")],
+    ),
+    (
+        "whose-in",
+        [
+            ("sensors/# out", r#"Ben has not received "open" on sensors/door"#),
+            ("sensors/door both", r#"Anna has not received "open" on sensors/window"#),
+        ],
+    ),
+    (
+        "qos",
+        [
+            ("topic qos0 in 1", "Tally 0 has received no message"),
+            ("topic qos0 both 0", "Tally 0 has missed 50 messages"),
+        ],
+    ),
+    (
+        "retained",
+        [
+            (
+                "bridge_outgoing_retain true\ntopic room/# out 1",
+                r#"Late 2 has received "21" on room/temperature"#,
+            ),
+            ("topic room/# in 1", r#"Early 2 has not received "21" on room/temperature"#),
+        ],
+    ),
+    (
+        "both-wrote",
+        [
+            ("light in", r#"Lamp 1 has not received "off" on light"#),
+            ("other both", r#"Lamp 1 has not received "off" on light"#),
+        ],
+    ),
+    (
+        "silent-cut",
+        [
+            ("keepalive_interval 10", "the bridge has not noticed the cut"),
+            ("keepalive_interval 12", "the bridge has not noticed the cut"),
+        ],
+    ),
+    ("triangle", [("topic news out 1", " duplicates"), ("topic news both 2", " duplicates")]),
+    (
+        "renamed",
+        [
+            (
+                "topic light out 1 house/ garden/house/",
+                r#"Reader has not received "21" on garden/house/temperature"#,
+            ),
+            (
+                "topic + out 1 house/ garden/house/",
+                r#"Reader has not received "off" on garden/house/kitchen/oven"#,
+            ),
+        ],
+    ),
+    (
+        "false-defaults",
+        [
+            (", forgets = true", "Display shows sensor 2 as OK"),
+            (r#", forgets = true, address = "localhost:1884""#, "Display shows sensor 2 as OK"),
+        ],
+    ),
+];
+
+#[test]
+fn each_exercise_rejects_wrong_solutions_in_one_sentence() {
+    let mut table = WRONG_SOLUTIONS.into_iter();
+    let mut failures = Vec::new();
+    for (name, _) in LESSONS {
+        let folder = Folder::builtin_lesson(name).expect("built in");
+        for task in read(&folder).expect("a lesson").tasks() {
+            let Answer::Change(solution) = &task.answer else { continue };
+            let (lesson, wrong_solutions) = table.next().expect("each exercise is in the table");
+            assert_eq!(lesson, *name);
+            for (new, expected) in wrong_solutions {
+                let wrong = Solution { new: new.to_owned(), ..solution.clone() };
+                let (files, task) = solved(&folder, task, &wrong).expect("it fits");
+                let unmet = finish(play(&files, &[&task])).map(|story| story.unmet);
+                if !matches!(&unmet, Ok(Some(why)) if why.ends_with(expected) && !why.contains(';'))
+                {
+                    failures.push(format!("{name}, {new}: {unmet:?}"));
+                }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
