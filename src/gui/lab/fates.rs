@@ -164,12 +164,13 @@ impl Lab {
     }
 
     /// Carries out what a button on the map asks for.
-    pub(super) fn request(&mut self, ui: &Ui, request: Request, Now { outbox, .. }: Now<'_>) {
+    pub(super) fn request(&mut self, ui: &Ui, request: Request, Now { cx, outbox, .. }: Now<'_>) {
         match self.map.carry_out(ui, request, outbox) {
             Some(Request::Switch(bridge, index, switch)) => {
                 self.line.failure =
                     self.rules.switch_rule(bridge.as_str(), (index, switch), outbox).err();
             }
+            Some(Request::ReplayLoop) => self.map.replay(ui, cx, None),
             Some(Request::Close(began)) => self.fates.closed.push(began),
             _ => {}
         }
@@ -192,7 +193,9 @@ fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
         "The rules lead the message back to a broker that has already had it, and that broker treats it as a \
          new message. Change a rule, and then mend the bridge.{also}"
     );
-    Some(Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text))
+    let callout = Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text);
+    let replay = Button::new("Replay slowly").icon(Icon::Repeat).of("the loop");
+    Some(callout.with(replay, Request::ReplayLoop))
 }
 
 fn callout(fate: &Fate) -> Callout {

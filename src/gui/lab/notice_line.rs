@@ -290,7 +290,7 @@ impl Lab {
                 .or_else(|| self.line.error(&ports).or(hint).or(self.unplaced(true)))
                 .unwrap_or_default();
         if Map::can_replay(snapshot, self.line.start.as_deref()) {
-            let hint = "Show the packets of the last start, click or message again (S)";
+            let hint = "Show the packets of the last start, click, message or loop again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
             notice.buttons.insert(0, (replay, Action::Replay));
         }

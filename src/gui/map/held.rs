@@ -1,5 +1,5 @@
 //! The packets that cables hold. Each stands on its line, where it can be read, released or dropped. In slow motion, it
-//! moves along the line and is released at the end.
+//! moves onto the line and waits for the next step, or plays on and is released at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,6 +30,8 @@ use crate::world::Snapshot;
 const TAKES: (f32, f32) = (4.0, 1.0);
 /// A world has carried out a command after this time, in seconds.
 const ANSWER_TIME: f64 = 1.0;
+/// The part of its line after which a packet waits. The card of a bridge covers the middle.
+const WAITING_PLACE: f32 = 0.25;
 const MAX_PAYLOAD_CHARS: usize = 160;
 
 /// A held packet: its connection, its direction and its bytes.
@@ -41,8 +43,10 @@ pub(super) struct Held {
     slow: BTreeMap<CableName, f64>,
     /// How far each packet has come, from 0 to 1, and when it was released.
     progress: BTreeMap<Key, (f32, Option<f64>)>,
-    /// The packet that the user has clicked. It stands still, and so do all others.
+    /// The packet that the user has clicked.
     chosen: Option<Key>,
+    /// Whether packets in slow motion go on without the user.
+    is_playing: bool,
 }
 
 fn key(packet: &PacketEvent) -> Key {
@@ -69,10 +73,17 @@ impl Held {
         };
         outbox.send(Command::Cable { cable: cable.clone(), command });
         self.slow.insert(cable, now);
+        self.is_playing = false;
     }
 
     pub(super) fn choose(&mut self, packet: &PacketEvent) {
         self.chosen = Some(key(packet));
+        self.is_playing = false;
+    }
+
+    pub(super) fn play(&mut self) {
+        self.chosen = None;
+        self.is_playing = true;
     }
 
     /// Moves and paints the packets. Returns the callout of the chosen one, or else of the first message.
@@ -94,18 +105,20 @@ impl Held {
                 && released.is_none_or(|at| now < at + ANSWER_TIME)
         });
         self.chosen.take_if(|chosen| !self.progress.contains_key(chosen));
-        let moves =
-            self.chosen.is_none() && snapshot.run_status.as_ref().is_none_or(|run| run.playing);
+        let time_passes = snapshot.run_status.as_ref().is_none_or(|run| run.playing);
         for packet in &packets {
             let (cable, kind) = (&packet.connection.cable, packet.packet().map(Packet::kind));
             let is_slow = self.slow.contains_key(cable);
             let (done, released) = self
                 .progress
                 .entry(key(packet))
-                .or_insert((if is_slow { 0.0 } else { 0.25 }, None));
-            if is_slow && moves {
-                *done = (*done + step / if packet.message().is_some() { TAKES.0 } else { TAKES.1 })
-                    .min(1.0);
+                .or_insert((if is_slow { 0.0 } else { WAITING_PLACE }, None));
+            // A ping that waited would end the connection.
+            let goes_on = self.is_playing || kind.is_some_and(PacketKind::is_ping);
+            let goal = if goes_on { 1.0 } else { WAITING_PLACE };
+            if is_slow && time_passes && (goes_on || *done < goal) {
+                let takes = if packet.message().is_some() { TAKES.0 } else { TAKES.1 };
+                *done = (*done + step / takes).min(goal);
                 if *done >= 1.0 && released.is_none() {
                     *released = Some(now);
                     release(packet, canvas.outbox);
@@ -116,7 +129,7 @@ impl Held {
             let at =
                 route.along(if packet.direction == Direction::In { 1.0 - *done } else { *done });
             if canvas.packet(at, DOT, packet_colour(canvas.palette, kind), false) {
-                self.chosen = Some(key(packet));
+                self.choose(packet);
             }
         }
         let chosen = packets.iter().find(|own| Some(key(own)) == self.chosen);
@@ -127,18 +140,23 @@ impl Held {
 
     fn callout(&self, cx: &ViewContext, packet: &PacketEvent) -> Callout {
         let is_slow = self.slow.contains_key(&packet.connection.cable);
-        let (is_moving, boxed) = (is_slow && self.chosen.is_none(), || Box::new(packet.clone()));
-        // In slow motion, the text is the same before and after "Hold", so that the buttons keep their places.
+        let boxed = || Box::new(packet.clone());
         let state = if is_slow { "" } else { "It is held until you release it. " };
         let mut callout = describe(cx, packet, &format!("{state}{}", if_dropped(cx, packet)));
-        callout.tone = if is_moving { Tone::Normal } else { Tone::Waits };
-        let go = match (is_slow, is_moving) {
-            (true, true) => (Button::new("Hold").icon(Icon::Pause), Request::Choose(boxed())),
-            _ => (Button::new("Release").icon(Icon::Play), Request::Release(boxed())),
+        let drop = Button::new("Drop").icon(Icon::Trash2).of("this packet");
+        callout.tone = if is_slow && self.is_playing { Tone::Normal } else { Tone::Waits };
+        let callout = if !is_slow {
+            let release = Button::new("Release").icon(Icon::Play).of("this packet");
+            callout.with(release, Request::Release(boxed()))
+        } else if self.is_playing {
+            let hold = Button::new("Hold").icon(Icon::Pause).of("this packet");
+            callout.with(hold, Request::Choose(boxed()))
+        } else {
+            let play = Button::symbol(Icon::Play, "Play all packets slowly");
+            let next = Button::new("Next").icon(Icon::StepForward).of("packet");
+            callout.with(play, Request::PlaySlowly).with(next, Request::Release(boxed()))
         };
-        callout
-            .with(go.0.of("this packet"), go.1)
-            .with(Button::new("Drop").icon(Icon::Trash2).of("this packet"), Request::Drop(boxed()))
+        callout.with(drop, Request::Drop(boxed()))
     }
 }
 

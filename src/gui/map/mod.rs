@@ -112,8 +112,11 @@ pub(crate) enum Request {
     Reconnect(CableName),
     /// Lets a held packet stand still in slow motion.
     Choose(Box<PacketEvent>),
+    /// Lets all packets in slow motion go on by themselves.
+    PlaySlowly,
     Release(Box<PacketEvent>),
     Drop(Box<PacketEvent>),
+    ReplayLoop,
     /// Lets a replay stand still at a packet, or go on.
     StopReplay(Option<Box<PacketEvent>>),
     /// Takes a simulated run back to a packet, and drops it.
@@ -380,6 +383,7 @@ impl Map {
                 outbox.send(Command::Cable { cable, command: CableCommand::Reset });
             }
             Request::Choose(packet) => self.held.choose(&packet),
+            Request::PlaySlowly => self.held.play(),
             Request::Release(packet) => held::release(&packet, outbox),
             Request::Drop(packet) => {
                 held::drop_next(&packet, outbox);
@@ -393,7 +397,7 @@ impl Map {
                 outbox.send(Command::RunControl(RunControl::Play));
                 self.traffic.stop();
             }
-            Request::Switch(..) | Request::Close(_) => return Some(request),
+            Request::Switch(..) | Request::ReplayLoop | Request::Close(_) => return Some(request),
         }
         None
     }
@@ -542,12 +546,14 @@ impl Map {
 
     /// Whether [`Self::replay`] has something to show.
     pub(crate) fn can_replay(cx: &ViewContext, start: Option<&Entry>) -> bool {
-        start.is_some() || cx.last_action().is_some()
+        start.is_some() || cx.last_action().is_some() || !cx.lab.loop_cuts.is_empty()
     }
 
-    /// Shows what came back after `start` again, slowly, or else the packets of the last click or message.
+    /// Shows again, slowly, the first rounds of a loop that was cut, or what came back after `start`, or else the packets
+    /// of the last click or message.
     pub(crate) fn replay(&mut self, ui: &Ui, cx: &ViewContext, start: Option<&Entry>) {
-        if !start.is_some_and(|start| self.traffic.show_restore(ui, cx, start))
+        if !self.traffic.show_loop(ui, cx)
+            && !start.is_some_and(|start| self.traffic.show_restore(ui, cx, start))
             && let Some(first) = cx.last_action()
         {
             self.traffic.show_from(ui, cx, first);

@@ -54,6 +54,8 @@ const LABEL_CHARS: usize = 16;
 const LIT: (f64, f64) = (2.0, 6.0);
 /// More packets than this are not shown again.
 const MAX_SHOWN_AGAIN: usize = 40;
+/// So many hops of a message in a loop are shown again: three rounds of three brokers.
+const HOPS_OF_LOOP: usize = 10;
 /// What belongs to a click comes with pauses of at most this, in seconds.
 const PAUSE: f64 = 1.0;
 /// A cable is in use for so long after a message.
@@ -359,6 +361,32 @@ impl Traffic {
             }
         }
         self.play(ui, snapshot, first, events.into_iter().map(|event| (event, "")), false);
+    }
+
+    /// Shows again how the message went round for which a bridge is cut. Returns false if there is none.
+    pub(crate) fn show_loop(&mut self, ui: &Ui, cx: &ViewContext) -> bool {
+        let is_on_cut_bridge = |entry: &&Arc<Entry>| {
+            matches!(&entry.event, Event::Packet(event)
+                if event.message().is_some() && cx.lab.loop_cuts.contains_key(&event.connection.cable))
+        };
+        let last = cx.entries.iter().rfind(is_on_cut_bridge);
+        let Some(journey) = last.and_then(|entry| cx.follower().journey_with(entry)) else {
+            return false;
+        };
+        let Some(hop) = journey.hops.iter().max_by_key(|hop| hop.visit) else { return false };
+        let mut brokers = Vec::new();
+        let mut packets = Vec::new();
+        let way = journey.way_to(hop);
+        let arrivals: Vec<_> =
+            way.iter().filter_map(|hop| hop.arrival()).take(HOPS_OF_LOOP).collect();
+        for (_, packet) in &arrivals {
+            let is_back = brokers.contains(&packet.receiver());
+            brokers.push(packet.receiver());
+            packets.push((*packet, if is_back { ", once more" } else { "" }));
+        }
+        let Some((first, _)) = arrivals.first() else { return false };
+        self.play(ui, cx, first, packets.into_iter(), false);
+        true
     }
 
     /// Shows again what the brokers brought back after a start. Returns false if that was nothing.

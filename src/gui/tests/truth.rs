@@ -200,13 +200,12 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
     app.click("Slow motion on bridge_to_broker1");
     app.click("Click sensor 2 of *");
     let place = app.place("Drop this packet");
-    app.click("Hold this packet");
-    wait(&mut app, 3);
+    wait(&mut app, 10);
     assert_eq!(app.place("Drop this packet"), place);
     app.expect(&[
         "PUBLISH sensors/card1 \"sensor 2 KO\", QoS 2",
         "\"sensor_2\": false",
-        "Release this packet",
+        "Next packet",
         "The displays are behind",
     ]);
     assert!(app.find("Publish again").is_none());
@@ -219,10 +218,41 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
 }
 
 #[test]
+fn slow_motion_steps_from_packet_to_packet() {
+    let mut app = lab();
+    app.click_all(&["Slow motion on bridge_to_broker1", "Click sensor 2 of *"]);
+    let mut kinds = Vec::new();
+    while app.find("Next packet").is_some() {
+        let names = app.names();
+        let callout = names.iter().find(|text| text.contains("If you drop it")).expect("a label");
+        kinds.extend(callout.split([' ', '.']).next().map(str::to_owned));
+        app.click("Next packet");
+        wait(&mut app, 3);
+    }
+    // One handshake of QoS 2 for `sensors/card1`, and one for `sensors/all`.
+    kinds.sort();
+    assert_eq!(kinds, ["PUBCOMP", "PUBLISH", "PUBREC", "PUBREL"].map(|kind| [kind; 2]).concat());
+    app.expect(&[RIGHT]);
+}
+
+#[test]
+fn the_first_rounds_of_a_loop_are_replayed() {
+    let mut app = lab();
+    app.click_all(&["Bridge from Board 1", "Bridge to Board 2"]);
+    app.click("Direction both for sensors/card1 on the map");
+    click_sensor(&mut app, 2);
+    app.expect(&["Loop protection cuts"]);
+    app.click("Replay slowly the loop");
+    assert!(!app.shows_part("once more"));
+    wait(&mut app, 5);
+    app.expect(&["QoS 2, once more"]);
+}
+
+#[test]
 fn slow_motion_delivers_by_itself() {
     let mut app = lab();
     app.click("Slow motion on bridge_to_broker1");
-    app.click("Click sensor 2 of *");
+    app.click_all(&["Click sensor 2 of *", "Play all packets slowly"]);
     app.expect(&["The displays are behind", "Hold this packet"]);
     wait(&mut app, 12);
     app.expect(&[RIGHT, "Sensor 2 = KO: delivered"]);
