@@ -175,7 +175,9 @@ fn run_trial(
     let failed = report.steps.iter().find_map(|step| {
         step.failed.as_ref().map(|why| format!("step {}, {}: {why}", step.number, step.what))
     });
-    Ok(Outcome::Ran { verdict: Box::new(report.verdict), stuck: failed })
+    // The only expectation of a trial is that its parts keep running.
+    let crash = report.expectations.into_iter().find_map(|expectation| expectation.why);
+    Ok(Outcome::Ran { verdict: Box::new(report.verdict), stuck: crash.or(failed) })
 }
 
 /// Plays the script. The inner error says why the engine cannot run this trial.

@@ -235,6 +235,7 @@ pub fn run() -> ExitCode {
         Some(Command::Matrix(matrix)) => matrix::run(&matrix, offset),
         Some(Command::Bench(bench)) => bench::run(&bench),
         Some(Command::Rumqttd { port, v5, board }) => {
+            process::crash::exit_at_panic();
             let ended = if board { rumqttd::run_for_board(port) } else { rumqttd::run(port, v5) };
             ended.context("rumqttd cannot be started").map(|()| ExitCode::SUCCESS)
         }

@@ -32,6 +32,8 @@ mod running;
 pub use process::{Process, ProcessEvent, ProcessEventHandler};
 pub use running::RunningBroker;
 
+pub(crate) use crate::os::child_process::CRASH_STATUS;
+
 use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;

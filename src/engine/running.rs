@@ -52,16 +52,19 @@ impl RunningBroker {
         }
     }
 
-    /// Why the broker ended by itself; none while it runs.
+    /// Why the broker ended by itself, and what to do; none while it runs.
     pub fn exit_reason(&mut self) -> Option<String> {
+        self.crash().map(|why| format!("{why}; start it again"))
+    }
+
+    /// Why the broker ended by itself; none while it runs.
+    pub(crate) fn crash(&mut self) -> Option<String> {
         match self {
-            Self::Native(broker) => broker.has_ended().then(|| {
-                "the broker has ended because of a bug in Twinboard; start it again".to_owned()
-            }),
-            Self::Process { process, .. } => {
-                process.exit_error().map(|error| format!("{error}; start it again"))
+            Self::Native(broker) if broker.has_ended() => {
+                Some("the broker has ended because of a bug in Twinboard".to_owned())
             }
-            Self::Remote(_) => None,
+            Self::Process { process, .. } => process.exit_error().map(|error| error.to_string()),
+            Self::Native(_) | Self::Remote(_) => None,
         }
     }
 

@@ -10,6 +10,8 @@ use parking_lot::Mutex;
 
 /// How many of the log's last lines are kept for an error's text.
 const LOG_TAIL_LINES: usize = 8;
+/// The exit status of a broker that has panicked: `EX_SOFTWARE` of sysexits(3). The last line of its log is the panic.
+pub(crate) const CRASH_STATUS: i32 = 70;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProcessEvent {
@@ -69,6 +71,11 @@ impl BrokerProcess {
         if self.reader_thread.take().is_some_and(|thread| thread.join().is_err()) {
             tracing::error!(engine = self.name, "the thread that reads a broker's log panicked");
         }
+        if status.code() == Some(CRASH_STATUS)
+            && let Some(panic) = self.log_tail.lock().back()
+        {
+            return Some(format!("{} has crashed ({panic})", self.name));
+        }
         Some(self.failure(&format!("ended by itself ({status})")))
     }
 
@@ -76,7 +83,7 @@ impl BrokerProcess {
     pub(crate) fn failure(&self, reason: &str) -> String {
         let lines: String =
             self.log_tail.lock().iter().map(|line| format!("\n    {line}")).collect();
-        let log = if lines.is_empty() { "" } else { "; the last lines of its log:" };
+        let log = if lines.is_empty() { "" } else { "\n    the last lines of its log:" };
         format!("{} {reason}{log}{lines}", self.name)
     }
 

@@ -31,7 +31,7 @@ pub enum Outcome {
     Ran {
         /// Which promises were kept and which were broken.
         verdict: Box<VerdictReport>,
-        /// The step that did not finish in time; none if all did.
+        /// The step that did not finish in time, or why a broker has ended by itself.
         stuck: Option<String>,
     },
     /// The engine does not support the trial, or is not installed.

@@ -22,6 +22,11 @@ pub(crate) enum Fact {
         board: HostName,
         change: StateChange,
     },
+    /// A broker has ended by itself. The first line of `why` says how, and any others are the end of its log.
+    BrokerCrashed {
+        board: HostName,
+        why: String,
+    },
     DiskErased {
         board: HostName,
     },

@@ -17,6 +17,8 @@ const MIN_TAKEOVERS: u64 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cause {
+    /// A broker has ended by itself.
+    Crashed,
     /// Both machines of a broker with a standby serve clients, or have done so.
     SplitBrain,
     /// One of these machines has served clients without the newest state of the other one.
@@ -238,7 +240,8 @@ impl Cause {
     pub(crate) fn is_client_mistake(self) -> bool {
         !matches!(
             self,
-            Self::SplitBrain
+            Self::Crashed
+                | Self::SplitBrain
                 | Self::Diverged
                 | Self::DiskErased
                 | Self::InMemory
@@ -260,7 +263,8 @@ impl Cause {
     pub(crate) fn is_of_broker(self) -> bool {
         matches!(
             self,
-            Self::SplitBrain
+            Self::Crashed
+                | Self::SplitBrain
                 | Self::Diverged
                 | Self::DiskErased
                 | Self::InMemory
@@ -328,7 +332,8 @@ impl Cause {
             Self::Echo => {
                 "write `try_private true`, or use rules that do not match the same topics in both directions"
             }
-            Self::DiskErased
+            Self::Crashed
+            | Self::DiskErased
             | Self::NotSubscribed
             | Self::Refused
             | Self::SubscriptionRefused

@@ -10,7 +10,7 @@ use crate::conf::scenario::{BreachKind, Condition, Expectation, Step};
 use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
 use crate::run::explore::Attempt;
 use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
-use crate::system::System;
+use crate::system::{HostName, System};
 use crate::text::brief;
 use crate::world::conduct::Standing;
 use crate::world::snapshot::{NodeView, RunState, Snapshot};
@@ -242,11 +242,16 @@ fn programs(
     })
 }
 
-/// A line for each broker, balancer or built-in program that could not start, or has ended by itself.
+/// A line for each broker, balancer or built-in program that could not start, or has ended by itself. A broker has one
+/// even if it was started again.
 fn failed_parts(snapshot: &Snapshot) -> Vec<ExpectationReport> {
     let mut reports = Vec::new();
     for node in snapshot.hosts.iter().flat_map(|host| &host.nodes) {
-        let RunState::Failed(why) = node.run() else { continue };
+        let crash = snapshot.lab.totals.crashes.get(&HostName::new(node.name().as_str()));
+        let why = match (node.run(), crash) {
+            (RunState::Failed(why), _) | (_, Some(why)) => why,
+            (_, None) => continue,
+        };
         let what = match node {
             NodeView::Program(program) if program.setup.command().is_some() => continue,
             NodeView::Program(_) | NodeView::Balancer(_) => format!("{} runs", node.name()),

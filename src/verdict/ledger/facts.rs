@@ -18,6 +18,8 @@ pub(crate) struct Totals {
     pub attempts: BTreeMap<CableName, Attempts>,
     /// The messages of text clients that each standby has dropped.
     pub dropped_lines: BTreeMap<HostName, u64>,
+    /// The brokers that have ended by themselves, each with the reason of its last such end.
+    pub crashes: BTreeMap<HostName, String>,
 }
 
 impl Totals {
@@ -46,6 +48,12 @@ impl Ledger {
                     self.end_session(&SessionKey { broker, client }, false);
                 }
             },
+            Fact::BrokerCrashed { board, why } => {
+                let broker = SessionKey::of_whole_broker(&Endpoint::Board(board.clone()));
+                let how = why.lines().next().unwrap_or_default();
+                self.causes.add(Cause::Crashed, &broker, || format!("at `{board}`, {how}"));
+                Arc::make_mut(&mut self.totals).crashes.insert(board, why);
+            }
             Fact::DiskErased { board } => self.erase_state(&board),
             Fact::LinesDropped { board, count } => {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();

@@ -148,6 +148,8 @@ impl WorldBackend for World {
     }
 
     async fn end(&mut self, index: NodeIndex, cleanly: bool) {
+        // A command must not hide a crash that no snapshot has shown yet.
+        self.check_broker(index).await;
         self.awaiting_consent.remove(&self.system.node(index).name);
         self.set_target(index, &Target::Nowhere);
         match self.node_mut(index) {

@@ -401,7 +401,7 @@ impl BrokerNode {
         if self.relays.has_ended() {
             return Some(format!("a bridge of the broker {ENDED_BY_BUG}"));
         }
-        self.running.as_mut()?.exit_reason()
+        self.running.as_mut()?.crash()
     }
 
     /// To be called when the broker has ended by itself.

@@ -1,15 +1,17 @@
 //! Notices the nodes of the live world that have ended by themselves.
 //!
-//! The end of a broker is handled where its status is read, and that of a user's program in `own_programs`.
+//! The end of a user's program is handled in `own_programs`.
 
 use super::World;
 use super::host::Node;
 use crate::net::Target;
+use crate::system::NodeIndex;
 use crate::trace::Event;
+use crate::trace::fact::Fact;
 use crate::world::snapshot::RunState;
 
 /// What follows the name of a part whose task has panicked.
-pub(super) const ENDED_BY_BUG: &str = "has ended because of a bug in Twinboard; start it again";
+pub(super) const ENDED_BY_BUG: &str = "has ended because of a bug in Twinboard";
 
 impl World {
     /// Whether a node has ended, and the snapshots do not show that yet.
@@ -22,10 +24,23 @@ impl World {
         })
     }
 
+    /// Marks this node as failed if it is a broker that has ended by itself.
+    pub(super) async fn check_broker(&mut self, index: NodeIndex) {
+        let Node::Broker(broker) = self.node_mut(index) else { return };
+        let Some(why) = broker.exit_reason() else { return };
+        let advice = format!("{why}; start it again");
+        broker.lose(advice.clone()).await;
+        self.set_target(index, &Target::Nowhere);
+        self.record_stop(index);
+        let board = self.system.hosts[index.host].name.clone();
+        self.record_now(Event::Note(format!("{board}: {advice}")));
+        self.record_now(Fact::BrokerCrashed { board, why }.into());
+    }
+
     /// Marks the built-in programs and the balancers whose tasks have ended as failed.
     pub(super) async fn check_tasks(&mut self) {
         for index in self.system.indexes() {
-            let why = || format!("{} {ENDED_BY_BUG}", self.system.node(index).name);
+            let why = || format!("{} {ENDED_BY_BUG}; start it again", self.system.node(index).name);
             match &mut self.hosts[index.host].nodes[index.node] {
                 Node::Program(program) if program.has_ended() => program.lose(why()),
                 Node::Balancer(balancer) if balancer.has_ended() => balancer.lose(why()).await,

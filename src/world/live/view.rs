@@ -10,7 +10,7 @@ use crate::conf::Engine;
 use crate::engine;
 use crate::engine::{RunningBroker, mosquitto};
 use crate::mqtt::ClientId;
-use crate::net::{CableEvent, CableEventKind, DiskState, Target};
+use crate::net::{CableEvent, CableEventKind, DiskState};
 use crate::system::DiskFault;
 use crate::system::{NodeIndex, Role};
 use crate::trace::fact::Fact;
@@ -234,15 +234,12 @@ impl World {
     }
 
     async fn broker_info(&mut self, index: NodeIndex) -> BrokerInfo {
+        self.check_broker(index).await;
         let (Role::Broker(settings), Node::Broker(broker)) =
             (&self.system.node(index).role, &mut self.hosts[index.host].nodes[index.node])
         else {
             unreachable!("called only for brokers");
         };
-        let exit_reason = broker.exit_reason();
-        if let Some(why) = &exit_reason {
-            broker.lose(why.clone()).await;
-        }
         let status = match &broker.running {
             Some(running @ RunningBroker::Native(_)) => {
                 let mut status = running.status().await;
@@ -265,11 +262,6 @@ impl World {
             counts: broker.counts,
             port: broker.ports.address().port(),
         };
-        if let Some(why) = exit_reason {
-            self.record_now(Event::Note(format!("{}: {why}", self.system.node(index).name)));
-            self.record_stop(index);
-            self.set_target(index, &Target::Nowhere);
-        }
         if let Some(status) = &info.status {
             self.end_left_sessions(index, status);
         }

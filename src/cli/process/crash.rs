@@ -1,0 +1,42 @@
+//! Ends the process of a broker at a panic in any of its threads. Otherwise only that thread would end: the port would stay
+//! open, and nobody would be served.
+
+use std::io::Write;
+use std::panic::PanicHookInfo;
+use std::path::{Path, PathBuf};
+
+use super::output;
+use crate::engine::CRASH_STATUS;
+use crate::text::visible;
+
+/// From now on, a panic prints one line, and ends the process with [`CRASH_STATUS`].
+pub(in crate::cli) fn exit_at_panic() {
+    std::panic::set_hook(Box::new(|panic| {
+        // The lock is never released, so no other thread writes a line after this one.
+        let mut log = output::stderr().0.lock();
+        let status = match writeln!(log, "{}", visible(describe(panic))) {
+            Ok(()) => CRASH_STATUS,
+            // That status would make the parent take an older line for the panic.
+            Err(_) => 1,
+        };
+        std::process::exit(status);
+    }));
+}
+
+fn describe(panic: &PanicHookInfo<'_>) -> String {
+    let message = panic.payload_as_str().unwrap_or("no message");
+    match panic.location() {
+        Some(place) => {
+            let file = within_crate(Path::new(place.file()));
+            format!("panic at {}:{}: {message}", file.display(), place.line())
+        }
+        None => format!("panic: {message}"),
+    }
+}
+
+/// The path of a source file from the folder of its crate on, without the folders of the machine that has built it.
+fn within_crate(file: &Path) -> PathBuf {
+    let names: Vec<_> = file.iter().collect();
+    let sources = names.iter().rposition(|name| *name == "src").unwrap_or_default();
+    names[sources.saturating_sub(1)..].iter().collect()
+}
