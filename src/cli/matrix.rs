@@ -19,6 +19,7 @@ use super::script::script_run::ScriptRun;
 use crate::conf::scenario::Step;
 use crate::conf::{Engine, EngineOverride};
 use crate::engine;
+use crate::engine::rumqttd::Purpose;
 use crate::files::folder::Folder;
 use crate::report::matrix::{MatrixReport, Outcome, TrialReport};
 use crate::report::{self, Report};
@@ -155,7 +156,8 @@ fn run_trial(
     let data = Data::new(Some(root.path()), "trial").map_err(|error| anyhow!(error))?;
     let steps = system.steps.clone();
     let (program_path, changed) = (open::program_path()?, Box::new(|| {}));
-    let live = live::start(
+    let live = live::start_with(
+        live::LabOptions { rumqttd: Purpose::Measurement, ..live::LabOptions::default() },
         system,
         Options { data, auto_ports: true, offset, program_path, changed, entries: None },
     )

@@ -25,6 +25,7 @@ pub(crate) mod relay;
 pub mod remote;
 #[cfg(feature = "live")]
 mod restrictions;
+pub(crate) mod rumqttd;
 pub mod scenario;
 pub(crate) mod site;
 pub mod text_file;

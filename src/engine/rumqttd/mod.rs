@@ -1,14 +1,15 @@
-//! Runs rumqttd 0.20 with settings for high load: large segments, so that a slow subscriber still
-//! finds old messages, and a high limit of connections. Does not depend on boards and cables.
+//! Runs rumqttd 0.20, in one of two ways. It does not depend on boards and cables.
 //!
-//! rumqttd's own program serves a listener on one thread. Here the connections share one thread for
-//! each processor, which is faster for most loads.
+//! - To be measured, it runs as it is, with settings for high load: large segments, so that a slow subscriber still finds old
+//!   messages, and one thread for each processor, which is faster for most loads than the single one of its own program.
+//! - For a board, it has small segments, accepts the lab's relays (`bridge_flag`), and is kept from known crashes (`guard`).
 //!
 //! rumqttd has no call to stop it, so its process is ended. It refuses keep-alive 0. A listener
 //! accepts one version of MQTT: for a board 3.1.1, the default of the boards' programs and bridges.
 
 mod ack_order;
 mod bridge_flag;
+mod guard;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -21,19 +22,34 @@ use rumqttd::{ConnectionSettings, LinkType, Router, RouterConfig, Server, Server
 use tokio::runtime::Builder;
 
 pub(crate) use self::ack_order::AckOrder;
+use self::bridge_flag::WithBridgeFlag;
+use self::guard::Guarded;
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, free_ports, io_error};
+use crate::conf::rumqttd::{MAX_INFLIGHT, MAX_PACKET_BYTES, MAX_RETAINED, SEGMENT_BYTES, SEGMENTS};
 
 pub const VERSION: &str = "rumqttd 0.20";
 
-// As in rumqttd.toml, which comes with rumqttd, but with more connections and larger payloads.
-const SEGMENT_BYTES: usize = 100 * 1024 * 1024;
-const SEGMENTS: usize = 10;
-const OUTGOING_PACKETS: u64 = 200;
-const INFLIGHT: usize = 100;
 const CONNECTIONS: usize = 100_000;
-pub(crate) const PAYLOAD_BYTES: usize = 1024 * 1024;
 const CONNECT_TIMEOUT_MS: u16 = 60_000;
+
+/// How much rumqttd keeps for each filter.
+#[derive(Clone, Copy)]
+struct Segments {
+    count: usize,
+    bytes: usize,
+}
+
+/// These are the values of rumqttd.toml, which comes with rumqttd.
+const LARGE_SEGMENTS: Segments = Segments { count: 10, bytes: 100 * 1024 * 1024 };
+const BOARD_SEGMENTS: Segments = Segments { count: SEGMENTS, bytes: SEGMENT_BYTES };
+
+/// What rumqttd is started for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Board,
+    Measurement,
+}
 
 /// Runs rumqttd in this process on `port` of loopback, for MQTT 5 if `mqtt5`, else for MQTT 3.1.1.
 ///
@@ -41,18 +57,22 @@ const CONNECT_TIMEOUT_MS: u16 = 60_000;
 /// When rumqttd cannot start.
 pub fn run(port: u16, mqtt5: bool) -> io::Result<()> {
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    let result = runtime
-        .block_on(async { if mqtt5 { serve(port, V5).await } else { serve(port, V4).await } });
-    result.map_err(io::Error::other)
+    if mqtt5 {
+        runtime.block_on(serve(port, V5, LARGE_SEGMENTS))
+    } else {
+        runtime.block_on(serve(port, V4, LARGE_SEGMENTS))
+    }
 }
 
-/// As [`run`] for MQTT 3.1.1, but it also accepts the lab's relays.
+/// As [`run`] for MQTT 3.1.1, but for a board.
 pub(crate) fn run_for_board(port: u16) -> io::Result<()> {
-    let runtime = Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(serve(port, bridge_flag::WithBridgeFlag::default())).map_err(io::Error::other)
+    // A new connection blocks its thread until the router has accepted it. With a second thread, another connection could
+    // take it over or close it meanwhile, and rumqttd would panic at the next CONNECT with that client id.
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(serve(port, Guarded::<WithBridgeFlag>::default(), BOARD_SEGMENTS))
 }
 
-/// Starts rumqttd as a second process of this program, whose file is `own_executable`, on a free
+/// Starts rumqttd for a board, as a second process of this program, whose file is `own_executable`, on a free
 /// port and in the folder `state`.
 ///
 /// # Errors
@@ -62,14 +82,28 @@ pub async fn start(
     state: &Path,
     on_event: ProcessEventHandler,
 ) -> Result<(Process, SocketAddr), EngineError> {
+    start_for(Purpose::Board, own_executable, state, on_event).await
+}
+
+/// As [`start`], for either purpose.
+pub(crate) async fn start_for(
+    purpose: Purpose,
+    own_executable: &Path,
+    state: &Path,
+    on_event: ProcessEventHandler,
+) -> Result<(Process, SocketAddr), EngineError> {
     std::fs::create_dir_all(state)
         .map_err(io_error(format!("cannot make the folder {}", state.display())))?;
     let port = free_ports(1)?[0];
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let mut arguments = ["rumqttd", "--port", &port.to_string()].map(Into::into).to_vec();
+    if purpose == Purpose::Board {
+        arguments.push("--board".into());
+    }
     let process = ProcessOptions {
         engine: "rumqttd",
         program: own_executable,
-        arguments: ["rumqttd", "--board", "--port", &port.to_string()].map(Into::into).to_vec(),
+        arguments,
         folder: state,
         own_executable,
         addresses: vec![address],
@@ -78,12 +112,16 @@ pub async fn start(
     Ok((Process::start(process).await?, address))
 }
 
-async fn serve<P: Protocol + Clone + Send + 'static>(port: u16, protocol: P) -> Result<(), String> {
+async fn serve<P: Protocol + Clone + Send + 'static>(
+    port: u16,
+    protocol: P,
+    segments: Segments,
+) -> io::Result<()> {
     let router = RouterConfig {
         max_connections: CONNECTIONS,
-        max_outgoing_packet_count: OUTGOING_PACKETS,
-        max_segment_size: SEGMENT_BYTES,
-        max_segment_count: SEGMENTS,
+        max_outgoing_packet_count: MAX_RETAINED as u64,
+        max_segment_size: segments.bytes,
+        max_segment_count: segments.count,
         ..RouterConfig::default()
     };
     let settings = ServerSettings {
@@ -93,15 +131,15 @@ async fn serve<P: Protocol + Clone + Send + 'static>(port: u16, protocol: P) -> 
         next_connection_delay_ms: 0,
         connections: ConnectionSettings {
             connection_timeout_ms: CONNECT_TIMEOUT_MS,
-            max_payload_size: PAYLOAD_BYTES,
-            max_inflight_count: INFLIGHT,
+            max_payload_size: MAX_PACKET_BYTES,
+            max_inflight_count: MAX_INFLIGHT,
             auth: None,
             external_auth: None,
             dynamic_filters: true,
         },
     };
     let mut server = Server::new(settings, Router::new(0, router).spawn(), protocol);
-    server.start(LinkType::Remote).await.map_err(|error| error.to_string())
+    server.start(LinkType::Remote).await.map_err(|error| io::Error::other(error.to_string()))
 }
 
 #[cfg(test)]

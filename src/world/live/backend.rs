@@ -107,6 +107,7 @@ impl WorldBackend for World {
             clock,
             reports,
             program_path,
+            rumqttd: self.rumqttd,
             nats_nodes,
             folder,
             has_one_client,

@@ -323,8 +323,9 @@ impl BrokerNode {
         context: &WorldContext<'_>,
     ) -> Result<(Process, Vec<SocketAddr>), EngineError> {
         let state = context.data.engine(&self.host, broker.engine.name());
+        let on_event = self.log_forwarder(context);
         let (process, address) =
-            rumqttd::start(context.program_path, &state, self.log_forwarder(context)).await?;
+            rumqttd::start_for(context.rumqttd, context.program_path, &state, on_event).await?;
         Ok((process, vec![address]))
     }
 

@@ -63,6 +63,7 @@ use super::record::WorldRecord;
 use super::request::{Launch, MAX_WAITING_REQUESTS, Request};
 use super::running::RunningWorld;
 use super::snapshot::Snapshot;
+use crate::engine::rumqttd;
 use crate::mqtt::ClientId;
 use crate::net::{Clock, ConnectionCounter};
 use crate::system::{Command, HostName, NodeIndex, NodeName, System, Target};
@@ -116,6 +117,7 @@ pub(crate) struct LabOptions {
     pub has_one_client: bool,
     /// This machine's addresses in its networks.
     pub network: fn() -> Vec<IpAddr>,
+    pub rumqttd: rumqttd::Purpose,
 }
 
 impl Default for LabOptions {
@@ -126,6 +128,7 @@ impl Default for LabOptions {
             allows_commands: false,
             has_one_client: false,
             network: requests::network_addresses,
+            rumqttd: rumqttd::Purpose::Board,
         }
     }
 }
@@ -218,6 +221,7 @@ struct WorldContext<'a> {
     clock: Clock,
     reports: &'a ReportSender,
     program_path: &'a Path,
+    rumqttd: rumqttd::Purpose,
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
     has_one_client: bool,
@@ -259,6 +263,7 @@ struct World {
     /// What was found besides the packets at the last of these verdicts.
     breaches: Vec<Breach>,
     program_path: PathBuf,
+    rumqttd: rumqttd::Purpose,
     /// Read only when they may have changed, not for each snapshot.
     archived_states: Vec<PathBuf>,
     last_states: LastStatesFile,
@@ -309,6 +314,7 @@ impl World {
             judge_again: Duration::ZERO,
             breaches: Vec::new(),
             program_path,
+            rumqttd: lab.rumqttd,
             archived_states: data.archived_states(),
             last_states: LastStatesFile::open(&data, clock.now()),
             data,
