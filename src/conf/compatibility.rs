@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::{Access, BridgeSettings};
+use crate::conf::mosquitto::options::{self, Support};
 use crate::conf::mosquitto::{Config, Line, is_bridge_option, parse_lines};
 use crate::conf::{ConfText, Engine, Mistake, MistakeKind};
 use crate::mqtt::packet::ProtocolLevel;
@@ -78,7 +79,32 @@ const SUPPORTED: &[&str] = &[
     "user",
 ];
 
-pub(super) const ALTERNATIVES: &str = "the engines native and mosquitto support it: `engine = \"native\"`, or `--engine BOARD=native`";
+/// Advice for a board whose engine is refused. It names those of the engines native and mosquitto that can run its conf file.
+pub(crate) fn alternatives(conf: &ConfText) -> String {
+    let is_native_able = !parse_lines(&conf.text).any(|line| needs_mosquitto(&line));
+    let is_mosquitto_able = !parse_lines(&conf.text).any(|line| needs_native(&line));
+    let (engines, first) = match (is_native_able, is_mosquitto_able) {
+        (true, true) => ("the engines native and mosquitto support", "native"),
+        (true, false) => ("the engine native supports", "native"),
+        (false, true) => ("the engine mosquitto supports", "mosquitto"),
+        (false, false) => return "no engine supports all options of this config file".to_owned(),
+    };
+    format!("{engines} it: `engine = \"{first}\"`, or `--engine BOARD={first}`")
+}
+
+/// Whether Twinboard's broker ignores or refuses this line.
+fn needs_mosquitto(line: &Line<'_>) -> bool {
+    let support = options::find(line.option).map(|option| option.support);
+    matches!(support, Some(Support::Ignored | Support::No)) && line.value != "false"
+}
+
+/// Whether mosquitto 2.0, which many systems still install, refuses this line.
+fn needs_native(line: &Line<'_>) -> bool {
+    match line.option {
+        "protocol" => matches!(line.value, "text" | "http_api"),
+        option => options::is_own_option(option) || options::is_new_in_2_1(option),
+    }
+}
 
 /// Checks a board's conf file for its engine.
 pub fn check_conf(engine: &Engine, conf: &ConfText) -> Compatibility {
@@ -142,25 +168,36 @@ pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Confi
 /// level, and bridges try again without the bit. rumqttd closes the connection without an answer.
 /// [rumqttd 0.20, `protocol/v4/connect.rs`]
 pub fn bridge_refusal(engine: &Engine, bridge: &BridgeSettings) -> Option<(String, String)> {
+    bridge_refusal_by(engine, &ConfText::default(), bridge)
+}
+
+/// As [`bridge_refusal`], with advice that fits `conf`, the file of the board that refuses.
+pub(crate) fn bridge_refusal_by(
+    engine: &Engine,
+    conf: &ConfText,
+    bridge: &BridgeSettings,
+) -> Option<(String, String)> {
     let name = match engine {
         Engine::Rumqttd => RUMQTTD.name,
         Engine::Nats => NATS.name,
         Engine::Native | Engine::Mosquitto | Engine::Remote(_) => return None,
     };
+    let alternatives = alternatives(conf);
     if bridge.level != ProtocolLevel::V311 {
         let what = format!("{name} accepts only MQTT 3.1.1, and refuses this bridge");
-        let help = format!("add `bridge_protocol_version mqttv311`; {ALTERNATIVES}");
+        let help = format!("add `bridge_protocol_version mqttv311`; {alternatives}");
         return Some((what, help));
     }
     let what = "rumqttd closes the connection of this bridge, because `try_private` sets the bridge flag in its CONNECT";
     let help = format!(
-        "add `try_private false`: then messages arrive without the retain flag; {ALTERNATIVES}"
+        "add `try_private false`: then messages arrive without the retain flag; {alternatives}"
     );
     (*engine == Engine::Rumqttd && bridge.try_private).then(|| (what.to_owned(), help))
 }
 
 fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
     let mut result = Compatibility::default();
+    let alternatives = alternatives(conf);
     let mistake = |line: &Line<'_>, what: String, help| {
         let mistake = Mistake { help, ..Mistake::new(what).with_kind(MistakeKind::Unsupported) };
         conf.mistake(line, mistake)
@@ -171,7 +208,7 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
             result.mistakes.extend(
                 engine
                     .no_bridge
-                    .map(|why| mistake(&line, why.to_owned(), Some(ALTERNATIVES.to_owned()))),
+                    .map(|why| mistake(&line, why.to_owned(), Some(alternatives.clone()))),
             );
         } else if let Some((_, why)) = engine.degraded.iter().find(|(name, _)| *name == option) {
             if !matches!(line.value, "false" | "0") {
@@ -182,7 +219,7 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
             && !is_bridge_option(option)
         {
             let what = format!("{} does not support `{option}`", engine.name);
-            result.mistakes.push(mistake(&line, what, Some(ALTERNATIVES.to_owned())));
+            result.mistakes.push(mistake(&line, what, Some(alternatives.clone())));
         }
     }
     result
@@ -192,8 +229,10 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
 /// go through the lab's cables.
 fn remote(conf: &ConfText) -> Compatibility {
     let bridges = parse_lines(&conf.text).filter(|line| line.option == "connection");
-    let help = "the engines native and mosquitto support it; or remove the bridge here, and let another board \
-                connect to this one";
+    let help = format!(
+        "{}; or remove the bridge here, and let another board connect to this one",
+        alternatives(conf)
+    );
     let what = "a remote broker is not started by the lab, so it does not get this bridge";
     let mistake = Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported);
     let mistakes = bridges.map(|line| conf.mistake(&line, mistake.clone()));

@@ -1,6 +1,6 @@
 //! What a relay can do of a `connection` section. Twinboard runs one in place of a bridge from or to rumqttd.
 
-use super::compatibility::ALTERNATIVES;
+use super::compatibility::alternatives;
 use super::mosquitto::line_numbers::BridgeLineNumbers;
 use super::mosquitto::parse_lines;
 use super::{ConfText, Engine, Mistake, MistakeKind};
@@ -79,7 +79,7 @@ pub(crate) fn check(
     let mistakes = found.into_iter().map(|(number, what)| {
         let what = format!("with rumqttd, Twinboard runs this bridge as a relay, which {what}");
         let mistake =
-            Mistake::new(what).with_help(ALTERNATIVES).with_kind(MistakeKind::Unsupported);
+            Mistake::new(what).with_help(alternatives(conf)).with_kind(MistakeKind::Unsupported);
         match parse_lines(&conf.text).find(|line| line.number == number) {
             Some(line) => conf.mistake(&line, mistake),
             None => mistake,

@@ -260,7 +260,9 @@ fn refused_bridges(
             }
             let Some(remote) = remote else { continue };
             let refusal = match &remote.role {
-                Role::Broker(remote) => compatibility::bridge_refusal(&remote.engine, settings),
+                Role::Broker(remote) => {
+                    compatibility::bridge_refusal_by(&remote.engine, &remote.conf, settings)
+                }
                 Role::Balancer(_) => Some((
                     "a bridge cannot go through a balancer".to_owned(),
                     "write the addresses of the brokers behind it".to_owned(),

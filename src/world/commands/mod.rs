@@ -11,8 +11,8 @@ use super::request::Request;
 use super::snapshot::RunState;
 use crate::broker::{self, BridgeCommand, BridgeNumber};
 use crate::cable::{CableCommand, CableState};
-use crate::conf::Engine;
 use crate::conf::scenario::PrivateStep;
+use crate::conf::{Engine, compatibility};
 use crate::mqtt::{ClientId, Message};
 use crate::program::{ConnectionState, Input};
 use crate::system::{Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName};
@@ -545,7 +545,8 @@ fn check_local_broker(broker: &Broker, host: &Host) -> Result<(), String> {
     let title = &host.title;
     Err(format!(
         "the broker of {title} is remote, at {address}, and cannot be stopped here: cut its \
-         cable, or choose the engine native, mosquitto, rumqttd or nats"
+         cable, or let the lab run it; {}",
+        compatibility::alternatives(&broker.conf)
     ))
 }
 
