@@ -3,7 +3,7 @@
 use super::compatibility::alternatives;
 use super::mosquitto::line_numbers::BridgeLineNumbers;
 use super::mosquitto::parse_lines;
-use super::{ConfText, Engine, Mistake, MistakeKind};
+use super::{ConfText, Engine, Mistake, MistakeKind, rumqttd};
 use crate::broker::settings::{BridgeSettings, StartType};
 use crate::mqtt::Direction;
 use crate::mqtt::packet::ProtocolLevel;
@@ -62,11 +62,17 @@ pub(crate) fn check(
     ];
     for (_, direction, option, id) in ends.into_iter().filter(|end| end.0 == Some(&Engine::Rumqttd))
     {
-        if id.as_str().contains(['+', '$', '#', '/']) {
+        if rumqttd::check_client_id(id.as_str()).is_err() {
             found.push((
                 lines.line_or_start(option),
                 format!("needs a `{option}` without +, $, # and /"),
             ));
+        }
+        let notifies = bridge.notifications
+            && (direction == Direction::Out || !bridge.notifications_local_only);
+        if notifies && rumqttd::check_topic(bridge.notification_topic().as_str()).is_err() {
+            let what = "needs a `notification_topic` whose first character is ASCII";
+            found.push((lines.line_or_start("notification_topic"), what.to_owned()));
         }
         for (index, rule) in bridge.rules.subscribing(direction) {
             if rule.filter(direction).as_str().starts_with('$') {

@@ -113,6 +113,7 @@ impl System {
             breaches,
             findings: [].into(),
         };
+        system.check_rumqttd_clients()?;
         system.check_console_steps()?;
         Ok(system)
     }

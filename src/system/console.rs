@@ -11,8 +11,21 @@ impl System {
     /// `real_port` gives the port of a node, which differs from that of its config file if that one is in use.
     ///
     /// # Errors
-    /// If no node has this address. The text says what to type instead.
+    /// If no node has this address, or its engine would turn the client away. The text says what to do instead.
     pub(crate) fn console_target(
+        &self,
+        line: &Line,
+        real_port: impl Fn(NodeIndex) -> Option<u16>,
+    ) -> Result<NodeIndex, String> {
+        let index = self.node_named_by(line, real_port)?;
+        if let Some(broker) = self.node(index).as_broker() {
+            // The number of the line can end its client id, and makes no difference here.
+            broker.check_client(&line.facts(1))?;
+        }
+        Ok(index)
+    }
+
+    fn node_named_by(
         &self,
         line: &Line,
         real_port: impl Fn(NodeIndex) -> Option<u16>,
@@ -61,7 +74,7 @@ impl System {
     }
 
     /// # Errors
-    /// If a step of the script has a line that names no broker.
+    /// If a step of the script has a line that names no broker, or one that would turn it away.
     pub(super) fn check_console_steps(&self) -> Result<(), String> {
         self.steps.iter().try_for_each(|step| {
             let Some(Ok(line)) = step.action.console_line().as_deref().map(Line::parse) else {

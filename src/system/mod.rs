@@ -15,6 +15,7 @@ pub(crate) mod consent;
 mod console;
 pub mod name;
 mod relays;
+mod rumqttd;
 pub mod run_control;
 
 use std::collections::{BTreeMap, BTreeSet};

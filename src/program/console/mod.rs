@@ -59,20 +59,25 @@ pub(crate) fn is_client(name: &str) -> bool {
 impl Line {
     /// The name and the settings of the client for the line with this number.
     pub(crate) fn program(self: &Arc<Self>, number: u64) -> (String, Setup, Link) {
-        let tool = self.tool().name();
-        let name = format!("{tool} {number}");
+        let name = format!("{} {number}", self.tool().name());
+        let mut facts = self.facts(number);
+        facts.window = Window { heading: name.clone(), ..Window::default() };
+        let line = Arc::clone(self);
+        let start = start(move |_, _| Client::new(Arc::clone(&line)));
+        (name, Setup::of_line(&CONSOLE, Arc::clone(self), (facts, start)), self.link.clone())
+    }
+
+    /// What the client for the line with this number asks of its broker.
+    pub(crate) fn facts(&self, number: u64) -> Facts {
         let client_id = ClientId::new(&self.client_id(number));
         let session = ConnectOptions { client_id, ..self.session.clone() };
-        let mut facts = Facts::new(session, tool);
-        facts.window = Window { heading: name.clone(), ..Window::default() };
+        let mut facts = Facts::new(session, self.tool().name());
         match &self.work {
             Work::Publish { message, .. } => {
                 facts.publishes.push((message.topic.clone(), message.qos));
             }
             Work::Subscribe(subscriber) => facts.subscribes.clone_from(&subscriber.filters),
         }
-        let line = Arc::clone(self);
-        let start = start(move |_, _| Client::new(Arc::clone(&line)));
-        (name, Setup::of_line(&CONSOLE, Arc::clone(self), (facts, start)), self.link.clone())
+        facts
     }
 }

@@ -188,6 +188,9 @@ fn publish_as<W: WorldBackend>(
     if !matches!(world.connection(node), ConnectionState::Online { .. }) {
         return Err(format!("{program} is not connected: wait until it is online"));
     }
+    if let Role::Program(sender) = &world.system().node(node).role {
+        world.system().check_message(sender, &message)?;
+    }
     world.publish_message(node, message).map_err(|error| format!("{program}: {error}"))
 }
 
