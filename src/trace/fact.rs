@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::Endpoint;
 use crate::broker::StateChange;
 use crate::broker::inventory::PayloadDigest;
 use crate::conf::Engine;
@@ -116,5 +117,9 @@ impl SystemFacts {
             }
         }
         facts
+    }
+
+    pub(crate) fn is_rumqttd(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.rumqttd.contains(board))
     }
 }

@@ -35,6 +35,7 @@ pub(crate) enum Cause {
     NoDisk,
     /// A connection of rumqttd has ended in the middle of a handshake of QoS 2.
     CutHandshake,
+    Rumqttd(RumqttdLimit),
     /// The disk of a broker was full, or could not be written for another reason.
     StoreFails,
     Refused,
@@ -73,6 +74,36 @@ pub(crate) enum Cause {
     Dropped(DropReason),
     Echo,
     OldName,
+}
+
+/// The other limits of rumqttd that a run can meet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RumqttdLimit {
+    /// It does not accept a client's CONNECT.
+    Connect,
+    /// It has closed a connection at a later packet.
+    Packet,
+    /// It has not sent a client all its retained messages.
+    Retained,
+    /// A takeover has published the will of the new connection.
+    TakeoverWill,
+    /// Its own messages have kept a silent client connected.
+    KeepAlive,
+    /// A subscriber is further behind than its log reaches.
+    Backlog,
+    /// An empty message without the retain flag has deleted the retained one.
+    EmptyMessage,
+    PacketId,
+    DupFlag,
+    /// A second SUBSCRIBE has not changed the QoS.
+    FirstQos,
+}
+
+impl RumqttdLimit {
+    /// Whether it concerns only one client, and not the messages of others.
+    fn is_of_client(self) -> bool {
+        matches!(self, Self::Connect | Self::Packet | Self::Retained | Self::TakeoverWill)
+    }
 }
 
 /// A cause in words.
@@ -181,7 +212,9 @@ impl Causes {
     }
 
     pub(super) fn connected(&mut self, session: &SessionKey) {
-        self.found.remove(&(Cause::Refused, session.clone()));
+        for refusal in [Cause::Refused, Cause::Rumqttd(RumqttdLimit::Connect)] {
+            self.found.remove(&(refusal, session.clone()));
+        }
     }
 
     /// A broker has not accepted a message of this session.
@@ -238,6 +271,9 @@ impl Causes {
 impl Cause {
     /// Whether the fix is in a client, and not in a config file.
     pub(crate) fn is_client_mistake(self) -> bool {
+        if let Self::Rumqttd(limit) = self {
+            return limit.is_of_client();
+        }
         !matches!(
             self,
             Self::Crashed
@@ -261,6 +297,9 @@ impl Cause {
 
     /// Whether it explains a loss, a duplicate or a wrong state anywhere in the system.
     pub(crate) fn is_of_broker(self) -> bool {
+        if let Self::Rumqttd(limit) = self {
+            return !limit.is_of_client();
+        }
         matches!(
             self,
             Self::Crashed
@@ -281,7 +320,12 @@ impl Cause {
             Self::LinesDropped => {
                 "let the publisher wait for each ACK, and go back to the primary when the standby answers ERROR"
             }
-            Self::NoDisk | Self::CutHandshake => "use the engine native or mosquitto",
+            Self::Rumqttd(RumqttdLimit::Connect | RumqttdLimit::Packet) => {
+                "change that in the client, or use the engine native or mosquitto"
+            }
+            Self::NoDisk | Self::CutHandshake | Self::Rumqttd(_) => {
+                "use the engine native or mosquitto"
+            }
             Self::StoreFails => "give the broker a disk that has free space and can be written",
             Self::InMemory => "write `persistence true` in its config file",
             Self::SameId => "give each client an id of its own",

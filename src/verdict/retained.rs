@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::breach::Breach;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
+use crate::conf::rumqttd;
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet};
 use crate::trace::{BridgeFacts, Endpoint, Event, payload_preview};
@@ -27,6 +28,14 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
     let transit = LazyCell::new(|| Transit::of(ledger, true));
     let indexes: BTreeMap<_, _> =
         inspection.iter().map(|(broker, retained)| (broker, index(retained))).collect();
+    for (broker, retained) in inspection {
+        if may_be_incomplete(ledger, broker, retained) {
+            notes.push(format!(
+                "`{broker}` may retain more than the {} messages that rumqttd sends for one filter; only those were checked",
+                rumqttd::MAX_RETAINED
+            ));
+        }
+    }
     for bridge in ledger.bridges() {
         let (Some(here), Some(there)) =
             (inspection.get(&bridge.local), inspection.get(&bridge.remote))
@@ -37,7 +46,9 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
             shared(bridge, &indexes[&bridge.local], &indexes[&bridge.remote])
         {
             let (ours, theirs) = (here.get(&local), there.get(&remote));
-            if ours == theirs {
+            let is_unknown = ours.is_none() && may_be_incomplete(ledger, &bridge.local, here)
+                || theirs.is_none() && may_be_incomplete(ledger, &bridge.remote, there);
+            if ours == theirs || is_unknown {
                 continue;
             }
             let [ours, theirs] = from_difference([ours, theirs]);
@@ -62,6 +73,11 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
         }
     }
     (breaches, notes)
+}
+
+/// Whether a broker may retain more than it has answered.
+fn may_be_incomplete(ledger: &Ledger, broker: &Endpoint, answer: &BTreeMap<Topic, Bytes>) -> bool {
+    answer.len() >= rumqttd::MAX_RETAINED && ledger.is_rumqttd(broker)
 }
 
 fn index(retained: &BTreeMap<Topic, Bytes>) -> TopicIndex<&Topic> {
@@ -286,6 +302,9 @@ pub fn stale_retained(
     for (broker, retained) in inspection.iter().filter(|(broker, _)| !ledger.is_diverged(broker)) {
         let is_durable = durable(broker);
         for (&topic, all) in writes.get(broker).into_iter().flatten() {
+            if !retained.contains_key(topic) && may_be_incomplete(ledger, broker, retained) {
+                continue;
+            }
             let Some(allowed) = allowed(ledger, broker, topic, all) else { continue };
             let found = retained.get(topic).cloned().unwrap_or_default();
             if !allowed.contains(&found)
@@ -297,10 +316,16 @@ pub fn stale_retained(
                 let description = format!(
                     "`{broker}` retains {found}, although the last message that it acknowledged was {last}"
                 );
+                let newest = all.iter().rfind(|message| message.promised);
+                let has_ended = newest.is_some_and(|message| {
+                    ledger.has_ended_since(broker, message.accepted_between().0)
+                });
                 let (kind, rule) = if is_durable {
                     (BreachKind::Conduct, " [MQTT-3.3.1-5]")
-                } else {
+                } else if has_ended {
                     (BreachKind::Lost, ", because it had not saved that message to disk")
+                } else {
+                    (BreachKind::Lost, "")
                 };
                 breaches.push(Breach::without_entries(kind, description + rule));
             }

@@ -39,6 +39,7 @@ use super::tracker::{SameBrokers, SessionKey};
 use crate::broker::reasons::Ending;
 use crate::broker::{self, http};
 use crate::cable::{self, Direction};
+use crate::conf::rumqttd;
 use crate::mqtt::packet::{ConnAck, Connect, Publish};
 use crate::mqtt::{Packet, Topic};
 use crate::system::{Action, NodeName};
@@ -293,6 +294,11 @@ impl Clients {
             return;
         }
         let broker = &message.publisher.broker;
+        let Accepted { topic, publish, .. } = message;
+        let is_at_rumqttd = self.lab.is_rumqttd(broker);
+        if is_at_rumqttd && rumqttd::check_message(topic, &publish.payload, publish.qos).is_err() {
+            return;
+        }
         for own in self.all.values_mut().filter(|own| own.client.session.broker == *broker) {
             own.subscribing.message(&own.client, at, message);
             own.retaining.message(message);
@@ -300,6 +306,8 @@ impl Clients {
         self.wills.message(message);
         if message.publish.retain {
             self.retained.insert(at, message);
+        } else if is_at_rumqttd && publish.payload.is_empty() {
+            self.retained.remove(broker, topic);
         }
     }
 
@@ -405,7 +413,7 @@ impl Clients {
         // The time since a command is no proof that the client has omitted something.
         let until = if is_by_lab { self.last_command.unwrap_or(at) } else { at };
         if !is_disturbed {
-            own.add_absences(until, &self.wills, causes);
+            own.add_absences(until, &self.wills, &self.lab, causes);
         }
         // After a fault, its last packets may not have arrived.
         if is_by_broker
@@ -451,7 +459,7 @@ impl Clients {
         for own in self.all.values().filter(|own| !self.is_disturbed(&own.client)) {
             own.publishing.add_open(&own.client, now, causes);
             if own.client.connection.is_some() {
-                own.add_absences(now, &self.wills, causes);
+                own.add_absences(now, &self.wills, &self.lab, causes);
             }
         }
     }
@@ -470,11 +478,18 @@ impl Followed {
     }
 
     /// Adds what has not happened on the present connection, although there was time for it.
-    fn add_absences(&self, now: Duration, wills: &RetainedWills, causes: &mut Causes) {
+    fn add_absences(
+        &self,
+        now: Duration,
+        wills: &RetainedWills,
+        lab: &SystemFacts,
+        causes: &mut Causes,
+    ) {
         wills.add_stale(&self.client, now, causes);
         presence::add_unacknowledged(&self.client, now, causes);
         self.subscribing.add_absences(&self.client, now, causes);
-        self.retaining.add_absences(&self.client, now, causes);
+        let is_at_rumqttd = lab.is_rumqttd(&self.client.session.broker);
+        self.retaining.add_absences(&self.client, now, is_at_rumqttd, causes);
     }
 
     /// A packet of its accepted connection.

@@ -7,13 +7,14 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::{Accepted, Client};
+use crate::conf::rumqttd;
 use crate::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
 use crate::mqtt::{Filter, QoS, Topic};
 use crate::program::state::group_digits;
 use crate::text::counted;
 use crate::trace::{Endpoint, payload_preview};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::causes::{Cause, Causes};
+use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::tracker::SessionKey;
 
 /// So many retained messages are followed at one broker.
@@ -179,7 +180,13 @@ impl Retaining {
         }
     }
 
-    pub(super) fn add_absences(&self, client: &Client, now: Duration, causes: &mut Causes) {
+    pub(super) fn add_absences(
+        &self,
+        client: &Client,
+        now: Duration,
+        is_at_rumqttd: bool,
+        causes: &mut Causes,
+    ) {
         if now < self.last_progress + LOST_AFTER {
             return;
         }
@@ -190,13 +197,29 @@ impl Retaining {
             });
         }
         let Some(first) = self.awaited.first() else { return };
+        let missing = || {
+            let [missing, all] =
+                [self.awaited.len(), self.expected].map(|count| group_digits(count as u64));
+            format!(
+                "did not get {missing} of the {all} retained messages that it subscribed to, such as {first}"
+            )
+        };
+        if is_at_rumqttd {
+            return client.report(causes, Cause::Rumqttd(RumqttdLimit::Retained), || {
+                format!(
+                    "{}: rumqttd sends at most {} for a filter, {} with QoS 1 or 2, and none for a subscription that the \
+                     session already has",
+                    missing(),
+                    rumqttd::MAX_RETAINED,
+                    rumqttd::MAX_INFLIGHT
+                )
+            });
+        }
         // A full queue lets the first messages pass, and has no effect on QoS 0.
         let may_be_queue = self.awaited.len() < self.expected
             && client.matching(first).any(|(_, qos)| qos > QoS::AtMostOnce);
-        client.report(causes, if may_be_queue { Cause::RetainedMissing } else { Cause::RetainedGone }, || {
-            let [missing, all] = [self.awaited.len(), self.expected].map(|count| group_digits(count as u64));
-            format!("did not get {missing} of the {all} retained messages that it subscribed to, such as {first}")
-        });
+        let cause = if may_be_queue { Cause::RetainedMissing } else { Cause::RetainedGone };
+        client.report(causes, cause, missing);
     }
 }
 

@@ -49,9 +49,11 @@ impl Ledger {
             return self.lost_before_balancer(packet);
         }
         let number = event.connection.number;
-        let Some(connection) = self.tracker().connection(number).filter(|own| !own.replaced) else {
+        if self.tracker().connection(number).is_some_and(|connection| connection.replaced) {
             return;
-        };
+        }
+        self.follow_rumqttd_client(event, packet);
+        let Some(connection) = self.tracker().connection(number) else { return };
         let key = Arc::clone(&connection.session);
         let server = Some(ConnectionEnd { session: Arc::clone(&key), is_bridge: false });
         let dialer =
@@ -122,6 +124,9 @@ impl Ledger {
         packet: &PublishPacket<'_>,
     ) {
         let delivery = sender.and_then(|end| self.sent_publish(&end.session, packet));
+        if let Some(end) = sender {
+            self.follow_rumqttd_delivery(&end.session, packet);
+        }
         if sender.is_some() && packet.arrived {
             self.journeys.await_forward(packet);
         }
@@ -293,6 +298,7 @@ impl Ledger {
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
         self.unread.clear_subscriptions(key);
         self.restarts.take_lost_session(key);
+        self.rumqttd.session_ended(key);
         let session = self.session(key);
         let rules = session.rules.take();
         let ended = std::mem::replace(session, Session { rules, ..Session::default() });
@@ -410,6 +416,7 @@ impl Ledger {
             session.queue.update(false, at);
             let has_ended = !session.persistent && session.rules.is_none();
             self.cut_handshakes(key);
+            self.rumqttd.connection_ended(key);
             if has_ended {
                 self.end_session(key, false);
                 self.brokers.get_or_add(&key.broker).sessions.remove(&key.client);

@@ -210,6 +210,7 @@ impl Ledger {
         }
         self.count_forward(key);
         self.queue_deliveries(key, 0);
+        self.follow_rumqttd_message(key);
         if retain {
             self.allow_resending_retained(key);
         }

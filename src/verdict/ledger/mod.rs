@@ -15,7 +15,7 @@
 //! ledger does not decide what is a breach.
 //!
 //! Its state is in parts that keep their fields private: `Brokers`, `Messages`, `RecordedJourneys`, `RestartLog`, `PairLog`,
-//! `UnreadPackets` and `Doubts`. A method of `Ledger` is for what needs several of them.
+//! `UnreadPackets`, `Doubts` and `RumqttdLog`. A method of `Ledger` is for what needs several of them.
 
 mod anomalies;
 mod bridges;
@@ -36,6 +36,7 @@ mod pairs;
 mod queue;
 mod restarts;
 mod routing;
+mod rumqttd;
 mod session;
 mod subscribers;
 mod transit;
@@ -66,6 +67,7 @@ use self::journeys::Journeys;
 use self::message::Messages;
 use self::pairs::log::PairLog;
 use self::restarts::log::RestartLog;
+use self::rumqttd::RumqttdLog;
 use self::session::{ExpectedPublish, OutgoingRules};
 use self::unread::UnreadPackets;
 use crate::broker::Event as BrokerEvent;
@@ -99,6 +101,7 @@ pub struct Ledger {
     pairs: PairLog,
     unread: UnreadPackets,
     doubts: Doubts,
+    rumqttd: RumqttdLog,
     pub(crate) clients: Clients,
     anomalies: Anomalies,
     causes: Causes,
@@ -226,8 +229,8 @@ impl Ledger {
         broker.as_board().is_some_and(|board| self.clients.lab.without_persistence.contains(board))
     }
 
-    fn is_rumqttd(&self, broker: &Endpoint) -> bool {
-        broker.as_board().is_some_and(|board| self.clients.lab.rumqttd.contains(board))
+    pub(super) fn is_rumqttd(&self, broker: &Endpoint) -> bool {
+        self.clients.lab.is_rumqttd(broker)
     }
 
     /// Why something does not work as its owner expects.
@@ -235,6 +238,7 @@ impl Ledger {
         let mut causes = self.causes.clone();
         self.clients.add_open(self.now, &mut causes);
         self.add_loss_causes(&mut causes);
+        self.add_rumqttd_violations(&mut causes);
         self.totals.add_causes(&mut causes);
         causes.into_diagnoses()
     }
@@ -491,6 +495,11 @@ impl Ledger {
     /// Whether what a broker got with the entry of this number has been erased or replaced since.
     pub(super) fn is_erased_since(&self, broker: &Endpoint, entry: u64) -> bool {
         self.restarts.is_erased_since(broker, entry)
+    }
+
+    /// Whether a broker has ended after the entry with this number.
+    pub(super) fn has_ended_since(&self, broker: &Endpoint, entry: u64) -> bool {
+        self.restarts.has_ended_since(broker, entry)
     }
 
     pub(crate) fn journeys(&self) -> Journeys {

@@ -20,6 +20,8 @@ pub(in crate::verdict::ledger) struct RestartLog {
     lost_sessions: BTreeMap<SessionKey, usize>,
     /// The number of the last entry before a broker's disk was erased, or its state was replaced.
     erased_after: BTreeMap<Endpoint, u64>,
+    /// The number of the entry with which each broker last ended.
+    ended_at: BTreeMap<Endpoint, u64>,
     /// The machines that have lost their whole state, each after the broker that it belongs to.
     wipes: BTreeMap<(Endpoint, HostName), Wipe>,
 }
@@ -65,6 +67,19 @@ impl RestartLog {
     /// Notes the end of a machine. Returns whether it was running.
     pub(in crate::verdict::ledger) fn stopped(&mut self, machine: &HostName) -> bool {
         self.running.remove(machine)
+    }
+
+    /// Notes that a machine of a broker has ended with the entry of this number.
+    pub(in crate::verdict::ledger) fn ended(&mut self, broker: &Endpoint, entry: u64) {
+        self.ended_at.insert(broker.clone(), entry);
+    }
+
+    pub(in crate::verdict::ledger) fn has_ended_since(
+        &self,
+        broker: &Endpoint,
+        entry: u64,
+    ) -> bool {
+        self.ended_at.get(broker).is_some_and(|ended| entry < *ended)
     }
 
     pub(in crate::verdict::ledger) fn is_running(&self, machine: &HostName) -> bool {

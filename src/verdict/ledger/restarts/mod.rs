@@ -79,6 +79,7 @@ impl Ledger {
 
     pub(super) fn broker_stopped(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
+        self.restarts.ended(&broker, self.entries.last_number());
         if !self.restarts.stopped(board) {
             return;
         }
@@ -96,6 +97,8 @@ impl Ledger {
         let is_restart = self.restarts.is_restarting(board);
         let is_rumqttd = self.is_rumqttd(&broker);
         if is_rumqttd {
+            self.rumqttd.broker_ended(&broker);
+            self.clients.forget_retained(&broker);
             self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
                 format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk")
             });
@@ -113,7 +116,10 @@ impl Ledger {
     pub(super) fn erase_state(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         self.restarts.erased(&broker, self.entries.last_number());
-        self.restarts.wiped(&broker, board, Wipe::Erased);
+        // rumqttd had nothing on that disk.
+        if !self.is_rumqttd(&broker) {
+            self.restarts.wiped(&broker, board, Wipe::Erased);
+        }
         if self.erase_machine(board) {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
             self.restarts.emptied(&broker);

@@ -1,0 +1,48 @@
+//! Estimates how far the subscribers of a rumqttd are behind. The ledger's own messages cannot say that: it forgets them
+//! sooner than rumqttd does.
+
+use std::collections::BTreeMap;
+
+use crate::conf::rumqttd::{SEGMENT_BYTES, SEGMENTS};
+use crate::mqtt::Filter;
+use crate::trace::Endpoint;
+use crate::verdict::tracker::SessionKey;
+
+/// rumqttd keeps at least so many bytes for a filter. Its newest segment may be almost empty.
+const KEPT_BYTES: usize = (SEGMENTS - 1) * SEGMENT_BYTES;
+
+/// The bytes that each session has not been sent, by its filters. The rules of a relay count as one, without a filter.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Backlogs(BTreeMap<SessionKey, BTreeMap<Option<Filter>, usize>>);
+
+impl Backlogs {
+    /// Returns whether rumqttd may have dropped a message by now. The count then begins again.
+    pub(super) fn add(
+        &mut self,
+        session: &SessionKey,
+        filter: Option<Filter>,
+        size: usize,
+    ) -> bool {
+        let bytes = self.0.entry(session.clone()).or_default().entry(filter).or_default();
+        *bytes += size;
+        let is_exceeded = *bytes > KEPT_BYTES;
+        if is_exceeded {
+            *bytes = 0;
+        }
+        is_exceeded
+    }
+
+    pub(super) fn subtract(&mut self, session: &SessionKey, filter: Option<Filter>, size: usize) {
+        if let Some(filters) = self.0.get_mut(session) {
+            filters.entry(filter).and_modify(|bytes| *bytes = bytes.saturating_sub(size));
+        }
+    }
+
+    pub(super) fn clear(&mut self, session: &SessionKey) {
+        self.0.remove(session);
+    }
+
+    pub(super) fn clear_broker(&mut self, broker: &Endpoint) {
+        self.0.retain(|session, _| session.broker != *broker);
+    }
+}

@@ -1,0 +1,212 @@
+//! Names the limits of rumqttd when a run meets them. It finds only causes, and changes no count and no breach.
+
+mod backlog;
+mod keep_alive;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use self::backlog::Backlogs;
+use self::keep_alive::KeepAliveTimer;
+use super::outgoing::PublishPacket;
+use super::{DeliveryProgress, Ledger, MessageKey, Session, SessionKey, WrongDeliveryKind};
+use crate::cable::Direction;
+use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
+use crate::mqtt::packet::Connect;
+use crate::mqtt::{Filter, Packet, Topic};
+use crate::trace::{Endpoint, Event, PacketEvent};
+use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
+use crate::verdict::protocol::ProtocolRule;
+
+/// So many retained topics are followed.
+const MAX_RETAINED_TOPICS: usize = 100_000;
+
+/// What is followed only at the brokers that are rumqttd.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RumqttdLog {
+    backlogs: Backlogs,
+    /// Only of the connected clients that have a will.
+    timers: BTreeMap<SessionKey, KeepAliveTimer>,
+    retained: BTreeSet<(Endpoint, Topic)>,
+}
+
+impl RumqttdLog {
+    pub(super) fn connection_ended(&mut self, session: &SessionKey) {
+        self.timers.remove(session);
+    }
+
+    pub(super) fn session_ended(&mut self, session: &SessionKey) {
+        self.backlogs.clear(session);
+    }
+
+    pub(super) fn broker_ended(&mut self, broker: &Endpoint) {
+        self.backlogs.clear_broker(broker);
+        self.timers.retain(|session, _| session.broker != *broker);
+        self.retained.retain(|(holder, _)| holder != broker);
+    }
+}
+
+impl Ledger {
+    /// Follows a packet, if a client has sent it to a rumqttd. The rest of the ledger has not seen it yet.
+    pub(super) fn follow_rumqttd_client(&mut self, event: &PacketEvent, packet: &Packet) {
+        let Some(connection) = self.protocol.tracker.connection(event.connection.number) else {
+            return;
+        };
+        let session = &*connection.session;
+        let has_arrived = event.direction == Direction::Out && event.outcome.arrived();
+        if !has_arrived || !self.is_rumqttd(&session.broker) {
+            return;
+        }
+        let SessionKey { broker, client } = session;
+        let connect = &*connection.connect;
+        let is_connect = matches!(packet, Packet::Connect(_));
+        if let Err(refusal) = check_packet(packet, connect) {
+            let (limit, verb) = if is_connect {
+                (RumqttdLimit::Connect, "refuses")
+            } else {
+                (RumqttdLimit::Packet, "disconnected")
+            };
+            let what = || format!("`{broker}` {verb} `{client}`: {refusal}");
+            return self.causes.add(Cause::Rumqttd(limit), session, what);
+        }
+        // rumqttd gives no client a message on a topic that begins with `$`.
+        if connect.will.as_ref().is_none_or(|will| will.message.topic.is_dollar()) {
+            return;
+        }
+        let is_takeover = is_connect && self.find_session(session).is_some_and(Session::is_online);
+        if is_takeover && connect.clean_start {
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::TakeoverWill), session, || {
+                format!(
+                    "`{client}` replaced its own connection at `{broker}` with a clean session, and rumqttd then publishes the \
+                     will of the new connection"
+                )
+            });
+        }
+        let keep_alive = Duration::from_secs(connect.keep_alive_s.into());
+        self.rumqttd.timers.insert(session.clone(), KeepAliveTimer::start(keep_alive, self.now));
+    }
+
+    /// Follows a new message, if its broker is a rumqttd.
+    pub(super) fn follow_rumqttd_message(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        let (broker, topic) = (&message.broker, &message.topic);
+        if !self.is_rumqttd(broker) {
+            return;
+        }
+        let place = (broker.clone(), topic.clone());
+        if !message.payload.is_empty() {
+            if message.retain && self.rumqttd.retained.len() < MAX_RETAINED_TOPICS {
+                self.rumqttd.retained.insert(place);
+            }
+        } else if self.rumqttd.retained.remove(&place) && !message.retain {
+            let whole_broker = SessionKey::of_whole_broker(broker);
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::EmptyMessage), &whole_broker, || {
+                format!(
+                    "`{broker}` deleted the retained message on {topic}, because rumqttd does so at each empty message, \
+                     even without the retain flag"
+                )
+            });
+        }
+        let is_frozen = self.protocol.is_frozen(broker.name());
+        for delivery in &message.deliveries {
+            let receiver = &delivery.to;
+            let client = &receiver.client;
+            let Some(session) = self.brokers.find_session(receiver) else { continue };
+            if delivery.progress == DeliveryProgress::Lost {
+                continue;
+            }
+            // The estimate must not drift while a subscriber keeps up.
+            if session.is_online() && session.pending.len() <= 1 {
+                self.rumqttd.backlogs.clear(receiver);
+            }
+            let size = size_in_log(topic, &message.payload);
+            if self.rumqttd.backlogs.add(receiver, filter_for(session, topic), size) {
+                self.causes.add(Cause::Rumqttd(RumqttdLimit::Backlog), receiver, || {
+                    format!(
+                        "`{broker}` may have dropped the oldest messages for `{client}`, because rumqttd queues only about \
+                         2 MiB for each filter"
+                    )
+                });
+            }
+            if !is_frozen
+                && let Some(timer) = self.rumqttd.timers.get_mut(receiver)
+                && timer.message(delivery.qos, self.now)
+            {
+                let seconds = timer.keep_alive.as_secs();
+                self.rumqttd.timers.remove(receiver);
+                self.causes.add(Cause::Rumqttd(RumqttdLimit::KeepAlive), receiver, || {
+                    format!(
+                        "`{client}` sent nothing for longer than its keep-alive of {seconds} s, but `{broker}` held back its \
+                         will, because rumqttd restarts that timer with each message to the client"
+                    )
+                });
+            }
+        }
+    }
+
+    /// Follows a PUBLISH to a session, if a rumqttd has sent it.
+    pub(super) fn follow_rumqttd_delivery(&mut self, to: &SessionKey, sent: &PublishPacket<'_>) {
+        if self.is_rumqttd(&to.broker)
+            && let Some(session) = self.brokers.find_session(to)
+        {
+            let size = size_in_log(sent.topic, &sent.publish.payload);
+            self.rumqttd.backlogs.subtract(to, filter_for(session, sent.topic), size);
+        }
+    }
+
+    /// Adds the limits behind the violations of MQTT that a rumqttd has committed.
+    pub(super) fn add_rumqttd_violations(&self, causes: &mut Causes) {
+        let mut add = |broker: &Endpoint, limit, what: &str| {
+            if self.is_rumqttd(broker) {
+                let session = SessionKey::of_whole_broker(broker);
+                causes.add(Cause::Rumqttd(limit), &session, || format!("`{broker}` {what}"));
+            }
+        };
+        for (rule, breach) in self.protocol.violations() {
+            let last_event = breach.entries.last().map(|entry| &entry.event);
+            let Some(Event::Packet(packet)) = last_event else { continue };
+            match rule {
+                ProtocolRule::IdInUse | ProtocolRule::PublishAfterPubrel => {
+                    let what = format!(
+                        "used a packet id again too early, because rumqttd counts from 1 to {MAX_INFLIGHT} on each \
+                         connection, and does not wait for PUBCOMP"
+                    );
+                    add(packet.sender(), RumqttdLimit::PacketId, &what);
+                }
+                ProtocolRule::DupMissing | ProtocolRule::DupUnexpected => {
+                    let what = "sent a wrong DUP flag, because rumqttd passes on the publisher's flag, and sets none itself";
+                    add(packet.sender(), RumqttdLimit::DupFlag, what);
+                }
+                _ => {}
+            }
+        }
+        for wrong in &self.anomalies.wrong_deliveries.kept {
+            if matches!(
+                wrong.what,
+                WrongDeliveryKind::HigherQos(_) | WrongDeliveryKind::LowerQos(_)
+            ) {
+                let what = "sent a message with the wrong QoS, because rumqttd keeps the first QoS of a subscription";
+                add(&wrong.session.broker, RumqttdLimit::FirstQos, what);
+            }
+        }
+    }
+}
+
+/// Whether rumqttd accepts a packet on the connection with this CONNECT.
+fn check_packet(packet: &Packet, connect: &Connect) -> Result<(), Refusal> {
+    match packet {
+        Packet::Connect(connect) => rumqttd::check_connect(connect),
+        Packet::Publish(publish) => {
+            rumqttd::check_message(&publish.topic, &publish.payload, publish.qos)
+        }
+        Packet::Subscribe(request) => request.filters.iter().try_for_each(|(filter, options)| {
+            rumqttd::check_subscription(filter, options.qos, connect.clean_start)
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// The first filter of a session that matches a topic; none for the session of a relay at its own broker.
+fn filter_for(session: &Session, topic: &Topic) -> Option<Filter> {
+    session.subscriptions.keys().find(|filter| filter.matches(topic)).cloned()
+}
