@@ -45,6 +45,7 @@ pub(crate) use self::text::hold::TextHold;
 pub use self::transport::bind::{BindError, PAGE_PORT, PortOwner, bind, page_address};
 pub use self::transport::dial::Route;
 pub use self::transport::query::QueryClient;
+pub(crate) use self::transport::retained::RetainedQuery;
 pub(crate) use self::transport::tls;
 pub use balancer::{BalancedBroker, Balancer, BalancerOptions, ChangeHandler};
 pub use clock::Clock;

@@ -116,6 +116,7 @@ const MAP: &[(&str, &[&str])] = &[
             "trace",
             "system",
             "engine",
+            "program/driver",
             "net",
             "store",
             "lint",
@@ -149,6 +150,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("experiment", &["system", "conf", "broker", "cable", "mqtt"]),
     ("system", &["files/folder", "finding", "conf", "broker", "program", "cable", "mqtt"]),
     ("engine", &["files/folder", "net", "store", "conf", "broker", "cable", "mqtt", "os"]),
+    ("program/driver", &["net", "program", "mqtt", "defect", "os"]),
     ("net", &["store", "standby", "broker", "balancer", "cable", "mqtt", "os"]),
     ("store", &["broker", "mqtt", "os"]),
     ("finding", &[]),
@@ -175,7 +177,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("conf", &["broker", "program", "cable", "mqtt", "random"]),
     ("standby", &["broker", "mqtt", "defect"]),
     ("broker", &["mqtt", "defect", "random"]),
-    ("program", &["mqtt", "defect", "random", "os"]),
+    ("program", &["mqtt", "defect", "random"]),
     ("balancer", &["defect"]),
     ("cable", &["mqtt", "random"]),
     ("mqtt", &[]),
@@ -253,16 +255,9 @@ const ROOT_ENTRIES: &[&str] = &[
     "tests",
 ];
 
-/// Exceptions in pure modules: `program/driver` may use all of [`IMPURE`], and `conf` reads files.
+/// The exception in pure modules: `conf` reads files.
 fn may_use(source: &Source, word: &str) -> bool {
-    match source.module() {
-        "program" => {
-            let path = source.path.strip_prefix("program").unwrap_or(&source.path);
-            path.starts_with("driver") || path.to_string_lossy().starts_with("driver")
-        }
-        "conf" => word == "std::fs",
-        _ => false,
-    }
+    source.module() == "conf" && word == "std::fs"
 }
 
 struct Source {
@@ -637,8 +632,7 @@ fn the_checks_read_imports_and_tests_correctly() {
     assert_eq!(tested.lines().count(), 2);
     let outside = source("a.rs", "code\n#[cfg(test)]\nmod tests;\ncode\n");
     assert_eq!(outside.lines().count(), 4);
-    assert!(may_use(&source("program/driver.rs", ""), "tokio"));
-    assert!(may_use(&source("program/driver/trap.rs", ""), "tokio"));
+    assert_eq!(source("program/driver/mod.rs", "").module(), "program/driver");
     assert!(!may_use(&source("program/card1.rs", ""), "tokio"));
     assert!(!may_use(&source("conf/folder.rs", ""), "tokio"));
 }

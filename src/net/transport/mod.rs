@@ -5,6 +5,7 @@ pub(super) mod bind;
 pub(super) mod dial;
 pub(super) mod pipe;
 pub(super) mod query;
+pub(super) mod retained;
 pub(super) mod stream;
 pub(crate) mod tls;
 pub(super) mod tls_websocket;

@@ -1,21 +1,22 @@
-//! A client for one short question to a broker of any kind.
+//! A plain client for a broker of any kind. It knows only packets, and keeps no session.
 
 use std::io;
 
-use bytes::BytesMut;
+use bytes::{Buf, BytesMut};
 use tokio::net::{TcpStream, ToSocketAddrs};
 
 use super::stream::Stream;
 use crate::mqtt::codec::{self, MAX_PACKET_SIZE, Reader};
-use crate::mqtt::packet::{Connect, ProtocolLevel};
+use crate::mqtt::packet::{Connect, Notice, ProtocolLevel};
 use crate::mqtt::{ClientId, Packet, Reason};
 
-/// A connection with a clean session.
+/// An open connection to a broker.
 pub struct QueryClient {
     stream: Stream,
     level: ProtocolLevel,
     reader: Reader,
-    buffer: BytesMut,
+    incoming: BytesMut,
+    outgoing: BytesMut,
 }
 
 /// The error for a CONNACK that refuses the client.
@@ -39,14 +40,22 @@ impl QueryClient {
     /// # Errors
     /// If it cannot be reached.
     pub async fn connect(address: impl ToSocketAddrs, client_id: &str) -> io::Result<Self> {
-        Self::new(Stream::Tcp(TcpStream::connect(address).await?), connect(client_id)).await
+        Self::open(address, connect(client_id)).await
+    }
+
+    /// As [`Self::connect`], with any CONNECT.
+    pub(crate) async fn open(address: impl ToSocketAddrs, connect: Connect) -> io::Result<Self> {
+        let stream = TcpStream::connect(address).await?;
+        stream.set_nodelay(true)?;
+        Self::new(Stream::Tcp(stream), connect).await
     }
 
     /// Sends CONNECT on a new connection.
     pub(in crate::net) async fn new(stream: Stream, connect: Connect) -> io::Result<Self> {
         let level = connect.level;
         let reader = Reader::new(level, MAX_PACKET_SIZE);
-        let mut client = Self { stream, level, reader, buffer: BytesMut::new() };
+        let mut client =
+            Self { stream, level, reader, incoming: BytesMut::new(), outgoing: BytesMut::new() };
         client.send(&Packet::Connect(Box::new(connect))).await?;
         Ok(client)
     }
@@ -54,15 +63,29 @@ impl QueryClient {
     /// # Errors
     /// If the connection has ended.
     pub async fn send(&mut self, packet: &Packet) -> io::Result<()> {
-        let mut bytes = BytesMut::new();
-        codec::write(packet, self.level, &mut bytes);
-        while !bytes.is_empty() {
+        self.queue(packet);
+        while !self.outgoing.is_empty() {
             self.stream.writable().await?;
-            match self.stream.try_write(&bytes) {
-                Ok(written) => drop(bytes.split_to(written)),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                Err(error) => return Err(error),
-            }
+            self.write_some()?;
+        }
+        Ok(())
+    }
+
+    /// Does not wait: the packet is sent during [`Self::receive`].
+    pub(crate) fn queue(&mut self, packet: &Packet) {
+        codec::write(packet, self.level, &mut self.outgoing);
+    }
+
+    pub(crate) fn queued_bytes(&self) -> usize {
+        self.outgoing.len()
+    }
+
+    /// Writes as many of the queued bytes as the stream takes at once.
+    fn write_some(&mut self) -> io::Result<()> {
+        match self.stream.try_write(&self.outgoing) {
+            Ok(written) => self.outgoing.advance(written),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            Err(error) => return Err(error),
         }
         Ok(())
     }
@@ -79,15 +102,29 @@ impl QueryClient {
     }
 
     /// As [`Self::next`], but a refusal is a packet, too.
-    pub(in crate::net) async fn receive(&mut self) -> io::Result<Packet> {
+    pub(crate) async fn receive(&mut self) -> io::Result<Packet> {
         loop {
-            if let Some(packet) = self.reader.read(&mut self.buffer).map_err(io::Error::other)? {
+            if let Some(packet) = self.reader.read(&mut self.incoming).map_err(io::Error::other)? {
                 return Ok(packet);
             }
-            self.buffer.reserve(1024);
-            if self.stream.read(&mut self.buffer).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+            self.incoming.reserve(1024);
+            tokio::select! {
+                count = self.stream.read(&mut self.incoming) => {
+                    if count? == 0 {
+                        return Err(io::ErrorKind::UnexpectedEof.into());
+                    }
+                }
+                ready = self.stream.writable(), if !self.outgoing.is_empty() => {
+                    ready?;
+                    self.write_some()?;
+                }
             }
         }
+    }
+
+    /// Sends DISCONNECT, and waits until the broker has closed the connection.
+    pub(crate) async fn disconnect(&mut self) {
+        self.queue(&Packet::Disconnect(Notice::default()));
+        while self.receive().await.is_ok() {}
     }
 }

@@ -13,9 +13,7 @@ mod client;
 mod handle;
 pub(crate) mod http;
 mod outbox;
-mod retained;
 mod session_client;
-mod socket;
 
 #[cfg(test)]
 mod mosquitto;
@@ -38,15 +36,14 @@ pub(crate) use self::client::{describe_io, describe_refusal};
 use self::handle::MAX_COMMANDS;
 pub use self::handle::{Command, CommandError, Handle};
 use self::http::HttpTask;
-pub(crate) use self::retained::read_retained;
 use self::session_client::SessionClient;
-pub(crate) use self::socket::Socket;
 use super::limits::Limits;
 use super::session::Session;
 use super::{ConnectOptions, Event, Input, Link, Output, Program, ProgramState, Token};
 use crate::mqtt::Message;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{ClientId, Filter, QoS};
+use crate::net::RetainedQuery;
 use crate::os::freeze::FreezeGate;
 
 /// This bit marks the tokens of messages from [`Command::Publish`]. A program's own tokens never
@@ -66,7 +63,7 @@ pub enum Report {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ClientKind {
     Rumqttc,
-    /// For a program that must restore its state from rumqttd: see `retained`.
+    /// For a program that must restore its state from rumqttd: see [`RetainedQuery::on_behalf_of`].
     RumqttcAtRumqttd,
     /// See `session_client`.
     Session,
@@ -264,7 +261,7 @@ struct Task<C> {
     limits: Limits,
     host: ProgramHost,
     client: C,
-    /// The client id, if a resumed session gets its retained messages only by [`read_retained`].
+    /// The client id, if a resumed session gets its retained messages only by a [`RetainedQuery`].
     reads_retained_as: Option<ClientId>,
     addresses: watch::Receiver<Vec<SocketAddr>>,
     commands: mpsc::Receiver<Command>,
@@ -375,7 +372,8 @@ impl<C: Connection> Task<C> {
         let Some(client) = self.reads_retained_as.as_ref().filter(|_| !filters.is_empty()) else {
             return Ok(());
         };
-        for publish in read_retained(address, client, filters.into_iter()).await? {
+        let answers = RetainedQuery::on_behalf_of(client, filters).ask(address).await?;
+        for publish in answers.into_iter().flatten() {
             let outputs = self.host.input(Input::Message {
                 topic: publish.topic,
                 payload: publish.payload,

@@ -9,11 +9,11 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 use super::client::{ClientEvent, UNANSWERED, describe_io};
-use super::socket::Socket;
 use super::{Connection, Outbox};
 use crate::mqtt::Packet;
 
 use crate::mqtt::packet::{Connect, ProtocolLevel};
+use crate::net::QueryClient;
 use crate::program::Output;
 use crate::program::session::Session;
 
@@ -27,7 +27,7 @@ pub(super) struct SessionClient {
 struct Wire {
     address: SocketAddr,
     connect: Connect,
-    socket: Option<Socket>,
+    socket: Option<QueryClient>,
     packets: mpsc::UnboundedReceiver<Packet>,
     keep_alive: Duration,
     ping_at: Instant,
@@ -122,7 +122,7 @@ impl Wire {
             none => {
                 self.keep_alive = Duration::from_secs(self.connect.keep_alive_s.into());
                 (self.ping_at, self.is_pinging) = (Instant::now() + self.keep_alive, false);
-                none.insert(Socket::open(self.address, self.connect.clone()).await?)
+                none.insert(QueryClient::open(self.address, self.connect.clone()).await?)
             }
         };
         loop {

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::peer::{LIMIT, Peer};
 use super::{Command, Handle, Limits, Report, spawn};
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};
+use crate::net::RetainedQuery;
 use crate::program::limits::{LIMITS, MAX_IN_FLIGHT};
 use crate::program::{
     ConnectOptions, ConnectionState, Event, Input, Link, Output, Program, ProgramState, SensorName,
@@ -648,7 +649,7 @@ async fn a_refusal_is_not_taken_for_a_broker_without_retained_messages() {
             }
         }
     });
-    let filters = [Filter::parse("t").expect("a filter")].into_iter();
-    let read = super::read_retained(address, &ClientId::new("probe"), filters).await;
+    let filters = vec![Filter::parse("t").expect("a filter")];
+    let read = RetainedQuery::on_behalf_of(&ClientId::new("probe"), filters).ask(address).await;
     assert!(read.is_err_and(|error| error.to_string().contains("refused a subscription")));
 }

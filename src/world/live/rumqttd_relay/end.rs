@@ -6,7 +6,8 @@ use crate::broker::{BridgeSettings, Limits};
 use crate::conf::Engine;
 use crate::mqtt::packet::{Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
-use crate::program::driver::{Socket, describe_io, describe_refusal, read_retained};
+use crate::net::{QueryClient, RetainedQuery};
+use crate::program::driver::{describe_io, describe_refusal};
 use crate::system::Broker;
 
 #[derive(Debug)]
@@ -57,7 +58,7 @@ impl End {
     pub(super) async fn connect(
         &mut self,
         bridge: &BridgeSettings,
-    ) -> Result<(Socket, bool), String> {
+    ) -> Result<(QueryClient, bool), String> {
         let is_remote = self.way == Direction::In;
         loop {
             let connect = Connect {
@@ -80,7 +81,7 @@ impl End {
             };
             let (has_flag, has_login) = (connect.bridge, connect.username.is_some());
             let describe = |error| describe_io(&error, self.address);
-            let mut socket = Socket::open(self.address, connect).await.map_err(describe)?;
+            let mut socket = QueryClient::open(self.address, connect).await.map_err(describe)?;
             let Packet::ConnAck(answer) = socket.receive().await.map_err(describe)? else {
                 return Err("the broker did not answer with CONNACK".to_owned());
             };
@@ -155,14 +156,15 @@ impl End {
     }
 
     pub(super) async fn retained(&self, bridge: &BridgeSettings) -> Result<Vec<Publish>, String> {
-        let filters: Vec<_> = self.filters(bridge).map(|(filter, _)| filter).collect();
-        read_retained(self.address, self.client(bridge), filters.into_iter())
-            .await
-            .map_err(|error| describe_io(&error, self.address))
+        let filters = self.filters(bridge).map(|(filter, _)| filter).collect();
+        let query = RetainedQuery::on_behalf_of(self.client(bridge), filters);
+        let answers =
+            query.ask(self.address).await.map_err(|error| describe_io(&error, self.address))?;
+        Ok(answers.concat())
     }
 
     /// Publishes the state of the bridge, if `notifications` asks for it.
-    pub(super) fn notify(&self, socket: &mut Socket, bridge: &BridgeSettings, is_up: bool) {
+    pub(super) fn notify(&self, socket: &mut QueryClient, bridge: &BridgeSettings, is_up: bool) {
         if let Some(message) = self.state_message(bridge, is_up) {
             socket.queue(&Packet::Publish(Publish::of(&message, None)));
         }

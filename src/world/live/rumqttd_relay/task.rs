@@ -12,8 +12,8 @@ use crate::broker::status::{BridgeState, BridgeStatus};
 use crate::broker::{BridgeCommand, BridgeSettings};
 use crate::mqtt::packet::Packet;
 use crate::mqtt::{Direction, QoS};
-use crate::net::Clock;
-use crate::program::driver::{Socket, describe_io};
+use crate::net::{Clock, QueryClient};
+use crate::program::driver::describe_io;
 
 const LOCAL: usize = Direction::Out as usize;
 const REMOTE: usize = Direction::In as usize;
@@ -116,7 +116,7 @@ impl Task {
     }
 
     /// Returns the connections, and whether their sessions are new.
-    async fn connect(&mut self) -> Result<([Socket; 2], [bool; 2]), String> {
+    async fn connect(&mut self) -> Result<([QueryClient; 2], [bool; 2]), String> {
         let (remote, is_remote_new) = self.ends[REMOTE].connect(&self.bridge).await?;
         self.ends[LOCAL].owes_retained |= is_remote_new;
         let (local, is_local_new) = self.ends[LOCAL].connect(&self.bridge).await?;
@@ -126,7 +126,7 @@ impl Task {
 
     async fn forward(
         &mut self,
-        sockets: &mut [Socket; 2],
+        sockets: &mut [QueryClient; 2],
         is_new: [bool; 2],
     ) -> Result<Infallible, String> {
         let Self { bridge, ends, status, log, .. } = self;
@@ -213,7 +213,7 @@ impl Task {
 
 /// Sends a packet that goes in this direction, and counts its message.
 fn send_on(
-    sockets: &mut [Socket; 2],
+    sockets: &mut [QueryClient; 2],
     way: Direction,
     packet: &Packet,
     status: &watch::Sender<BridgeStatus>,
