@@ -2,6 +2,7 @@
 //! released `Event`, so a saved trace has them, too. Lists for people leave them out.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
@@ -10,8 +11,9 @@ use super::Endpoint;
 use crate::broker::StateChange;
 use crate::broker::inventory::PayloadDigest;
 use crate::conf::Engine;
+use crate::conf::rumqttd::{MAX_RETAINED, Refusal};
 use crate::conf::scenario::BreachKind;
-use crate::mqtt::ClientId;
+use crate::mqtt::{ClientId, Filter};
 use crate::system::{CableName, HostName, NodeName, System};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -35,6 +37,12 @@ pub(crate) enum Fact {
     LinesDropped {
         board: HostName,
         count: u64,
+    },
+    /// A relay has not brought something across, because of a limit of rumqttd. `board` has the relay.
+    RelayGap {
+        board: HostName,
+        bridge: String,
+        gap: RelayGap,
     },
     /// Where a client's connection comes from. Its CONNECT follows.
     Address {
@@ -85,6 +93,28 @@ pub(crate) struct SystemFacts {
     /// The brokers that are rumqttd, whose losses have known causes.
     #[serde(default)]
     pub rumqttd: BTreeSet<HostName>,
+}
+
+/// What a relay has not brought across.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RelayGap {
+    /// A message at which rumqttd would close the relay's connection.
+    Message(Refusal),
+    /// The retained messages for this filter beyond those that rumqttd sends, if there are any.
+    Retained(Filter),
+}
+
+impl fmt::Display for RelayGap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Message(refusal) => write!(f, "a message is dropped, because {refusal}"),
+            Self::Retained(filter) => write!(
+                f,
+                "retained messages for {filter} may be missing, because rumqttd sends only {MAX_RETAINED} for a filter"
+            ),
+        }
+    }
 }
 
 /// The attempts to connect through a cable while it was cut or silent.

@@ -97,6 +97,10 @@ pub(crate) enum RumqttdLimit {
     DupFlag,
     /// A second SUBSCRIBE has not changed the QoS.
     FirstQos,
+    /// A relay has dropped a message that rumqttd does not take.
+    RelayMessage,
+    /// A relay may not have got all retained messages.
+    RelayRetained,
 }
 
 impl RumqttdLimit {

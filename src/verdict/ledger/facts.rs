@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use super::{Ledger, SessionKey};
 use crate::broker::StateChange;
+use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName};
 use crate::text::counted;
-use crate::trace::fact::{Attempts, Conclusion, Fact};
+use crate::trace::fact::{Attempts, Conclusion, Fact, RelayGap};
 use crate::trace::{Endpoint, Entry};
-use crate::verdict::causes::{Cause, Causes};
+use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::{Breach, Verdict, conclude};
 
 /// What is only counted, for the whole run.
@@ -58,6 +59,16 @@ impl Ledger {
             Fact::LinesDropped { board, count } => {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();
                 *total = total.saturating_add(count);
+            }
+            Fact::RelayGap { board, bridge, gap } => {
+                let limit = match gap {
+                    RelayGap::Message(_) => RumqttdLimit::RelayMessage,
+                    RelayGap::Retained(_) => RumqttdLimit::RelayRetained,
+                };
+                let relay =
+                    SessionKey { broker: Endpoint::Board(board), client: ClientId::new(&bridge) };
+                let what = || format!("at the bridge `{bridge}`, {gap}");
+                self.causes.add(Cause::Rumqttd(limit), &relay, what);
             }
             Fact::Attempts { cable, attempts } => {
                 Arc::make_mut(&mut self.totals).attempts.insert(cable, attempts);

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use crate::broker::{BridgeSettings, Limits};
 use crate::conf::Engine;
+use crate::conf::rumqttd::MAX_RETAINED;
 use crate::mqtt::packet::{Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
 use crate::net::{QueryClient, RetainedQuery};
@@ -155,12 +156,22 @@ impl End {
         news
     }
 
-    pub(super) async fn retained(&self, bridge: &BridgeSettings) -> Result<Vec<Publish>, String> {
+    /// Reads the retained messages of all rules on a second connection. Also returns the filters that may have more.
+    pub(super) async fn retained(
+        &self,
+        bridge: &BridgeSettings,
+    ) -> Result<(Vec<Publish>, Vec<Filter>), String> {
         let filters = self.filters(bridge).map(|(filter, _)| filter).collect();
         let query = RetainedQuery::on_behalf_of(self.client(bridge), filters);
         let answers =
             query.ask(self.address).await.map_err(|error| describe_io(&error, self.address))?;
-        Ok(answers.concat())
+        let mut incomplete = Vec::new();
+        for (filter, answer) in query.filters.into_iter().zip(&answers) {
+            if answer.len() >= MAX_RETAINED {
+                incomplete.push(filter);
+            }
+        }
+        Ok((answers.concat(), incomplete))
     }
 
     /// Publishes the state of the bridge, if `notifications` asks for it.

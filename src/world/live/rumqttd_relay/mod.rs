@@ -8,6 +8,7 @@
 //! its local broker, and stores nothing: while it is not connected, the messages wait in its sessions at the two brokers.
 
 mod end;
+mod retained;
 mod splice;
 mod task;
 
@@ -28,6 +29,7 @@ use crate::broker::status::{BridgeState, BridgeStatus, Status};
 use crate::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use crate::mqtt::Direction;
 use crate::system::{Broker, HostName};
+use crate::trace::fact::{Fact, RelayGap};
 
 /// How long the start of a broker waits for the session of a relay.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -73,9 +75,14 @@ impl Relays {
                 End::new(Direction::In, remote, other),
             ];
             let (sender, status) = watch::channel(first_status(bridge));
-            let log = logger(board, bridge, context);
-            let mut task =
-                Task { bridge: bridge.clone(), ends, status: sender, clock: context.clock, log };
+            let mut task = Task {
+                bridge: bridge.clone(),
+                ends,
+                status: sender,
+                clock: context.clock,
+                log: logger(board, bridge, context),
+                report_gap: gap_reporter(board, bridge, context),
+            };
             // If this fails, the first connection tries again, and shows the reason.
             let _ = tokio::time::timeout(START_TIMEOUT, task.open_local_session()).await;
             context.reports.follow(status.clone());
@@ -157,5 +164,23 @@ fn logger(
     Box::new(move |text| {
         let line = format!("bridge `{name}`: {text}");
         reports.send(WorldReport::EngineLog { at: clock.now(), board: board.clone(), line });
+    })
+}
+
+/// A function that tells the log of a board, and the ledger, what a bridge has not brought across.
+fn gap_reporter(
+    board: &HostName,
+    bridge: &BridgeSettings,
+    context: &WorldContext<'_>,
+) -> Box<dyn Fn(RelayGap) + Send + Sync> {
+    let log = logger(board, bridge, context);
+    let board = board.clone();
+    let name = bridge.name.clone();
+    let clock = context.clock;
+    let reports = context.reports.clone();
+    Box::new(move |gap| {
+        log(gap.to_string());
+        let fact = Box::new(Fact::RelayGap { board: board.clone(), bridge: name.clone(), gap });
+        reports.send(WorldReport::Fact { at: clock.now(), fact });
     })
 }

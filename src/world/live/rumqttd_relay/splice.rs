@@ -6,12 +6,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::broker::BridgeSettings;
-use crate::engine::rumqttd::{AckOrder, PAYLOAD_BYTES};
+use crate::conf::rumqttd::{Refusal, check_message};
+use crate::engine::rumqttd::AckOrder;
 use crate::mqtt::packet::{Packet, Publish};
 use crate::mqtt::{Direction, PacketId, QoS, Topic};
-
-/// The bytes of a PUBLISH for the length of its topic, and for its packet id.
-const OVERHEAD: usize = 4;
 
 /// What one broker sends.
 #[derive(Debug, Default)]
@@ -35,8 +33,8 @@ pub(super) struct Splice<'a> {
     is_rumqttd: [bool; 2],
     max_inflight: [u16; 2],
     senders: [Sender; 2],
-    /// The topics of the messages that were too large for rumqttd, until [`Self::take_too_large`].
-    too_large: Vec<Topic>,
+    /// Why messages were kept from rumqttd, until [`Self::take_refusals`].
+    refusals: Vec<Refusal>,
 }
 
 impl<'a> Splice<'a> {
@@ -45,13 +43,7 @@ impl<'a> Splice<'a> {
         is_rumqttd: [bool; 2],
         max_inflight: [u16; 2],
     ) -> Self {
-        Self {
-            bridge,
-            is_rumqttd,
-            max_inflight,
-            senders: Default::default(),
-            too_large: Vec::new(),
-        }
+        Self { bridge, is_rumqttd, max_inflight, senders: Default::default(), refusals: Vec::new() }
     }
 
     /// A packet of one broker, as the other one gets it. It may make room for [`Self::next_waiting`].
@@ -103,11 +95,13 @@ impl<'a> Splice<'a> {
         let (from, to) = (way as usize, way.opposite() as usize);
         // A session may have the subscription of a rule that was removed.
         let mut topic = self.bridge.rules.forward(way, &publish.topic).map(|(_, topic)| topic);
-        if self.is_rumqttd[to] {
-            // rumqttd would close the connection.
-            self.too_large.extend(topic.take_if(|topic| {
-                topic.as_str().len() + publish.payload.len() + OVERHEAD > PAYLOAD_BYTES
-            }));
+        if self.is_rumqttd[to]
+            && let Some(new_topic) = &topic
+            && let Err(refusal) = check_message(new_topic, &publish.payload, publish.qos)
+        {
+            // rumqttd would close the connection, and get the same message on the next one.
+            self.refusals.push(refusal);
+            topic = None;
         }
         if let Some(id) = publish.packet_id {
             let (sender, is_qos2) = (&mut self.senders[from], publish.qos == QoS::ExactlyOnce);
@@ -131,9 +125,9 @@ impl<'a> Splice<'a> {
         Some(Publish { dup, retain, topic, ..publish.clone() })
     }
 
-    /// The topics of the messages that were dropped for their size since the last call.
-    pub(super) fn take_too_large(&mut self) -> Vec<Topic> {
-        std::mem::take(&mut self.too_large)
+    /// Why messages were dropped since the last call.
+    pub(super) fn take_refusals(&mut self) -> Vec<Refusal> {
+        std::mem::take(&mut self.refusals)
     }
 
     /// The next packet with which the relay itself answers this broker.
@@ -153,10 +147,10 @@ impl<'a> Splice<'a> {
         sender.published.is_empty() && sender.unreleased.is_empty()
     }
 
-    /// Those of a broker's retained messages that the other one lacks.
+    /// Those of a broker's retained messages that the other one lacks, each once.
     pub(super) fn pass_retained(&mut self, way: Direction, retained: &[Publish]) -> Vec<Publish> {
-        let synced = self.senders[way as usize].synced.take().unwrap_or_default();
-        let missing = retained.iter().filter(|publish| !synced.contains(&publish.topic));
+        let mut synced = self.senders[way as usize].synced.take().unwrap_or_default();
+        let missing = retained.iter().filter(|publish| synced.insert(publish.topic.clone()));
         missing.filter_map(|publish| self.publish(way, publish)).collect()
     }
 }
@@ -198,7 +192,7 @@ mod tests {
         assert_eq!(splice.pass(Out, publish("here/a", 1, 1)), Some(publish("there/a", 1, 1)));
         assert_eq!(splice.pass(Out, publish("old", 2, 1)), None);
         assert_eq!(splice.pass(Out, publish("here/large", 3, 1 << 20)), None);
-        assert_eq!(splice.take_too_large(), [Topic::parse("there/large").expect("a topic")]);
+        assert_eq!(splice.take_refusals(), [Refusal::TooLarge("there/large".to_owned())]);
         assert_eq!(splice.next_answer(Out), None);
         let pubrec = |number| Packet::PubRec(id(number).into());
         assert_eq!(splice.pass(In, pubrec(1)), Some(pubrec(1)));

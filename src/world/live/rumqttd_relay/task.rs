@@ -7,6 +7,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, interval_at, sleep, timeout};
 
 use super::end::End;
+use super::retained::RetainedSync;
 use super::splice::Splice;
 use crate::broker::status::{BridgeState, BridgeStatus};
 use crate::broker::{BridgeCommand, BridgeSettings};
@@ -14,6 +15,7 @@ use crate::mqtt::packet::Packet;
 use crate::mqtt::{Direction, QoS};
 use crate::net::{Clock, QueryClient};
 use crate::program::driver::describe_io;
+use crate::trace::fact::RelayGap;
 
 const LOCAL: usize = Direction::Out as usize;
 const REMOTE: usize = Direction::In as usize;
@@ -31,6 +33,8 @@ pub(super) struct Task {
     pub clock: Clock,
     /// Adds a line to the log of the local broker.
     pub log: Box<dyn Fn(String) + Send + Sync>,
+    /// Tells the trace what the relay has not brought across.
+    pub report_gap: Box<dyn Fn(RelayGap) + Send + Sync>,
 }
 
 impl Task {
@@ -129,25 +133,16 @@ impl Task {
         sockets: &mut [QueryClient; 2],
         is_new: [bool; 2],
     ) -> Result<Infallible, String> {
-        let Self { bridge, ends, status, log, .. } = self;
+        let Self { bridge, ends, status, log, report_gap, .. } = self;
         let mut splice = Splice::new(
             bridge,
             ends.each_ref().map(|end| end.is_rumqttd),
             ends.each_ref().map(|end| end.max_inflight),
         );
-        for ((end, socket), is_new) in ends.iter_mut().zip(&mut *sockets).zip(is_new) {
-            end.notify(socket, bridge, true);
-            if (!end.is_subscribed || end.owes_retained)
-                && let Some(subscription) = end.subscribe(bridge)
-            {
-                socket.queue(&subscription);
-                // This brings the retained messages, except in a resumed session of rumqttd.
-                (end.is_subscribed, end.owes_retained) =
-                    (false, end.owes_retained && end.is_rumqttd && !is_new);
-                if end.owes_retained {
-                    splice.await_retained(end.way);
-                }
-            }
+        let mut syncs = [LOCAL, REMOTE]
+            .map(|side| begin(bridge, &mut ends[side], &mut sockets[side], is_new[side]));
+        for end in ends.iter().filter(|end| syncs[end.way as usize] != RetainedSync::Idle) {
+            splice.await_retained(end.way);
         }
         let mut pings =
             interval_at(Instant::now() + bridge.keepalive_interval, bridge.keepalive_interval);
@@ -183,6 +178,9 @@ impl Task {
             if let Packet::SubAck(answers) = &packet {
                 ends[from].subscribed(answers).into_iter().for_each(&*log);
             }
+            if let Some(request) = syncs[from].follow(&packet) {
+                sockets[from].queue(&request);
+            }
             if let Some(packet) = splice.pass(ends[from].way, packet) {
                 send_on(sockets, ends[from].way, &packet, status);
             }
@@ -193,22 +191,53 @@ impl Task {
                 while let Some(answer) = splice.next_answer(end.way) {
                     sockets[end.way as usize].queue(&answer);
                 }
-                if end.owes_retained && end.is_subscribed && splice.is_idle(end.way) {
-                    for publish in splice.pass_retained(end.way, &end.retained(bridge).await?) {
-                        send_on(sockets, end.way, &Packet::Publish(publish), status);
-                    }
-                    end.owes_retained = false;
+                if !end.is_subscribed || !splice.is_idle(end.way) {
+                    continue;
                 }
+                let sync = &mut syncs[end.way as usize];
+                let (retained, incomplete) = match sync {
+                    RetainedSync::NeedsQuery => end.retained(bridge).await?,
+                    RetainedSync::Complete => (Vec::new(), Vec::new()),
+                    _ => continue,
+                };
+                for publish in splice.pass_retained(end.way, &retained) {
+                    send_on(sockets, end.way, &Packet::Publish(publish), status);
+                }
+                incomplete.into_iter().map(RelayGap::Retained).for_each(&*report_gap);
+                *sync = RetainedSync::Idle;
+                end.owes_retained = false;
             }
-            for topic in splice.take_too_large() {
-                log(format!("a message on {topic} is dropped: it is too large for rumqttd"));
-            }
+            splice.take_refusals().into_iter().map(RelayGap::Message).for_each(&*report_gap);
         }
     }
 
     fn set_state(&self, state: BridgeState) {
         self.status.send_modify(|status| status.state = state);
     }
+}
+
+/// Sends the first packets of a new connection to one of the brokers. Returns what remains to be done for its retained messages.
+fn begin(
+    bridge: &BridgeSettings,
+    end: &mut End,
+    socket: &mut QueryClient,
+    is_new_session: bool,
+) -> RetainedSync {
+    end.notify(socket, bridge, true);
+    if end.is_subscribed && !end.owes_retained {
+        return RetainedSync::Idle;
+    }
+    let Some(subscription) = end.subscribe(bridge) else { return RetainedSync::Idle };
+    socket.queue(&subscription);
+    end.is_subscribed = false;
+    let sync = match (end.is_rumqttd, end.owes_retained && !is_new_session) {
+        // Any other broker answers with all its retained messages.
+        (false, _) => RetainedSync::Idle,
+        (true, true) => RetainedSync::NeedsQuery,
+        (true, false) => RetainedSync::AwaitsSubAck,
+    };
+    end.owes_retained = sync != RetainedSync::Idle;
+    sync
 }
 
 /// Sends a packet that goes in this direction, and counts its message.
@@ -299,6 +328,7 @@ mod tests {
             ends: ends.try_into().expect("two ends"),
             clock: Clock::start(),
             log: Box::new(move |line| lines.send(line).expect("the test listens")),
+            report_gap: Box::new(drop),
         };
         let (_commands, receiver) = mpsc::unbounded_channel();
         tokio::spawn(task.run(receiver));

@@ -1,0 +1,39 @@
+//! Finds out whether the SUBSCRIBE of a relay brings all retained messages of a rumqttd. It has no socket and no clock.
+//!
+//! A subscription that the session already has gets none. A new one gets those that fit into one burst, which ends before the answer to a PINGREQ that
+//! follows SUBACK. Only a burst that has filled rumqttd's window for unacknowledged messages can have been cut short.
+
+use crate::conf::rumqttd::MAX_INFLIGHT;
+use crate::mqtt::Packet;
+
+/// What is known of the retained messages that a relay must bring from a rumqttd, on one connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RetainedSync {
+    /// Nothing is to be done.
+    Idle,
+    /// The relay has sent a SUBSCRIBE that may bring some.
+    AwaitsSubAck,
+    /// So many messages have come since SUBACK.
+    Counting(usize),
+    /// The subscription has brought them all.
+    Complete,
+    /// They must be read on a second connection.
+    NeedsQuery,
+}
+
+impl RetainedSync {
+    /// Follows a packet of the broker. Returns what the relay must send to it.
+    pub(super) fn follow(&mut self, packet: &Packet) -> Option<Packet> {
+        match (*self, packet) {
+            (Self::AwaitsSubAck, Packet::SubAck(_)) => {
+                *self = Self::Counting(0);
+                return Some(Packet::PingReq);
+            }
+            (Self::Counting(count), Packet::Publish(_)) => *self = Self::Counting(count + 1),
+            (Self::Counting(..MAX_INFLIGHT), Packet::PingResp) => *self = Self::Complete,
+            (Self::Counting(_), Packet::PingResp) => *self = Self::NeedsQuery,
+            _ => {}
+        }
+        None
+    }
+}
