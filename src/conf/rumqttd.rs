@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{Filter, QoS, Topic};
+use crate::mqtt::{QoS, Topic};
 
 /// The most bytes of a packet, without its fixed header.
 pub(crate) const MAX_PACKET_BYTES: usize = 1024 * 1024;
@@ -90,24 +90,15 @@ pub(crate) fn check_message(topic: &Topic, payload: &[u8], qos: QoS) -> Result<(
     Ok(())
 }
 
+/// `is_acknowledged` says that the subscription has QoS 1 or 2.
 pub(crate) fn check_subscription(
-    filter: &Filter,
-    qos: QoS,
-    is_clean_session: bool,
-) -> Result<(), Refusal> {
-    let text = filter.as_str();
-    if text.starts_with('$') && !text.starts_with("$share") {
-        return Err(Refusal::DollarFilter(text.to_owned()));
-    }
-    check_group(text, qos > QoS::AtMostOnce, is_clean_session)
-}
-
-/// The part of [`check_subscription`] that rumqttd does not check itself.
-pub(crate) fn check_group(
     filter: &str,
     is_acknowledged: bool,
     is_clean_session: bool,
 ) -> Result<(), Refusal> {
+    if filter.starts_with('$') && !filter.starts_with("$share") {
+        return Err(Refusal::DollarFilter(filter.to_owned()));
+    }
     if filter.starts_with("$share/") && is_acknowledged && !is_clean_session {
         return Err(Refusal::SharedFilter(filter.to_owned()));
     }

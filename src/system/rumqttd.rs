@@ -1,11 +1,11 @@
 //! Refuses, by name, what a system would ask of rumqttd in vain. Its bridges are checked in `conf/relay.rs`.
 
-use super::{Broker, Node, Program, Role, System, Target};
+use super::{Broker, Node, Program, Role, System};
 use crate::conf::Engine;
 use crate::conf::compatibility::alternatives;
 use crate::conf::rumqttd::{self, Refusal};
 use crate::conf::scenario::StepAction;
-use crate::mqtt::Message;
+use crate::mqtt::{Message, QoS};
 use crate::program::kind::Facts;
 
 impl System {
@@ -56,7 +56,7 @@ impl System {
     }
 
     fn brokers_of<'a>(&'a self, program: &'a Program) -> impl Iterator<Item = &'a Broker> {
-        program.targets().filter_map(|target: &Target| self.target_broker(target))
+        program.targets().filter_map(|target| self.target_broker(target))
     }
 }
 
@@ -87,7 +87,11 @@ fn check_facts(client: &Facts) -> Result<(), Refusal> {
         rumqttd::check_topic(topic.as_str())?;
     }
     for (filter, qos) in &client.subscribes {
-        rumqttd::check_subscription(filter, *qos, session.clean_session)?;
+        rumqttd::check_subscription(
+            filter.as_str(),
+            *qos > QoS::AtMostOnce,
+            session.clean_session,
+        )?;
     }
     Ok(())
 }

@@ -3,13 +3,16 @@
 //! rumqttd also panics at a CONNECT if it could not write the CONNACK of the last connection with that client id, because it
 //! cleans up only after later errors [rumqttd 0.20, `server/broker.rs`]. So the CONNACK is held back here, and leaves with the
 //! next packet. A PINGREQ that the client has not sent makes sure that there is one.
+//!
+//! After a burst of 199 packets, a connection asks the router for more. The router panics if it has removed that connection
+//! meanwhile [`router/scheduler.rs`]. So after DISCONNECT, the next write fails, which ends the connection before it can ask.
 
 use std::cell::{Cell, RefCell};
 
 use bytes::{Bytes, BytesMut};
 use rumqttd::protocol::{ConnectReturnCode, Error, Packet, PingReq, Protocol, QoS};
 
-use crate::conf::rumqttd::{Refusal, check_client_id, check_group, check_topic};
+use crate::conf::rumqttd::{Refusal, check_client_id, check_subscription, check_topic};
 
 /// A protocol with these checks. rumqttd makes a copy for each connection.
 #[derive(Debug, Clone, Default)]
@@ -20,6 +23,7 @@ pub(super) struct Guarded<P> {
     /// The bytes of the CONNACK while it is held back.
     connack: RefCell<BytesMut>,
     ping: Cell<Ping>,
+    has_disconnected: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -46,7 +50,8 @@ impl Client {
             }
             Packet::Publish(publish, _) => check_raw_topic(&publish.topic),
             Packet::Subscribe(request, _) => request.filters.iter().try_for_each(|filter| {
-                check_group(&filter.path, filter.qos != QoS::AtMostOnce, self.is_clean_session)
+                let is_acknowledged = filter.qos != QoS::AtMostOnce;
+                check_subscription(&filter.path, is_acknowledged, self.is_clean_session)
             }),
             _ => Ok(()),
         }
@@ -77,6 +82,7 @@ impl<P: Protocol> Protocol for Guarded<P> {
             tracing::warn!("Twinboard closes the connection of `{}`: {refusal}", client.id);
             return Err(Error::IncorrectPacketFormat);
         }
+        self.has_disconnected |= matches!(packet, Packet::Disconnect(..));
         if let Packet::Publish(publish, _) = &mut packet {
             // These are slices of a read buffer of 10 KiB, which would stay in memory as long as the message.
             publish.topic = Bytes::copy_from_slice(&publish.topic);
@@ -86,6 +92,9 @@ impl<P: Protocol> Protocol for Guarded<P> {
     }
 
     fn write(&self, packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
+        if self.has_disconnected {
+            return Err(Error::InvalidProtocol);
+        }
         if matches!(&packet, Packet::ConnAck(answer, _) if answer.code == ConnectReturnCode::Success)
         {
             self.protocol.write(packet, &mut self.connack.borrow_mut())?;
@@ -99,5 +108,36 @@ impl<P: Protocol> Protocol for Guarded<P> {
             return Ok(connack.len());
         }
         Ok(connack.len() + self.protocol.write(packet, buffer)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rumqttd::protocol::v4::V4;
+    use rumqttd::protocol::{ConnAck, PingResp};
+
+    use super::*;
+
+    /// The bytes are those of MQTT 3.1.1, sections 3.2, 3.13 and 3.14.
+    #[test]
+    fn connack_leaves_with_the_next_packet_and_nothing_after_disconnect() {
+        let mut guarded = Guarded::<V4> {
+            protocol: V4,
+            client: None,
+            connack: RefCell::default(),
+            ping: Cell::default(),
+            has_disconnected: false,
+        };
+        let mut sent = BytesMut::new();
+        let answer = ConnAck { session_present: false, code: ConnectReturnCode::Success };
+        guarded.write(Packet::ConnAck(answer, None), &mut sent).expect("it is held back");
+        assert!(sent.is_empty());
+        assert_eq!(guarded.read_mut(&mut BytesMut::new(), 100), Ok(Packet::PingReq(PingReq)));
+        for _ in 0..2 {
+            guarded.write(Packet::PingResp(PingResp), &mut sent).expect("it is written");
+        }
+        assert_eq!(sent[..], [0x20, 2, 0, 0, 0xd0, 0]);
+        guarded.read_mut(&mut BytesMut::from(&[0xe0, 0][..]), 100).expect("DISCONNECT");
+        assert!(guarded.write(Packet::PingResp(PingResp), &mut sent).is_err());
     }
 }

@@ -9,11 +9,13 @@ use std::time::Duration;
 use self::backlog::Backlogs;
 use self::keep_alive::KeepAliveTimer;
 use super::outgoing::PublishPacket;
-use super::{DeliveryProgress, Ledger, MessageKey, Session, SessionKey, WrongDeliveryKind};
+use super::{
+    DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
+};
 use crate::cable::Direction;
 use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
 use crate::mqtt::packet::Connect;
-use crate::mqtt::{Filter, Packet, Topic};
+use crate::mqtt::{Filter, Packet, QoS, Topic};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::protocol::ProtocolRule;
@@ -61,12 +63,8 @@ impl Ledger {
         let connect = &*connection.connect;
         let is_connect = matches!(packet, Packet::Connect(_));
         if let Err(refusal) = check_packet(packet, connect) {
-            let (limit, verb) = if is_connect {
-                (RumqttdLimit::Connect, "refuses")
-            } else {
-                (RumqttdLimit::Packet, "disconnected")
-            };
-            let what = || format!("`{broker}` {verb} `{client}`: {refusal}");
+            let limit = if is_connect { RumqttdLimit::Connect } else { RumqttdLimit::Packet };
+            let what = || format!("`{broker}` closed the connection of `{client}`: {refusal}");
             return self.causes.add(Cause::Rumqttd(limit), session, what);
         }
         // rumqttd gives no client a message on a topic that begins with `$`.
@@ -89,7 +87,7 @@ impl Ledger {
     /// Follows a new message, if its broker is a rumqttd.
     pub(super) fn follow_rumqttd_message(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        let (broker, topic) = (&message.broker, &message.topic);
+        let Message { broker, topic, .. } = message;
         if !self.is_rumqttd(broker) {
             return;
         }
@@ -200,7 +198,8 @@ fn check_packet(packet: &Packet, connect: &Connect) -> Result<(), Refusal> {
             rumqttd::check_message(&publish.topic, &publish.payload, publish.qos)
         }
         Packet::Subscribe(request) => request.filters.iter().try_for_each(|(filter, options)| {
-            rumqttd::check_subscription(filter, options.qos, connect.clean_start)
+            let is_acknowledged = options.qos > QoS::AtMostOnce;
+            rumqttd::check_subscription(filter.as_str(), is_acknowledged, connect.clean_start)
         }),
         _ => Ok(()),
     }
