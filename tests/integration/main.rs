@@ -51,6 +51,8 @@ mod replay;
 mod reports;
 mod restarts;
 mod rumqttd;
+mod rumqttd_crashes;
+mod rumqttd_limits;
 mod scripts;
 mod secrets;
 mod sim;

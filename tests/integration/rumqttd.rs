@@ -16,14 +16,14 @@ const CARD2: &str = "card2_monitor";
 const PAIRS: [&[&str]; 3] = [&["rumqttd"], &["board1=rumqttd"], &["board2=rumqttd"]];
 
 /// The dual board with more lines in its `connection` section.
-fn with_lines(engines: &[&str], lines: &str) -> Result<System, String> {
+pub fn with_lines(engines: &[&str], lines: &str) -> Result<System, String> {
     let mut folder = Folder::builtin("dual-board").expect("built in");
     folder.files.get_mut("board2.conf").expect("a config file").push_str(lines);
     let engines: Vec<_> = engines.iter().map(|engine| engine.parse().expect("an engine")).collect();
     System::new("dual-board", folder.open_with("host", &engines).expect("valid files"))
 }
 
-fn run(system: System, test: impl FnOnce(&mut World)) {
+pub fn run(system: System, test: impl FnOnce(&mut World)) {
     let data = tempfile::tempdir().expect("a folder");
     let mut world = World::start(system, data.path());
     world.wait_until_agreed();
@@ -32,7 +32,7 @@ fn run(system: System, test: impl FnOnce(&mut World)) {
 }
 
 /// Waits until no handshake is open, because rumqttd loses or duplicates the message of one that is cut.
-fn at_rest(world: &mut World, command: Command) {
+pub fn at_rest(world: &mut World, command: Command) {
     world.execute_ok(Command::Judge);
     world.wait_until("no handshake is open", |snapshot| {
         snapshot.cables.iter().all(|cable| cable.unfinished.is_empty())
@@ -40,11 +40,11 @@ fn at_rest(world: &mut World, command: Command) {
     world.execute_ok(command);
 }
 
-fn act(world: &mut World, node: &str, action: Action) {
+pub fn act(world: &mut World, node: &str, action: Action) {
     at_rest(world, Command::Node { node: NodeName::new(node), action });
 }
 
-fn subscriber(world: &World, board: &str, filter: &str) -> Client {
+pub fn subscriber(world: &World, board: &str, filter: &str) -> Client {
     let mut client = Client::new(&filter.replace(['/', '#', '+'], "_"), true);
     client
         .connect((Ipv4Addr::LOCALHOST, broker(world.snapshot(), board).port).into())
@@ -54,7 +54,7 @@ fn subscriber(world: &World, board: &str, filter: &str) -> Client {
 }
 
 /// The topics of all messages before the one with the payload `end`.
-fn topics_until_end(client: &mut Client) -> Vec<String> {
+pub fn topics_until_end(client: &mut Client) -> Vec<String> {
     let mut topics = Vec::new();
     loop {
         match client.receive().expect("a packet") {

@@ -29,7 +29,7 @@ pub fn start_at_own_ports(system: System, data: &Path) -> RunningWorld {
     live::start(system, options).expect("threads and ports")
 }
 
-fn options(system: &System, data: &Path) -> Options {
+pub fn options(system: &System, data: &Path) -> Options {
     Options {
         data: Data::new(Some(data), &system.name).expect("a data folder"),
         auto_ports: true,

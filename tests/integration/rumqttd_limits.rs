@@ -1,0 +1,280 @@
+//! The limits of rumqttd are refused in advance, or named when a run meets them. The numbers are those of the manual.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+
+use twinboard::conf::Folder;
+use twinboard::mqtt::packet::{Notice, ProtocolLevel};
+use twinboard::mqtt::{Packet, QoS};
+use twinboard::system::{Action, Command, System};
+use twinboard::world::Snapshot;
+
+use crate::common::answer::{OPEN, assert_says};
+use crate::common::client::{Client, ClientEvent};
+use crate::common::live;
+use crate::common::world::{World, broker};
+use crate::rumqttd::{act, run, subscriber, topics_until_end, with_lines};
+
+pub fn address(world: &World, board: &str) -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, broker(world.snapshot(), board).port).into()
+}
+
+/// The bytes of a CONNECT with a clean session. [MQTT 3.1.1, section 3.1]
+pub fn connect_packet(id: &str, keep_alive_s: u8, will_topic: Option<&str>) -> Vec<u8> {
+    let length = |bytes: &[u8]| u8::try_from(bytes.len()).expect("it is short");
+    let flags = if will_topic.is_some() { 0x06 } else { 0x02 };
+    let mut body = vec![0, 4, b'M', b'Q', b'T', b'T', 4, flags, 0, keep_alive_s];
+    let will = will_topic.into_iter().flat_map(|topic| [topic, "gone"]);
+    for text in [id].into_iter().chain(will) {
+        body.extend([0, length(text.as_bytes())]);
+        body.extend(text.as_bytes());
+    }
+    [vec![0x10, length(&body)], body].concat()
+}
+
+fn has_note(snapshot: &Snapshot, words: &[&str]) -> bool {
+    snapshot.verdict.notes.iter().any(|note| words.iter().all(|word| note.contains(word)))
+}
+
+pub fn wait_for_cause(world: &mut World, words: &[&str]) {
+    world.wait_until(&format!("a cause with {words:?}"), |snapshot| has_note(snapshot, words));
+}
+
+/// One board `hub` with this engine. `more` follows its table in `scenario.toml`.
+fn hub(engine: &str, conf: &str, more: &str) -> Result<System, String> {
+    let scenario = format!(
+        "title = 'Hub'\n[[board]]\nname = 'hub'\nconf = 'hub.conf'\nengine = '{engine}'\n{more}\n"
+    );
+    let files = [
+        ("scenario.toml".to_owned(), scenario),
+        ("hub.conf".to_owned(), format!("{OPEN}{conf}\n")),
+    ];
+    let opened = Folder::of("hub", files.into()).open("host").expect("valid files");
+    System::new("hub", opened)
+}
+
+fn run_hub(test: impl FnOnce(&mut World)) {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::of(live::start(hub("rumqttd", "", "").expect("a system"), data.path()));
+    test(&mut world);
+    world.end();
+}
+
+/// Publishes on `prefix/0`, `prefix/1` and so on, and returns these topics when all are acknowledged.
+fn publish_many(
+    writer: &mut Client,
+    prefix: &str,
+    count: usize,
+    payload: &str,
+    qos: QoS,
+    retain: bool,
+) -> Vec<String> {
+    let topics: Vec<_> = (0..count).map(|number| format!("{prefix}/{number}")).collect();
+    for topic in &topics {
+        writer.publish(topic, payload, qos, retain).expect("sent");
+    }
+    writer.finish().expect("acknowledged");
+    topics
+}
+
+#[test]
+fn what_a_scenario_shows_in_advance_is_refused_by_name() {
+    let program =
+        |keys: &str| format!("[[board.program]]\nname = 'guest'\nkind = 'client'\n{keys}");
+    let console = |line: &str| format!("[[step]]\nconsole = '{line}'");
+    let message =
+        "topics = ['a']\n[[step]]\nmessage = { program = 'guest', topic = 'été', payload = '1' }";
+    let sensors = "[[board.program]]\nname = 'guest'\nkind = 'sensors'\nclient_id = 'hall/door'\n\
+                   sensors = [{ name = 'door' }]\ntopics = [{ topic = 'hall', publish = true }]";
+    for (more, words) in [
+        (program("topics = ['a']\nmqtt = 5"), ["guest", "MQTT 5"]),
+        (sensors.to_owned(), ["guest", "hall/door"]),
+        (program("topics = ['$SYS/#']"), ["guest", "$SYS/#"]),
+        (program("publish = [{ topic = 'été', payload = '1', every = 1 }]"), ["guest", "été"]),
+        (program(message), ["step in line", "été"]),
+        (console("mosquitto_sub -t a -V 31"), ["step in line", "not MQTT 3.1"]),
+        (console("mosquitto_sub -t a -I a/"), ["step in line", "client id"]),
+        (console("mosquitto_sub -t a --will-topic été"), ["step in line", "été"]),
+        (console("mosquitto_sub -t $share/g/a -c -i me -q 1"), ["step in line", "$share/g/a"]),
+        (
+            "balancer = { name = 'front', port = 1900, targets = ['hub'] }".to_owned(),
+            ["front", "$health"],
+        ),
+    ] {
+        let error = hub("rumqttd", "", &more).expect_err(&more);
+        assert_says(&error, &["rumqttd", words[0], words[1]], &[]);
+        hub("native", "", &more).expect("only rumqttd has this limit");
+    }
+}
+
+#[test]
+fn the_advice_names_only_engines_that_can_run_the_file() {
+    for (conf, named, not_named) in [
+        ("max_queued_messages 5", "native and mosquitto support", "no engine"),
+        ("cluster_node one", "engine native supports", "mosquitto support"),
+        (
+            "connection b\naddress localhost:1999\ntopic # in 1\npeer true",
+            "engine native supports",
+            "mosquitto support",
+        ),
+        ("plugin /lib/store.so", "engine mosquitto supports", "native"),
+    ] {
+        assert_says(&hub("rumqttd", conf, "").expect_err(conf), &[named], &[not_named]);
+    }
+}
+
+#[test]
+fn a_client_that_is_turned_away_gets_a_cause() {
+    run_hub(|world| {
+        let address = address(world, "hub");
+        let mut modern = Client::new("modern", true).with_version(ProtocolLevel::V5);
+        modern.connect(address).expect_err("it is refused");
+        wait_for_cause(world, &["modern", "not MQTT 5"]);
+        let mut stream = TcpStream::connect(address).expect("it listens");
+        stream.write_all(&connect_packet("patient", 0, None)).expect("sent");
+        wait_for_cause(world, &["patient", "keep-alive of 0"]);
+        let mut curious = subscriber(world, "hub", "curious");
+        curious.subscribe("$SYS/#", QoS::AtMostOnce).expect_err("its connection is closed");
+        wait_for_cause(world, &["curious", "$SYS/#"]);
+    });
+}
+
+#[test]
+fn more_than_200_retained_messages_are_not_lost_and_no_disk_is_blamed() {
+    run_hub(|world| {
+        let mut writer = subscriber(world, "hub", "writer");
+        publish_many(&mut writer, "r", 220, "1", QoS::AtLeastOnce, true);
+        let mut reader = subscriber(world, "hub", "r/#");
+        for _ in 0..100 {
+            while !matches!(reader.receive().expect("a packet"), ClientEvent::Arrived(_)) {}
+        }
+        // This takes longer than the second in which the verdict does not check a new retained message.
+        wait_for_cause(world, &["120 of the 220", "rumqttd"]);
+        world.execute_ok(Command::Judge);
+        let verdict = format!("{:?}", world.snapshot().verdict);
+        assert_says(&verdict, &["breaches: []", "more than the 200"], &["disk", "persistence"]);
+    });
+}
+
+#[test]
+fn an_empty_message_is_named_when_it_deletes_a_retained_one() {
+    run_hub(|world| {
+        let mut writer = subscriber(world, "hub", "writer");
+        publish_many(&mut writer, "state", 1, "on", QoS::AtLeastOnce, true);
+        publish_many(&mut writer, "state", 1, "", QoS::AtLeastOnce, false);
+        wait_for_cause(world, &["state/0", "empty message"]);
+        // The verdict checks a retained message only after a second.
+        let is_found = (0..300).any(|_| {
+            world.execute_ok(Command::Judge);
+            !world.snapshot().verdict.breaches.is_empty()
+        });
+        assert!(is_found);
+        assert_says(&format!("{:?}", world.snapshot().verdict), &["state/0"], &["disk"]);
+    });
+}
+
+/// Queues messages for an offline client, and returns the topics that were sent and those that it receives.
+fn backlog(world: &World, id: &str, count: usize, size: usize) -> (Vec<String>, Vec<String>) {
+    let mut sleeper = Client::new(id, false);
+    sleeper.may_reuse_ids = true;
+    sleeper.connect(address(world, "hub")).expect("it connects");
+    sleeper.subscribe(&format!("{id}/#"), QoS::ExactlyOnce).expect("it subscribes");
+    let disconnect = Packet::Disconnect(Notice::default());
+    sleeper.send(&disconnect).expect("sent");
+    sleeper.receive().expect_err("the broker closes the connection");
+    let mut writer = subscriber(world, "hub", &format!("for_{id}"));
+    let sent = publish_many(&mut writer, id, count, &"x".repeat(size), QoS::ExactlyOnce, false);
+    publish_many(&mut writer, &format!("{id}/end"), 1, "end", QoS::ExactlyOnce, false);
+    sleeper.connect(address(world, "hub")).expect("it connects");
+    (sent, topics_until_end(&mut sleeper))
+}
+
+#[test]
+fn a_queue_holds_almost_2_mib_and_its_limits_are_named() {
+    run_hub(|world| {
+        let (sent, received) = backlog(world, "fits", 1_900, 1_000);
+        assert_eq!(received, sent);
+        wait_for_cause(world, &["packet id", "rumqttd"]);
+        assert!(!has_note(world.snapshot(), &["dropped the oldest"]));
+        let (sent, received) = backlog(world, "overflows", 200, 20_000);
+        assert!(received.len() < sent.len() && sent.ends_with(&received));
+        wait_for_cause(world, &["overflows", "dropped the oldest", "rumqttd"]);
+    });
+}
+
+#[test]
+fn a_will_that_the_keep_alive_timer_holds_back_has_its_cause() {
+    const SUBSCRIBE_TO_T: [u8; 8] = [0x82, 6, 0, 1, 0, 1, b't', 0];
+    run_hub(|world| {
+        let mut clock = subscriber(world, "hub", "clock");
+        let mut silent_clients = Vec::new();
+        for tick in 0.. {
+            // On a busy machine, a pause between two ticks may let the timer expire.
+            if tick % 50 == 0 {
+                let mut stream = TcpStream::connect(address(world, "hub")).expect("it listens");
+                let connect = connect_packet(&format!("silent{tick}"), 1, Some("status"));
+                stream.write_all(&[&connect[..], &SUBSCRIBE_TO_T].concat()).expect("sent");
+                silent_clients.push(stream);
+            }
+            clock.publish("t", "1", QoS::AtMostOnce, false).expect("sent");
+            world.execute_ok(Command::Judge);
+            if has_note(world.snapshot(), &["silent", "keep-alive of 1 s", "rumqttd"]) {
+                break;
+            }
+            assert!(tick < 300, "{:?}", world.snapshot().verdict.notes);
+        }
+    });
+}
+
+/// Retains messages for four rules at `from`, and waits until they are at `to` again after its restart.
+fn check_retained_after_restart(from: &str, to: &str, more_lines: &str) {
+    let rules = "topic a/# both 1\ntopic b/# both 1\ntopic c/# both 1\ntopic d/# both 1\n";
+    let system = with_lines(&["rumqttd"], &format!("{rules}{more_lines}")).expect("a system");
+    run(system, |world| {
+        let mut writer = subscriber(world, from, "writer");
+        let mut missing = BTreeSet::new();
+        for (prefix, count) in [("a", 199), ("b", 150), ("c", 201), ("d", 1)] {
+            missing.extend(publish_many(&mut writer, prefix, count, "1", QoS::AtLeastOnce, true));
+        }
+        missing.retain(|topic| !topic.starts_with("c/"));
+        act(world, to, Action::Restart);
+        let mut reader = subscriber(world, to, "reader");
+        // Only with QoS 0, and one filter at a time, does it get up to 200 that have crossed already.
+        for filter in ["a/#", "b/#", "d/#"] {
+            reader.subscribe(filter, QoS::AtMostOnce).expect("it subscribes");
+        }
+        while !missing.is_empty() {
+            if let ClientEvent::Arrived(publish) = reader.receive().expect("a retained message") {
+                missing.remove(publish.topic.as_str());
+            }
+        }
+        wait_for_cause(world, &["c/#", "may be missing", "200"]);
+        assert!(!has_note(world.snapshot(), &["a/#", "may be missing"]));
+    });
+}
+
+#[test]
+fn the_relay_brings_the_retained_messages_of_each_rule_from_a_resumed_session() {
+    check_retained_after_restart("board1", "board2", "");
+    check_retained_after_restart("board2", "board1", "");
+}
+
+#[test]
+fn the_relay_brings_the_retained_messages_of_each_rule_from_a_new_session() {
+    check_retained_after_restart("board1", "board2", "cleansession true\n");
+}
+
+#[test]
+fn the_relay_keeps_a_fatal_topic_from_rumqttd() {
+    let system = with_lines(&["board1=rumqttd"], "topic +/salon out 1\n").expect("a system");
+    run(system, |world| {
+        let mut reader = subscriber(world, "board1", "+/salon");
+        let mut writer = subscriber(world, "board2", "writer");
+        for (topic, payload) in [("état/salon", "1"), ("light/salon", "1"), ("end/salon", "end")] {
+            writer.publish(topic, payload, QoS::AtLeastOnce, false).expect("sent");
+        }
+        assert_eq!(topics_until_end(&mut reader), ["light/salon"]);
+        wait_for_cause(world, &["bridge_to_broker1", "état/salon", "dropped"]);
+    });
+}
