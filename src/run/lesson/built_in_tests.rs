@@ -29,7 +29,10 @@ fn each_part_holds_for_the_simulated_mosquitto() {
 fn each_part_holds_for_the_real_mosquitto() {
     use crate::testing::real_mosquitto::RealMosquitto;
 
-    let play = |name: &str, folder: Folder, tasks: Vec<Task>| {
+    let play = |name: &str, folder: Folder, mut tasks: Vec<Task>| {
+        if name == "silent-cut" {
+            ask_for_notification(&mut tasks);
+        }
         let mut world = RealMosquitto::start(system(&folder).expect("a system"));
         let Ok(mut player) = ScriptPlayer::new(&mut world);
         assert_eq!(player.start_error(), None, "{name}");
@@ -60,6 +63,35 @@ fn each_part_holds_for_the_real_mosquitto() {
         threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
     });
     assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+}
+
+/// A silent cable does not show when a real mosquitto closes its connection. So these tasks read the notification of
+/// its bridge, in place of the state of that bridge.
+#[cfg(all(feature = "live", target_os = "linux"))]
+fn ask_for_notification(tasks: &mut [Task]) {
+    use crate::conf::scenario::{Condition, PrivateStep};
+
+    let topic = "$SYS/broker/connection/board2/state";
+    let subscribe = PrivateStep::Console(format!("mosquitto_sub -h board2 -R -t '{topic}'"));
+    let is_cut = |step: &Step| matches!(step.action, StepAction::Cable { .. });
+    let cut = tasks[0].steps.iter().position(is_cut).expect("a cut");
+    tasks[0].steps.insert(cut, StepAction::from(subscribe).into());
+    for task in tasks {
+        for expected in task.expectations.iter_mut().chain(&mut task.wrong_answers) {
+            let program = "mosquitto_sub 1".to_owned();
+            let topic = topic.to_owned();
+            let payload = Some("0".to_owned());
+            match expected.condition {
+                Condition::Connected(_) => {
+                    expected.condition = Condition::NotReceived { program, topic, payload };
+                }
+                Condition::Disconnected(_) => {
+                    expected.condition = Condition::Received { program, topic, payload };
+                }
+                _ => {}
+            }
+        }
+    }
 }
 
 /// For each exercise, two texts in place of the new text of its solution, each with the sentence that it gets.

@@ -69,7 +69,10 @@ fn come_to_rest(player: &mut ScriptPlayer<'_, impl ScriptTarget<Error = Infallib
             return;
         }
     }
-    panic!("the system does not come to rest: {:#?}", player.snapshot.hosts);
+    let entries = player.snapshot.entries.iter().filter(|entry| !entry.event.is_fact());
+    let lines: Vec<_> =
+        entries.map(|entry| format!("{:?} {}", entry.at, entry.event.describe())).collect();
+    panic!("the system does not come to rest:\n{}", lines.join("\n"));
 }
 
 fn execute(player: &mut ScriptPlayer<'_, impl ScriptTarget<Error = Infallible>>, command: Command) {
