@@ -1,6 +1,9 @@
 //! The windows of a scenario: in real time for `twinboard` without a command, and in simulated time
 //! for `twinboard sim` and `twinboard replay`.
 
+mod one_program;
+mod sensor_pipe;
+
 use std::ffi::OsString;
 #[cfg(unix)]
 use std::os::unix::process::CommandExt;
@@ -19,13 +22,11 @@ use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, re
 use crate::cli::open::Scenario;
 use crate::files::folder::Folder;
 use crate::files::save::in_place;
-use crate::program::kind::Window;
 use crate::report::jsonl::Header;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
 use crate::system::{Command, NodeName, System};
-use crate::trace::names;
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options, PortChoice};
 use crate::world::request::Request;
@@ -43,14 +44,20 @@ pub(crate) struct Windows {
     /// Open only the Lab, whose map has all sensors (F9 switches)
     #[arg(long, env = ONE_WINDOW, hide_env = true)]
     one_window: bool,
-    /// Run only this program, with its window, such as card1_monitor. Its broker must run elsewhere: at the port of its
-    /// config file, or at --engine remote:HOST:PORT
+    /// Run only this program, such as card1_monitor; without a display, it has no window. Its broker must run
+    /// elsewhere: at the port of its config file, or at --engine remote:HOST:PORT. Lines such as {"sensor_2": false}
+    /// on standard input set its sensors, and it prints its states in the same form
     #[arg(long, value_name = "NAME", conflicts_with = "fresh")]
     program: Option<String>,
 }
 
 /// Opens the windows, and waits until the Lab is closed.
 pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    if let Some(name) = &windows.program
+        && matches!(gui::display_available(), Err(gui::DisplayError::NoDisplay))
+    {
+        return one_program::without_window(windows, &NodeName::new(name), offset);
+    }
     if let Err(no_display) = gui::display_available() {
         // A mistyped command arrives here as the name of a scenario, and that is the more useful error.
         windows.scenario.folder()?;
@@ -58,10 +65,10 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     }
     #[cfg(target_os = "linux")]
     keep_freed_memory();
-    let folder = windows.scenario.folder()?;
     if let Some(name) = &windows.program {
-        return one_program(windows, &folder, &NodeName::new(name), offset);
+        return one_program::with_window(windows, &NodeName::new(name), offset);
     }
+    let folder = windows.scenario.folder()?;
     if let Some(status) = ask(&folder, &windows.scenario)? {
         return Ok(status);
     }
@@ -82,7 +89,7 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         lesson: None,
     };
     let lab = LabOptions { ports, folder: working_folder, ..LabOptions::default() };
-    let shown = windows.show((options, None), (system, data), (lab, auto_ports), offset);
+    let shown = windows.show(options, (system, data), (lab, auto_ports), offset);
     // On Windows this process waits for the next one, which may open the same scenario.
     drop(lock);
     match shown? {
@@ -91,35 +98,11 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     }
 }
 
-/// Runs one program of a system, and waits until its window is closed.
-fn one_program(
-    windows: &Windows,
-    folder: &Folder,
-    name: &NodeName,
-    offset: UtcOffset,
-) -> anyhow::Result<ExitCode> {
-    let ScenarioArgs { data, engine, .. } = &windows.scenario_args;
-    let system = open::system(folder, engine, &open::host_name())?;
-    let system = system.only_program(name).map_err(|why| anyhow!(why))?;
-    let data = Data::new(data.as_deref(), &system.name).map_err(|why| anyhow!(why))?;
-    let _lock = data.lock()?;
-    let (index, _, program) = system.programs().next().context("the program is missing")?;
-    let window = program.setup.facts.window.clone();
-    let options = gui::Options {
-        title: names::fill_in(&window.title, &system.hosts[index.host].title, name.as_str()),
-        settings_file: Some(data.folder().join("windows.ron")),
-        ..gui::Options::default()
-    };
-    let only = Some((name.clone(), window));
-    windows.show((options, only), (system, data), (LabOptions::default(), false), offset)?;
-    Ok(ExitCode::SUCCESS)
-}
-
 impl Windows {
     /// Runs a system in real time until its windows are closed. Returns the scenario that the user wants next.
     fn show(
         &self,
-        (options, only): (gui::Options, Option<(NodeName, Window)>),
+        options: gui::Options,
         (system, data): (System, Data),
         (lab, auto_ports): (LabOptions, bool),
         offset: UtcOffset,
@@ -133,7 +116,7 @@ impl Windows {
             .context("the scenario cannot be started")?;
         signals::on_stop(quit(&live.requests))?;
         let channels = (live.snapshots.clone(), live.requests.clone());
-        let shown = gui::open_with(options, only, channels, ready);
+        let shown = gui::open_with(options, None, channels, ready);
         live.end();
         trace.finish();
         Ok(shown?)

@@ -109,10 +109,9 @@ fn needs_native(line: &Line<'_>) -> bool {
 /// Checks a board's conf file for its engine.
 pub fn check_conf(engine: &Engine, conf: &ConfText) -> Compatibility {
     match engine {
-        Engine::Native | Engine::Mosquitto => Compatibility::default(),
+        Engine::Native | Engine::Mosquitto | Engine::Remote(_) => Compatibility::default(),
         Engine::Rumqttd => check_abilities(&RUMQTTD, conf),
         Engine::Nats => check_abilities(&NATS, conf),
-        Engine::Remote(_) => remote(conf),
     }
 }
 
@@ -225,18 +224,14 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
     result
 }
 
-/// Limits and persistence are set where the remote broker runs. Bridges are refused: they would not
-/// go through the lab's cables.
-fn remote(conf: &ConfText) -> Compatibility {
-    let bridges = parse_lines(&conf.text).filter(|line| line.option == "connection");
+/// Why a remote broker cannot have a bridge to a broker that the lab runs, and what to do.
+pub(crate) fn bridge_of_remote(conf: &ConfText) -> (String, String) {
+    let what = "a remote broker is not started by the lab, so it does not get this bridge";
     let help = format!(
         "{}; or remove the bridge here, and let another board connect to this one",
         alternatives(conf)
     );
-    let what = "a remote broker is not started by the lab, so it does not get this bridge";
-    let mistake = Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported);
-    let mistakes = bridges.map(|line| conf.mistake(&line, mistake.clone()));
-    Compatibility { mistakes: mistakes.collect(), warnings: Vec::new() }
+    (what.to_owned(), help)
 }
 
 #[cfg(test)]
@@ -301,13 +296,10 @@ mod tests {
     #[test]
     fn options_of_other_engines() {
         let text = "max_queued_messages 10\npersistence true\nconnection b\naddress a\n";
-        for engine in [Engine::Native, Engine::Mosquitto] {
+        let remote = "remote:far:1883".parse().expect("an engine");
+        for engine in [Engine::Native, Engine::Mosquitto, remote] {
             assert_eq!(unsupported(&engine, text), [String::new(), String::new()]);
         }
-        let remote = "remote:far:1883".parse().expect("an engine");
-        let [mistakes, warnings] = unsupported(&remote, text);
-        assert!(mistakes.starts_with("b.conf:3: a remote broker is not started by the lab"));
-        assert_eq!(warnings, "");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::{Client, Finding, Node, System, check};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::{Board, Program, Scenario, StepAction};
-use crate::conf::{Engine, Mistake};
+use crate::conf::{ConfText, Engine, Mistake};
 use crate::files::folder::{CheckedScenario, Folder, PartialScenario};
 
 impl crate::system::System {
@@ -38,12 +38,13 @@ impl crate::system::System {
 
 /// The findings for a scenario without mistakes.
 pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
-    without_old_mosquitto(check(&checked_system(opened)))
+    applicable(check(&checked_system(opened)), &remote_files(&opened.scenario, &opened.texts))
 }
 
 /// The same findings without the simulations that verify their fixes.
 pub(crate) fn check_scenario_quickly(opened: &CheckedScenario) -> Vec<Finding> {
-    without_old_mosquitto(super::check_without_fixes(&checked_system(opened)))
+    let findings = super::check_without_fixes(&checked_system(opened));
+    applicable(findings, &remote_files(&opened.scenario, &opened.texts))
 }
 
 fn checked_system(opened: &CheckedScenario) -> System {
@@ -51,15 +52,25 @@ fn checked_system(opened: &CheckedScenario) -> System {
     system(&opened.scenario, confs, Vec::new())
 }
 
-/// Findings about old versions of mosquitto do not apply to a system that runs in the lab.
-fn without_old_mosquitto(mut findings: Vec<Finding>) -> Vec<Finding> {
-    findings.retain(|finding| !finding.is_about_old_mosquitto());
+/// The names of the config files of remote brokers. A broker without a file has an empty name.
+fn remote_files(scenario: &Scenario, texts: &[ConfText]) -> Vec<String> {
+    let boards = scenario.boards.iter().zip(texts);
+    let remote = boards.filter(|(board, _)| matches!(board.engine, Engine::Remote(_)));
+    remote.map(|(_, text)| text.file.clone()).collect()
+}
+
+/// The lab runs no old version of mosquitto, and a remote broker has other settings than the file that describes it here.
+fn applicable(mut findings: Vec<Finding>, remote_files: &[String]) -> Vec<Finding> {
+    findings.retain(|finding| {
+        !finding.is_about_old_mosquitto() && !remote_files.contains(&finding.file)
+    });
     findings
 }
 
 /// The findings for a scenario that may have mistakes.
 pub fn check_partial(partial: PartialScenario) -> Vec<Finding> {
-    without_old_mosquitto(check(&partial_system(partial)))
+    let remote_files = remote_files(&partial.scenario, &partial.texts);
+    applicable(check(&partial_system(partial)), &remote_files)
 }
 
 /// The linter's view of a scenario that may have mistakes.

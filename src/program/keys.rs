@@ -45,6 +45,7 @@ pub struct Keys {
     /// The topics that sensors name with their key `topic`.
     pub(super) own_topics: Vec<SensorTopic>,
     pub(super) tiles: Vec<TileReader>,
+    pub(super) sensors: Vec<super::sensors::Sensor>,
 }
 
 impl Keys {
@@ -58,6 +59,7 @@ impl Keys {
             source: Source::BuiltIn,
             of_sensors: BTreeMap::new(),
             own_topics: Vec::new(),
+            sensors: Vec::new(),
             tiles: Vec::new(),
         }
     }

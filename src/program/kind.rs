@@ -104,6 +104,8 @@ pub struct Setup {
     sensor_keys: Arc<BTreeMap<SensorName, String>>,
     /// For the sensors of other boards, if the user has described them.
     pub(crate) tiles: Arc<[TileReader]>,
+    /// Its own sensors and those of others, if it is built in.
+    pub(crate) sensors: Arc<[super::sensors::Sensor]>,
 }
 
 /// Who has written a program.
@@ -131,6 +133,7 @@ impl Setup {
             source: Source::Console(line),
             sensor_keys: Arc::default(),
             tiles: Arc::default(),
+            sensors: Arc::default(),
         }
     }
 
@@ -153,6 +156,11 @@ impl Setup {
     /// The key of a sensor in messages; none in the kinds whose sensors are built in.
     pub(crate) fn key_of(&self, sensor: &SensorName) -> Option<&str> {
         self.sensor_keys.get(sensor).map(String::as_str)
+    }
+
+    /// The keys of its kind, as `scenario.toml` has them. Tiles have the descriptions of their sensors, too.
+    pub(crate) fn written_keys(&self) -> impl Iterator<Item = (String, Value)> {
+        self.keys.iter().cloned()
     }
 
     /// Its line, if it is a client of the console.
@@ -187,6 +195,7 @@ impl Setup {
         let source = std::mem::take(&mut keys.source);
         let sensor_keys = Arc::new(std::mem::take(&mut keys.of_sensors));
         let tiles = std::mem::take(&mut keys.tiles).into();
+        let sensors = std::mem::take(&mut keys.sensors).into();
         let mistakes = keys.into_mistakes();
         let found = found.filter(|_| mistakes.is_empty());
         let setup = found.map(|(facts, start)| Self {
@@ -198,6 +207,7 @@ impl Setup {
             source,
             sensor_keys,
             tiles,
+            sensors,
         });
         (setup, mistakes)
     }

@@ -244,7 +244,10 @@ fn refused_bridges(
             let remote = balancer.or_else(|| all.find_map(|address| addresses.broker(address)));
             let remote = remote.map(|index| node(hosts, index));
             let remote_broker = remote.and_then(Node::as_broker);
-            if balancer.is_none() && super::relays::needs_relay(broker, remote_broker, settings) {
+            if balancer.is_none()
+                && !broker.is_remote()
+                && super::relays::needs_relay(broker, remote_broker, settings)
+            {
                 let engines = (&broker.engine, remote_broker.map(|remote| &remote.engine));
                 let allows_anonymous = broker
                     .settings
@@ -261,6 +264,9 @@ fn refused_bridges(
             }
             let Some(remote) = remote else { continue };
             let refusal = match &remote.role {
+                Role::Broker(remote) if broker.is_remote() && !remote.is_remote() => {
+                    Some(compatibility::bridge_of_remote(&broker.conf))
+                }
                 Role::Broker(remote) => {
                     compatibility::bridge_refusal_by(&remote.engine, &remote.conf, settings)
                 }

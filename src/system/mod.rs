@@ -7,14 +7,15 @@
 //! ```
 
 mod addresses;
-#[cfg(feature = "live")]
-mod alone;
 mod build;
 pub mod command;
 pub(crate) mod consent;
 mod console;
 pub mod name;
+#[cfg(feature = "live")]
+mod one_program;
 mod relays;
+mod remote;
 mod rumqttd;
 pub mod run_control;
 

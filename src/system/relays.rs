@@ -16,6 +16,9 @@ impl System {
 
     /// Whether a relay stands in for the bridge with this index.
     pub(crate) fn is_relay(&self, broker: &Broker, bridge: usize) -> bool {
+        if broker.is_remote() {
+            return false;
+        }
         let remote =
             broker.bridges[bridge].remote.as_ref().and_then(|name| self.find(name)?.as_broker());
         needs_relay(broker, remote, &broker.settings.bridges[bridge])

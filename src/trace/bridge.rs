@@ -26,8 +26,10 @@ pub struct BridgeFacts {
 }
 
 impl BridgeFacts {
+    /// The bridges whose packets the lab sees. Those of remote brokers are left out.
     pub fn of(system: &System) -> Vec<Self> {
-        let facts = system.brokers().flat_map(|(_, host, broker)| {
+        let brokers = system.brokers().filter(|(.., broker)| !broker.is_remote());
+        let facts = brokers.flat_map(|(_, host, broker)| {
             broker.bridges.iter().zip(&broker.settings.bridges).map(move |(bridge, settings)| {
                 let remote = match (&bridge.remote, settings.addresses.first()) {
                     (Some(remote), _) => Endpoint::Board(HostName::new(remote.as_str())),

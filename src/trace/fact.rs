@@ -93,6 +93,9 @@ pub(crate) struct SystemFacts {
     /// The brokers that are rumqttd, whose losses have known causes.
     #[serde(default)]
     pub rumqttd: BTreeSet<HostName>,
+    /// The brokers that run outside the lab, and have clients that it does not see.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub remote: BTreeSet<HostName>,
 }
 
 /// What a relay has not brought across.
@@ -141,12 +144,20 @@ impl SystemFacts {
         for (_, host, broker) in system.brokers() {
             facts.packet_limits.insert(host.name.clone(), broker.settings.limits.max_packet_size);
             facts.rumqttd.extend((broker.engine == Engine::Rumqttd).then(|| host.name.clone()));
+            if broker.is_remote() {
+                facts.remote.insert(host.name.clone());
+                continue;
+            }
             // A broker with a standby may get its state back from it.
             if !broker.settings.persistence && broker.settings.standby.is_none() {
                 facts.without_persistence.insert(host.name.clone());
             }
         }
         facts
+    }
+
+    pub(crate) fn is_remote(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.remote.contains(board))
     }
 
     pub(crate) fn is_rumqttd(&self, broker: &Endpoint) -> bool {

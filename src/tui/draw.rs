@@ -189,21 +189,23 @@ fn verdict_line(verdict: &Verdict) -> Line<'static> {
 }
 
 fn boards(snapshot: &Snapshot) -> Vec<Line<'static>> {
-    let mut lines: Vec<_> = snapshot.hosts.iter().flat_map(board).collect();
+    let mut lines: Vec<_> = snapshot.hosts.iter().flat_map(|host| board(snapshot, host)).collect();
     lines.extend(snapshot.cables.iter().flat_map(cable));
     lines
 }
 
-fn board(board: &HostView) -> Vec<Line<'static>> {
+fn board(snapshot: &Snapshot, board: &HostView) -> Vec<Line<'static>> {
     let power = if board.power { Span::raw("") } else { Span::styled("  no power", KO) };
     let mut lines = vec![Line::from(vec![Span::styled(board.title.clone(), BOLD), power])];
-    lines.extend(board.broker().map(|view| broker(view, board.disk_trouble())));
+    let is_remote = snapshot.system.remote_address(board.name.as_str()).is_some();
+    lines.extend(board.broker().map(|view| broker(view, is_remote, board.disk_trouble())));
     if let Some(fault) = board.disk {
         lines.push(Line::styled(format!("   disk: {fault}"), KO));
     }
     for bridge in board.broker().iter().flat_map(|broker| &broker.bridges) {
         let (text, style) = match &bridge.state {
             BridgeState::Connected { .. } => ("connected", OK),
+            BridgeState::Connecting if is_remote => ("not known", WARN),
             BridgeState::Connecting => ("connecting", WARN),
             BridgeState::Waiting { .. } => ("reconnecting", WARN),
             BridgeState::Stopped => ("stopped", KO),
@@ -222,10 +224,11 @@ fn part(name: &dyn Display, (state, style): (&'static str, Style), more: String)
     Line::from(vec![name, Span::styled(state, style), Span::styled(more, DIMMED)])
 }
 
-fn broker(broker: &BrokerView, disk_trouble: Option<&str>) -> Line<'static> {
+fn broker(broker: &BrokerView, is_remote: bool, disk_trouble: Option<&str>) -> Line<'static> {
     let counts = format!(" {} retained, {} queued", broker.counts.retained, broker.counts.queued);
     let state = match (&broker.run, disk_trouble) {
         (RunState::Running, Some(_)) => ("cannot save", KO),
+        (RunState::Running, None) if is_remote && broker.sessions.is_empty() => ("not known", WARN),
         (run, _) => part_state(run),
     };
     part(&"broker", state, counts)

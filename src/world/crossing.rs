@@ -127,7 +127,8 @@ impl Snapshot {
         for ((host, view), (.., broker)) in self.brokers().zip(self.system.brokers()) {
             for (view, bridge) in view.bridges.iter().zip(&broker.settings.bridges) {
                 let (local, Some(remote)) = (&host.name, &view.remote) else { continue };
-                let works = matches!(view.state, BridgeState::Connected { .. })
+                let is_unknown = broker.is_remote() && view.state == BridgeState::Connecting;
+                let works = (is_unknown || matches!(view.state, BridgeState::Connected { .. }))
                     && view.cable == CableState::Whole
                     && !down.contains(local)
                     && !down.contains(remote);
@@ -231,6 +232,16 @@ impl<'a> Crossings<'a> {
         let reading = self.snapshot.lab.history.readings.get(&program.name, &sensor.name);
         if let Some(device) = reading.and_then(|own| self.snapshot.offline_device(own)) {
             return Some(device.since);
+        }
+        // The lab sees neither the bridge of a remote broker, nor who publishes behind it.
+        let broker = self.snapshot.broker_of(program);
+        let is_remote = broker
+            .is_some_and(|board| self.snapshot.system.remote_address(board.as_str()).is_some());
+        if is_remote
+            && sensor.needs_bridge
+            && let Some((false, since)) = state.bridge
+        {
+            return Some(since);
         }
         let Some(topic) = &sensor.topic else {
             return state

@@ -43,7 +43,8 @@ impl Snapshot {
             })
         });
         let mut readers: Vec<_> = programs.collect();
-        let settings = self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        let brokers = self.system.brokers().filter(|(.., broker)| !broker.is_remote());
+        let settings = brokers.flat_map(|(.., broker)| &broker.settings.bridges);
         for (bridge, settings) in BridgeFacts::of(&self.system).into_iter().zip(settings) {
             use crate::mqtt::Direction::{In, Out};
             for (from, to, session, direction, is_clean) in [

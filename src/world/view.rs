@@ -97,9 +97,16 @@ pub(super) fn hosts(
     let cable = |name: &CableName| states.get(name).copied().unwrap_or_default();
     let node_view = |host: &Host, node: &Node, info: &NodeInfo| match (&node.role, info) {
         (Role::Broker(broker), NodeInfo::Broker(info)) => {
-            let bridges = (0..broker.bridges.len())
+            let mut bridges: Vec<_> = (0..broker.bridges.len())
                 .map(|at| bridge_view(names, (broker, at), info, hosts, &cable, observed))
                 .collect();
+            // Programs subscribe to the notification of the first bridge that has one.
+            if broker.is_remote()
+                && let Some(at) =
+                    broker.settings.bridges.iter().position(|bridge| bridge.notifications)
+            {
+                bridges[at].state = notified_state(system, hosts, &node.name);
+            }
             Some(NodeView::Broker(broker_view(names, node, broker, info, bridges, observed)))
         }
         (Role::Program(program), NodeInfo::Program { run, state }) => {
@@ -302,6 +309,24 @@ fn bridge_view(
         crossed: status.map_or((0, 0), |status| (status.sent, status.received)),
         connected_at_remote,
         cable: cable(&CableName::new(bridge.name.as_str())),
+    }
+}
+
+/// The state of a remote broker's bridge, as that broker has told a program that is connected to it. `Connecting`
+/// stands for a state that is not known.
+fn notified_state(system: &System, hosts: &[HostInfo], broker: &NodeName) -> BridgeState {
+    let notification = system.programs_of(broker).into_iter().find_map(|index| {
+        match &hosts[index.host].nodes[index.node] {
+            NodeInfo::Program { state, .. } if state.connection.is_online() => state.bridge,
+            _ => None,
+        }
+    });
+    match notification {
+        Some((true, since)) => BridgeState::Connected { since },
+        Some((false, since)) => {
+            BridgeState::Waiting { until: since, reason: "its broker says so".to_owned() }
+        }
+        None => BridgeState::Connecting,
     }
 }
 

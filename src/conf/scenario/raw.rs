@@ -45,6 +45,7 @@ pub(super) struct RawBoard {
     pub(super) conf: Option<Spanned<String>>,
     pub(super) engine: Option<Spanned<String>>,
     pub(super) address: Option<Spanned<String>>,
+    pub(super) cafile: Option<String>,
     #[serde(default)]
     pub(super) program: Vec<Spanned<Entries>>,
     pub(super) balancer: Option<Spanned<Balancer>>,

@@ -72,6 +72,17 @@ pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
     })
 }
 
+/// The `cafile` of each board that has one. [`Board`] is released, and cannot get another field.
+pub(crate) fn cafiles(text: &str) -> BTreeMap<String, String> {
+    if !text.contains("cafile") {
+        return BTreeMap::new();
+    }
+    // A mistake is reported when the scenario is read.
+    let boards = toml::from_str::<RawScenario>(text).ok().and_then(|raw| raw.board);
+    let boards = boards.into_iter().flatten();
+    boards.filter_map(|board| Some((board.name.into_inner(), board.cafile?))).collect()
+}
+
 /// Reads one step in a line of its own.
 pub(super) fn step(scenario: &Scenario, text: &str) -> Result<Step, ConfError> {
     let mut check = ScenarioReader::beside(scenario, "this step", text);

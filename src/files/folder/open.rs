@@ -11,7 +11,7 @@ use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::ScenarioFiles;
 use crate::conf::mosquitto::{Config, include, read_for};
 use crate::conf::paths::is_conf;
-use crate::conf::scenario::read::{MAX_SUGGESTIONS, suggestion};
+use crate::conf::scenario::read::{MAX_SUGGESTIONS, cafiles, suggestion};
 use crate::conf::scenario::source::SourceFile;
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
 use crate::files::discover;
@@ -93,6 +93,7 @@ impl Folder {
             .flat_map(|project| &project.brokers)
             .map(|broker| (&broker.name, &broker.conf))
             .collect();
+        let cafiles = cafiles(self.scenario());
         for board in &scenario.boards {
             let unused = if mistakes.len() < MAX_SUGGESTIONS { &unused[..] } else { &[] };
             let mut text = self.conf_text(board, &source, unused).unwrap_or_else(|missing| {
@@ -125,7 +126,10 @@ impl Folder {
                 }
                 None => board.needs_no_conf().then(Config::default),
             });
-            texts.push(text.unwrap_or_default());
+            let mut text = text.unwrap_or_default();
+            let folder = self.path().unwrap_or(Path::new(""));
+            text.origins.cafile = cafiles.get(&board.name).map(|file| folder.join(file));
+            texts.push(text);
         }
         if mistakes.is_empty() {
             mistakes.extend(Self::join_clusters(&scenario, &mut confs, &source));

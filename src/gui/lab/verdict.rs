@@ -9,6 +9,7 @@ use super::tabs::Tab;
 use super::{Lab, lost_state, missing};
 use crate::conf::scenario::BreachKind;
 use crate::gui::map::Selection;
+use crate::gui::parts::remote;
 use crate::gui::parts::standby::Replication;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::context::ViewContext;
@@ -94,6 +95,9 @@ impl Verdict {
         if let Some(split) = Self::of_split(cx) {
             return split;
         }
+        if let Some(takeovers) = Self::of_takeovers(cx) {
+            return takeovers;
+        }
         // A click that ended with its program is the cause of its wrong tiles.
         let is_lost = |tile: &Tile<'_>| {
             let subject = Subject::of(tile);
@@ -114,6 +118,7 @@ impl Verdict {
         (breach.map(|breach| Self::of_breach(cx, breach)).or(incomplete))
             .or_else(|| Self::of_losses(losses))
             .or_else(|| Self::of_dropped_lines(cx))
+            .or_else(|| Self::of_remote(cx, tiles))
             .or_else(|| Self::of_unknown(cx, tiles))
             .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
     }
@@ -134,6 +139,38 @@ impl Verdict {
         let verdict =
             Self::new(Level::Bad, "Split brain: both machines serve clients", "Split brain");
         Some(verdict.explained_by(snapshot, Finding::SplitBrain))
+    }
+
+    fn of_takeovers(snapshot: &Snapshot) -> Option<Self> {
+        let cause =
+            remote::programs(snapshot).find_map(|program| remote::takeovers(snapshot, program))?;
+        let id = visible(shortened(cause.session.client.as_str(), MAX_NAME));
+        let verdict =
+            Self::new(Level::Warn, format!("The client id {id} is in use elsewhere"), "Id in use");
+        Some(verdict.leading_to(Cause::Breach(cause.to_string(), None)))
+    }
+
+    /// A remote broker is not reached, or says that its bridge is down. If the lab only listens there, it cannot know
+    /// what is lost.
+    fn of_remote(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
+        let programs: Vec<_> = remote::programs(snapshot).collect();
+        let first = programs.first()?;
+        if let Some(offline) = programs.iter().find(|program| !program.is_online()) {
+            let name = names::part(&snapshot.system, offline.name.as_str());
+            let verdict =
+                Self::new(Level::Warn, format!("{name} is not connected"), "Not connected");
+            return Some(verdict.leading_to(Cause::Node(offline.name.clone())));
+        }
+        if programs.iter().any(|program| matches!(program.state.bridge, Some((false, _)))) {
+            return Some(Self::new(Level::Warn, "The bridge is not connected", "Bridge is down"));
+        }
+        let only_listens =
+            snapshot.programs().all(|(_, program)| program.setup.facts.publishes.is_empty());
+        if !only_listens || !tiles.is_empty() {
+            return None;
+        }
+        let board = names::board(&snapshot.system, snapshot.broker_of(first)?.as_str());
+        Some(Self::new(Level::Good, format!("Connected to {board}"), "Connected"))
     }
 
     fn of_losses(losses: &[&LostState]) -> Option<Self> {

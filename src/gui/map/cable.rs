@@ -52,6 +52,8 @@ pub(super) struct CableCard {
     /// Whether the user can change its rules, and whether it holds all packets.
     can_edit: bool,
     is_held: bool,
+    /// Whether a remote broker runs its bridge, which the lab cannot cut.
+    is_remote: bool,
     /// Its state in ever fewer words.
     pub state: (Vec<String>, Level),
     /// How many packets it holds, and how many messages it has lost.
@@ -139,11 +141,12 @@ impl CableCard {
         let condition = opposite.map_or(condition, |(cable, bridge)| {
             condition.with(Condition::of(sources, cable, Some(bridge)))
         });
+        let is_remote = cx.system.is_remote_bridge(cable.name.as_str());
         let (words, level) = match condition {
-            Condition::Cut if link::is_unnoticed_cut(cx, cable, bridge) => {
-                ("Cut, not noticed", Level::Bad)
+            _ if is_remote && let Some(bridge) = bridge => parts::remote::bridge_state(bridge),
+            Condition::Cut if cable.state == CableState::Silent => {
+                (link::silent_cut(cx, cable, bridge), Level::Bad)
             }
-            Condition::Cut if cable.state == CableState::Silent => ("Cut, noticed", Level::Bad),
             Condition::Cut => ("Cut", Level::Bad),
             Condition::Down => ("Down", Level::Bad),
             Condition::Frozen => ("No answer", Level::Warn),
@@ -153,7 +156,8 @@ impl CableCard {
         };
         let bridges: Vec<_> = bridge.into_iter().chain(opposite.map(|(_, own)| own)).collect();
         let queued = queued_text(bridges.iter().map(|bridge| cx.waiting_at(bridge)).sum());
-        let mut texts = vec![format!("{words}{queued}"), words.to_owned()];
+        let words = text::capitalized(words);
+        let mut texts = vec![format!("{words}{queued}"), words];
         if condition.works() && !cable.faults.is_empty() {
             texts.insert(0, text::capitalized(&cable.faults_text()));
         }
@@ -192,8 +196,9 @@ impl CableCard {
             to,
             ends: ends.map(str::to_owned),
             rules,
-            can_edit: can_edit && own.is_some_and(|own| !own.peer),
+            can_edit: can_edit && !is_remote && own.is_some_and(|own| !own.peer),
             is_held,
+            is_remote,
             state: (texts, level),
             packets: (
                 cables().map(|own| own.held.len()).sum(),
@@ -325,6 +330,29 @@ impl CableCard {
         } else {
             texts
         };
+        if !self.is_remote {
+            room = self.show_buttons(canvas, room);
+        }
+        let kind = if self.file.is_some() { "Bridge" } else { "Link" };
+        if self.is_one_line(canvas.look) && *level == Level::Good {
+            canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
+            let room = room.with_min_x(room.left() + space::L);
+            canvas.text(room, &[&self.name, kind], sizes.font(), canvas.palette.text);
+            return;
+        }
+        if room.width() > sizes.text * 12.0 && *level == Level::Good
+            || room.width() > sizes.text * 16.0
+        {
+            room = canvas.text(room, &[kind], sizes.bold_font(), canvas.palette.text);
+        }
+        canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
+        let colour = event_text::state_colour(canvas.palette, *level);
+        canvas.text(room.with_min_x(room.left() + space::M + 2.0), texts, sizes.font(), colour);
+    }
+
+    /// Shows the buttons at the right edge of `room`, and returns the rest of it.
+    fn show_buttons(&self, canvas: &mut Canvas<'_>, mut room: Rect) -> Rect {
+        let sizes = canvas.look.sizes;
         let mend = Button::primary("Mend").icon(Icon::Plug).sized(sizes);
         let place =
             egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), mend.size(canvas.ui));
@@ -347,21 +375,7 @@ impl CableCard {
         if response.clicked() && !response.double_clicked() {
             cut_or_mend(canvas.cx, &self.id, canvas.outbox);
         }
-        let kind = if self.file.is_some() { "Bridge" } else { "Link" };
-        if self.is_one_line(canvas.look) && *level == Level::Good {
-            canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
-            let room = room.with_min_x(room.left() + space::L);
-            canvas.text(room, &[&self.name, kind], sizes.font(), canvas.palette.text);
-            return;
-        }
-        if room.width() > sizes.text * 12.0 && *level == Level::Good
-            || room.width() > sizes.text * 16.0
-        {
-            room = canvas.text(room, &[kind], sizes.bold_font(), canvas.palette.text);
-        }
-        canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
-        let colour = event_text::state_colour(canvas.palette, *level);
-        canvas.text(room.with_min_x(room.left() + space::M + 2.0), texts, sizes.font(), colour);
+        room
     }
 
     /// Shows the button at the right edge of `room`, and returns its width.
@@ -372,7 +386,7 @@ impl CableCard {
         } else {
             Button::quiet("Slow motion")
         };
-        let hint = "Each packet takes a few seconds, so that you can read it, hold it or drop it";
+        let hint = "Each packet waits for you, so that you can read it or drop it";
         let button = button
             .icon(Icon::Snail)
             .with_text(false)

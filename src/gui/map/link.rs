@@ -84,13 +84,21 @@ impl Condition {
     }
 }
 
-/// Whether a cable is cut silently, and who has connected through it still believes that it works.
-pub(super) fn is_unnoticed_cut(
+/// What is said of a cable that is cut silently: whether the one who has connected through it has noticed that. Only
+/// Twinboard's broker reports this of its bridges.
+pub(super) fn silent_cut(
     snapshot: &Snapshot,
     cable: &CableView,
     bridge: Option<&BridgeView>,
-) -> bool {
-    cable.state == CableState::Silent && is_connected(snapshot, cable, bridge)
+) -> &'static str {
+    let broker = snapshot.bridge_of(&cable.name).and_then(|(host, _)| host.broker());
+    if broker.is_some_and(|broker| !broker.reports_status) {
+        "cut silently"
+    } else if is_connected(snapshot, cable, bridge) {
+        "cut, not noticed"
+    } else {
+        "cut, noticed"
+    }
 }
 
 fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeView>) -> bool {
@@ -112,10 +120,15 @@ pub(super) fn label(
 ) -> Label {
     let (mut label, has_own_state) = usual_label(sources, cable, bridges, rules);
     let (fault, level) = match condition {
-        Condition::Cut if is_unnoticed_cut(sources.cx, cable, bridges.first().copied()) => {
-            (Some("cut, not noticed"), Level::Bad)
+        Condition::NotConnected
+            if sources.cx.system.is_remote_bridge(cable.name.as_str())
+                && bridges.iter().all(|bridge| bridge.state == BridgeState::Connecting) =>
+        {
+            (Some("not known"), Level::Normal)
         }
-        Condition::Cut if cable.state == CableState::Silent => (Some("cut, noticed"), Level::Bad),
+        Condition::Cut if cable.state == CableState::Silent => {
+            (Some(silent_cut(sources.cx, cable, bridges.first().copied())), Level::Bad)
+        }
         Condition::Cut => (Some("cut"), Level::Bad),
         Condition::Down => (Some("down").filter(|_| !has_own_state), Level::Bad),
         Condition::Frozen => (Some("no answer").filter(|_| !has_own_state), Level::Warn),

@@ -14,7 +14,7 @@ use super::look::{Detail, Look};
 use crate::conf::scenario::PrivateStep;
 use crate::gui::boards::sensor::SensorFace;
 use crate::gui::parts::queue::Queue;
-use crate::gui::parts::{self, balancer, cluster, http, standby};
+use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::event_text::{self, Level};
 use crate::gui::widgets::outbox::AppRequest;
@@ -112,7 +112,9 @@ impl NodeCard {
         if let Some((words, level)) = controls::run_state(host.power, node.run()) {
             (card.state, card.runs) = ((words.to_owned(), level), false);
         }
-        card.action = host.power.then(|| {
+        let is_remote =
+            matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
+        card.action = (host.power && !is_remote).then(|| {
             CardAction::Node(match node.run() {
                 RunState::Running => Action::Restart,
                 RunState::Frozen => Action::Thaw,
@@ -193,6 +195,12 @@ impl NodeCard {
             self.remarks.insert(0, format!("{name}, port {}", broker.port));
         }
         let snapshot = sources.cx;
+        if let Some(address) = snapshot.system.remote_address(host.name.as_str()) {
+            self.remarks = vec![visible(address), "remote".to_owned()];
+        }
+        if let Some((words, level)) = remote::unreached(snapshot, broker) {
+            self.state = (words.to_owned(), level);
+        }
         if let Some((texts, level)) = standby::role(snapshot, host) {
             self.state = (texts[0].clone(), level);
             self.lines.push(Line::State(texts, level));

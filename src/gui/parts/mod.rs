@@ -5,6 +5,7 @@ pub(super) mod balancer;
 pub(super) mod cluster;
 pub(super) mod http;
 pub(super) mod queue;
+pub(super) mod remote;
 pub(super) mod standby;
 
 use crate::gui::widgets::event_text::Level;

@@ -18,15 +18,15 @@ use crate::world::snapshot::RunState;
 /// It stands for this machine's address in a network, and is on the loopback.
 const NETWORK: [u8; 4] = [127, 0, 0, 2];
 
-struct LiveLab {
-    app: TestApp,
+pub(super) struct LiveLab {
+    pub app: TestApp,
     world: Option<RunningWorld>,
-    snapshot: Arc<Snapshot>,
+    pub snapshot: Arc<Snapshot>,
     folder: TempDir,
 }
 
 impl LiveLab {
-    fn start(files: &Folder) -> Self {
+    pub(super) fn start(files: &Folder) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         // The test program cannot supervise a command. This takes its place, and executes the words after `supervise`.
         let supervisor = folder.path().join("supervise");
@@ -50,12 +50,12 @@ impl LiveLab {
         Self { app: TestApp::new(&snapshot), world: Some(world), snapshot, folder }
     }
 
-    fn world(&self) -> &RunningWorld {
+    pub(super) fn world(&self) -> &RunningWorld {
         self.world.as_ref().expect("it runs")
     }
 
     #[track_caller]
-    fn wait_until(&mut self, holds: impl Fn(&Self) -> bool) {
+    pub(super) fn wait_until(&mut self, holds: impl Fn(&Self) -> bool) {
         let until = Instant::now() + Duration::from_mins(1);
         while !holds(self) {
             for request in self.app.requests.try_iter() {
@@ -92,7 +92,7 @@ fn system(files: &Folder) -> System {
     System::build("lab", files.open("host").expect("a scenario")).expect("a system")
 }
 
-fn dual_board() -> Folder {
+pub(super) fn dual_board() -> Folder {
     Folder::builtin("dual-board").expect("a built-in scenario")
 }
 

@@ -135,6 +135,7 @@ impl ProxiedConnection {
             None if self.connector.cable.refuses() => Ok(super::refusal::unavailable_broker()),
             None => dial_target(&target, &near.client()).await,
         };
+        self.connector.cable.set_dial_failure(dialled.as_ref().err().cloned());
         let stream = match dialled {
             Ok(stream) => stream,
             Err(reason) => {

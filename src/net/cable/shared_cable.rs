@@ -24,6 +24,8 @@ struct Inner {
     held: Mutex<BTreeMap<(u64, Direction), Vec<Bytes>>>,
     attempts: Mutex<AttemptCounter>,
     refuses: AtomicBool,
+    /// Why the last connection did not reach its target.
+    dial_failure: Mutex<Option<String>>,
 }
 
 /// Counts the attempts to connect while the cable is cut or silent.
@@ -66,8 +68,14 @@ impl Default for SharedCable {
     fn default() -> Self {
         let cable = Cable::default();
         let status = watch::Sender::new(CableStatus::new(&cable, 0));
-        let (held, attempts, refuses) = Default::default();
-        Self(Arc::new(Inner { cable: Mutex::new(cable), status, held, attempts, refuses }))
+        Self(Arc::new(Inner {
+            cable: Mutex::new(cable),
+            status,
+            held: Mutex::default(),
+            attempts: Mutex::default(),
+            refuses: AtomicBool::default(),
+            dial_failure: Mutex::default(),
+        }))
     }
 }
 
@@ -79,6 +87,15 @@ impl SharedCable {
         let mut cable = self.0.cable.lock();
         cable.apply(command);
         self.update_status(&cable);
+    }
+
+    /// Why the last connection did not reach its target. Its dialer has seen only that the cable closed it.
+    pub(crate) fn dial_failure(&self) -> Option<String> {
+        self.0.dial_failure.lock().clone()
+    }
+
+    pub(super) fn set_dial_failure(&self, failure: Option<String>) {
+        *self.0.dial_failure.lock() = failure;
     }
 
     /// Resets all connections, and refuses each CONNECT until the cable is mended.

@@ -7,6 +7,8 @@
 //!                           payload: JSON or plain text <--- MQTT
 //! ```
 
+#[cfg(feature = "live")]
+pub(crate) mod lines;
 mod machine;
 pub(crate) mod payload;
 pub(super) mod read;
@@ -38,6 +40,7 @@ pub static SENSORS: Kind = Kind {
         "sensors",
         "topics",
         "client_id",
+        "clean_session",
         "title",
         "heading",
         "forgets",

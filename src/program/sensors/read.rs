@@ -110,7 +110,10 @@ pub(super) fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
         own => crate::text::counted(own, "sensor"),
     };
     keys.tiles = TileReader::all(&settings.sensors, &settings.topics, &keys.own_topics);
-    Some(facts(settings, remote, &about, false))
+    keys.sensors.clone_from(&settings.sensors);
+    let (mut facts, start) = facts(settings, remote, &about, false);
+    facts.session.clean_session = keys.flag("clean_session");
+    Some((facts, start))
 }
 
 /// A kind whose settings are in the text `built_in`. The user can only set `forgets`.
@@ -121,6 +124,7 @@ pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(
     let settings = settings(&mut own_keys, true);
     debug_assert_eq!(own_keys.into_mistakes(), []);
     let (settings, remote) = settings?;
+    keys.sensors.clone_from(&settings.sensors);
     Some(facts(SensorSettings { forgets, ..settings }, remote, about, true))
 }
 

@@ -19,6 +19,7 @@ mod subscribing;
 mod takeovers;
 #[cfg(test)]
 mod tests;
+mod unseen_twin;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -26,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::client::Client;
+pub(crate) use self::unseen_twin::TWIN_RETURNS_WITHIN;
 
 use self::presence::RetainedWills;
 use self::publishing::Publishing;
@@ -33,6 +35,7 @@ use self::restoring::Restoring;
 use self::retaining::{RetainedTable, Retaining};
 use self::subscribing::Subscribing;
 use self::takeovers::{Takeover, Takeovers};
+use self::unseen_twin::UnseenTwins;
 use super::LOST_AFTER;
 use super::causes::{Cause, Causes};
 use super::tracker::{SameBrokers, SessionKey};
@@ -64,6 +67,7 @@ pub(crate) struct Clients {
     retained: RetainedTable,
     wills: RetainedWills,
     takeovers: Takeovers,
+    twins: UnseenTwins,
     /// When each broker was last stopped or started.
     restarts: BTreeMap<Endpoint, Duration>,
     cables: CableFaults,
@@ -102,6 +106,9 @@ pub(super) struct Accepted<'a> {
 
 impl Clients {
     pub(super) fn record_fact(&mut self, fact: &Fact, causes: &mut Causes) {
+        if let Fact::ClosedByClient { connection } = fact {
+            self.twins.forget(*connection);
+        }
         match fact {
             Fact::System(system) => self.lab = Arc::new(system.clone()),
             Fact::Address { connection, address } => {
@@ -205,6 +212,7 @@ impl Clients {
 
     pub(super) fn record(&mut self, entry: &Entry, same: &SameBrokers, causes: &mut Causes) {
         self.cables.record(&entry.event);
+        self.twins.record(entry, &self.lab, causes);
         if entry.event.is_command() {
             self.last_command = Some(entry.at);
         }

@@ -442,6 +442,9 @@ fn act_on_cable<W: WorldBackend>(
     if world.cable_state(name).is_none() {
         return Err(format!("there is no cable {name}"));
     }
+    if world.system().is_remote_bridge(name.as_str()) {
+        return Err(format!("a remote broker runs the bridge {name}, so it has no cable here"));
+    }
     if matches!(command, CableCommand::Set(_) | CableCommand::Reset) {
         world.check_fault(name)?;
     }

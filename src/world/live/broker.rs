@@ -16,6 +16,7 @@ use super::rumqttd_relay::{LocalBroker, Relays};
 use crate::broker::StateChange;
 use crate::broker::inventory::Inventory;
 use crate::broker::status::TopicTable;
+use crate::broker::transport::{Authorities, BridgeTls, TlsVersion};
 use crate::broker::{Access, Address, BridgeNumber, BridgeSettings, Settings, StoredState};
 use crate::conf::{Engine, relay};
 use crate::engine::{
@@ -177,7 +178,7 @@ impl BrokerNode {
         }
         let running = match &broker.engine {
             Engine::Native => RunningBroker::Native(self.open_native(broker, disk, hold, context)?),
-            Engine::Remote(address) => RunningBroker::Remote(Target::Host(address.clone())),
+            Engine::Remote(address) => RunningBroker::Remote(remote_target(address, broker)),
             engine => {
                 if self.starts_empty(broker, context) {
                     self.change_reporter(context)(
@@ -412,6 +413,19 @@ impl BrokerNode {
         self.run = RunState::Failed(why);
         self.front.close().await;
     }
+}
+
+/// Where cables connect to a remote broker: with TLS if its board has a `cafile`.
+fn remote_target(address: &Address, broker: &Broker) -> Target {
+    let Some(cafile) = &broker.conf.origins.cafile else { return Target::Host(address.clone()) };
+    let tls = BridgeTls {
+        authorities: Authorities { file: Some(cafile.clone()), ..Authorities::default() },
+        certificate: None,
+        any_host: false,
+        oldest: TlsVersion::default(),
+        protocol: None,
+    };
+    Target::Tls(address.clone(), Arc::new(tls))
 }
 
 /// Where a nats-server listens for the other nodes of its cluster.

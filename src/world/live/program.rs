@@ -12,6 +12,7 @@ use crate::program::driver::ClientKind;
 use crate::program::{ConnectionState, ProgramState, driver};
 use crate::system::NodeName;
 use crate::system::{Program, System};
+use crate::text::joined;
 use crate::trace::Endpoint;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::RunState;
@@ -23,6 +24,8 @@ pub(crate) struct ProgramNode {
     /// What it showed when it last ran.
     state: ProgramState,
     pub cable: DialledCable,
+    /// The addresses of its brokers outside the lab, in words; empty if it has none.
+    remote: String,
 }
 
 impl ProgramNode {
@@ -44,12 +47,21 @@ impl ProgramNode {
             cable.serve_http(system, observers)?;
         }
         let (run, state) = (RunState::Stopped, ProgramState::default());
-        Ok(Self { handle: None, run, state, cable })
+        let remote = joined(system.remote_targets(program), "or");
+        Ok(Self { handle: None, run, state, cable, remote })
     }
 
     /// What it shows, or showed when it last ran.
     pub(crate) fn state(&self) -> ProgramState {
-        self.handle.as_ref().map_or_else(|| self.state.clone(), |handle| (*handle.state()).clone())
+        let Some(handle) = &self.handle else { return self.state.clone() };
+        let mut state = ProgramState::clone(&handle.state());
+        if let ConnectionState::Offline { reason, .. } = &mut state.connection
+            && !self.remote.is_empty()
+        {
+            let failure = self.cable.named.cable.dial_failure();
+            *reason = format!("{}: {}", self.remote, failure.as_ref().unwrap_or(reason));
+        }
+        state
     }
 
     pub(crate) fn start(&mut self, name: &NodeName, program: &Program, context: &WorldContext<'_>) {

@@ -27,7 +27,11 @@ use lucide_icons::Icon;
 const MAX_LOG: usize = 50;
 
 pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, broker: &BrokerView) {
-    controls::part_state(ui, board.power, &broker.run);
+    if let Some((words, level)) = parts::remote::unreached(snapshot, broker) {
+        controls::status(ui, level, &format!("{words}: no client of the lab is connected to it"));
+    } else {
+        controls::part_state(ui, board.power, &broker.run);
+    }
     controls::remark(
         ui,
         format!("Port {} on 127.0.0.1, broker software: {}", broker.port, broker.engine),

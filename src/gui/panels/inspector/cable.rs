@@ -57,6 +57,15 @@ pub(super) fn show_pair(ui: &mut Ui, cx: &ViewContext, cables: [&CableName; 2], 
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox) {
     super::heading(ui, cx.name_of(name.as_str()));
     if let Some((host, bridge)) = cx.bridge_of(name) {
+        if cx.system.is_remote_bridge(name.as_str()) {
+            let (words, level) = parts::remote::bridge_state(bridge);
+            controls::status(ui, level, words);
+            controls::remark(
+                ui,
+                "A remote broker runs this bridge. The Lab knows only its notification.",
+            );
+            return show_rules(ui, cx, host, bridge);
+        }
         let run = if bridge.state == BridgeState::Stopped {
             RunState::Stopped
         } else {
@@ -84,15 +93,7 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     ui.spacing_mut().item_spacing.y = space::XS;
     let palette = theme::palette(ui);
     state(ui, bridge, cx.clock, outbox);
-    let remote = cx.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
-    let remote = remote.map_or("the remote broker", |remote| remote.title.as_str());
-    let broker =
-        cx.system.bridge_index(&bridge.name).ok().and_then(|(node, index)| {
-            cx.system.node(node).as_broker()?.settings.bridges.get(index)
-        });
-    for rule in broker.into_iter().flat_map(|own| own.rules.iter()) {
-        ui.add(Label::new(sentence(rule, [&host.title, remote])).wrap());
-    }
+    show_rules(ui, cx, host, bridge);
     show_end_states(ui, palette, cx, host, bridge);
     let (sent, received) = bridge.crossed;
     let blocked_by = bridge
@@ -102,6 +103,16 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     let blocked_by: String = blocked_by.collect();
     let text = format!("{sent} out · {received} in · {} queued{blocked_by}", cx.waiting_at(bridge));
     ui.label(RichText::new(text).color(palette.weak));
+}
+
+fn show_rules(ui: &mut Ui, cx: &ViewContext, host: &HostView, bridge: &BridgeView) {
+    let remote = cx.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
+    let remote = remote.map_or("the remote broker", |remote| remote.title.as_str());
+    let Ok((node, index)) = cx.system.bridge_index(&bridge.name) else { return };
+    let Some(broker) = cx.system.node(node).as_broker() else { return };
+    for rule in broker.settings.bridges[index].rules.iter() {
+        ui.add(Label::new(sentence(rule, [&host.title, remote])).wrap());
+    }
 }
 
 /// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2 with QoS 2, exactly once".

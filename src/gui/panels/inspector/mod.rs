@@ -150,7 +150,9 @@ fn board(ui: &mut Ui, cx: &ViewContext, host: &HostView, outbox: &Outbox) -> Opt
 fn node(ui: &mut Ui, cx: &ViewContext, (host, node): (&HostView, &NodeView), outbox: &Outbox) {
     let (id, name) = (node.name(), cx.name_of(node.name().as_str()));
     heading(ui, name);
-    if let Some(action) = controls::actions(ui, name, node.run(), host.power, true) {
+    if cx.system.remote_address(id.as_str()).is_none()
+        && let Some(action) = controls::actions(ui, name, node.run(), host.power, true)
+    {
         outbox.send(Command::Node { node: id.clone(), action });
         if matches!(action, Action::Start | Action::Restart) {
             outbox.request(AppRequest::Reopen(id.clone()));

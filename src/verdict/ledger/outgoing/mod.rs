@@ -18,6 +18,7 @@ use crate::broker::MessageId;
 use crate::broker::event::Cause;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{ClientId, QoS, Topic};
+use crate::program::count::CountMessage;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::tracker::SessionKey;
 
@@ -249,7 +250,11 @@ impl Ledger {
 
     /// Records that a session got a message more than once.
     fn add_duplicate(&mut self, message: MessageKey, to: &SessionKey, entry: &Arc<Entry>) {
-        if self.saw_all_packets() {
+        // An unseen client may have published the same. Only the numbers of a counter are unique.
+        let is_number = |message: &super::Message| CountMessage::parse(&message.payload).is_ok();
+        let may_be_another = self.clients.lab.is_remote(&to.broker)
+            && !self.messages.get(message).is_some_and(is_number);
+        if self.saw_all_packets() && !may_be_another {
             self.anomalies.duplicates.add(message, to, entry);
         }
     }

@@ -190,7 +190,8 @@ impl Ledger {
         let state = matches!(&payload[..], b"0" | b"1");
         let is_bridge_state = state && self.bridges.locals.contains(&to.broker);
         // At a broker outside the system, clients may publish without using the cable.
-        if !self.is_complete() || is_bridge_state || to.broker.as_board().is_none() {
+        let is_outside = to.broker.as_board().is_none() || self.clients.lab.is_remote(&to.broker);
+        if !self.is_complete() || is_bridge_state || is_outside {
             return None;
         }
         let began = self

@@ -6,15 +6,30 @@ use super::{Broker, Host, Node, NodeName, Role, System, Target};
 use crate::broker::Address;
 use crate::conf::Engine;
 use crate::conf::nearest::nearest;
+use crate::files::folder::CheckedScenario;
 use crate::text::{listed, visible};
 
 impl System {
-    /// The system with only this program. The brokers and balancers to which it connects are expected at the ports of their
-    /// config files, on this machine.
+    /// The system with only this program. It connects to `address`, if that is given. Otherwise, a broker or a balancer
+    /// that is not remote is expected at the port of its config file, on this machine.
     ///
     /// # Errors
     /// If there is no such program, or it is one of the user's own.
-    pub(crate) fn only_program(&self, name: &NodeName) -> Result<Self, String> {
+    pub(crate) fn of_one_program(
+        system_name: &str,
+        mut scenario: CheckedScenario,
+        name: &NodeName,
+        address: Option<Address>,
+    ) -> Result<Self, String> {
+        for (board, conf) in scenario.scenario.boards.iter_mut().zip(&scenario.confs) {
+            if board.conf.is_some() && !matches!(board.engine, Engine::Remote(_)) {
+                board.engine = Engine::Remote(local(conf.ports()[0]));
+            }
+        }
+        Self::build(system_name, scenario)?.only_program(name, address)
+    }
+
+    fn only_program(&self, name: &NodeName, address: Option<Address>) -> Result<Self, String> {
         let built_in = || self.programs().filter(|(.., program)| program.setup.is_built_in());
         let Some((index, _, program)) = built_in().find(|(_, own, _)| *own == name) else {
             let names = || built_in().map(|(_, name, _)| name.as_str());
@@ -33,12 +48,18 @@ impl System {
                 *target = Target::Outside(local(balancer.listen.port()));
             }
         }
+        if let (Target::Outside(target), Some(address)) = (&mut program.target, &address) {
+            target.clone_from(address);
+        }
         let mut hosts = Vec::new();
         for (at, host) in self.hosts.iter().enumerate() {
             let is_target =
                 |node: &&Node| program.targets().any(|own| *own == Target::Node(node.name.clone()));
-            let mut nodes: Vec<_> =
-                host.nodes.iter().filter(is_target).filter_map(remote).collect();
+            let broker = host.nodes.iter().filter(is_target).find_map(|node| {
+                let is_first = program.target == Target::Node(node.name.clone());
+                without_ports(node, address.as_ref().filter(|_| is_first))
+            });
+            let mut nodes = Vec::from_iter(broker);
             if at == index.host {
                 let program = super::Program { spare: false, ..program.clone() };
                 nodes.push(Node { name: name.clone(), role: Role::Program(program) });
@@ -56,12 +77,12 @@ fn local(port: u16) -> Address {
     Address { host: "localhost".to_owned(), port }
 }
 
-/// The same broker as one that runs elsewhere. It keeps its settings: from them, a program knows the topic on which it
-/// hears whether a bridge is connected.
-fn remote(node: &Node) -> Option<Node> {
+/// The same remote broker without the ports and the bridges of the lab, and at `address` if that is given. It keeps its
+/// settings: from them, a program knows the topic on which it hears whether a bridge is connected.
+fn without_ports(node: &Node, address: Option<&Address>) -> Option<Node> {
     let mut broker = Broker::clone(node.as_broker()?);
-    if !matches!(broker.engine, Engine::Remote(_)) {
-        broker.engine = Engine::Remote(local(broker.listen.first()?.port()));
+    if let Some(address) = address {
+        broker.engine = Engine::Remote(address.clone());
     }
     (broker.listen, broker.transports) = (vec![(Ipv4Addr::LOCALHOST, 0).into()], Vec::new());
     broker.bridges.iter_mut().for_each(|bridge| bridge.remote = None);
@@ -76,7 +97,7 @@ mod tests {
 
     fn only(system: &str, program: &str) -> Result<System, String> {
         let opened = Folder::builtin(system).expect("built in").open("host").expect("no mistake");
-        System::build(system, opened)?.only_program(&NodeName::new(program))
+        System::of_one_program(system, opened, &NodeName::new(program), None)
     }
 
     #[test]
@@ -94,6 +115,31 @@ mod tests {
         }
         let shop = only("redundant-tree", "shop").expect("a program");
         assert_eq!(shop.programs().next().expect("one").2.target, Target::Outside(local(8883)));
+    }
+
+    #[test]
+    fn an_address_replaces_the_first_broker_of_any_program() {
+        let address = Address { host: "pi.example.org".to_owned(), port: 1893 };
+        for (system, program) in [
+            ("dual-board", "card1_monitor"),
+            ("dual-board", "card2_monitor"),
+            ("dual-board", "global_display"),
+            ("primary-backup", "worker"),
+            ("redundant-tree", "shop"),
+            ("cluster", "card2_monitor"),
+        ] {
+            let opened =
+                Folder::builtin(system).expect("built in").open("host").expect("no mistake");
+            let alone = System::of_one_program(
+                system,
+                opened,
+                &NodeName::new(program),
+                Some(address.clone()),
+            );
+            let alone = alone.expect(program);
+            let (.., program) = alone.programs().next().expect("a program");
+            assert_eq!(*alone.remote_targets(program)[0], address, "{system}");
+        }
     }
 
     #[test]

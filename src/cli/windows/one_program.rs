@@ -1,0 +1,175 @@
+//! `twinboard --program`: one program of a system, with its window or without a display.
+
+use std::io::{self, IsTerminal};
+use std::process::ExitCode;
+
+use anyhow::{Context, anyhow};
+use time::UtcOffset;
+
+use super::sensor_pipe::SensorPipe;
+use super::{Windows, quit, repaint_callbacks};
+use crate::cli::open;
+use crate::cli::process::output::errln;
+use crate::cli::process::signals;
+use crate::conf::{Engine, EngineOverride};
+use crate::gui;
+use crate::program::sensor::list;
+use crate::program::{ConnectionState, ProgramState};
+use crate::report::jsonl::Header;
+use crate::system::{NodeName, System};
+use crate::trace::{Entry, names};
+use crate::world::RunningWorld;
+use crate::world::live::data::Data;
+use crate::world::live::{self, Options};
+
+/// Waits until the window is closed.
+pub(super) fn with_window(
+    args: &Windows,
+    name: &NodeName,
+    offset: UtcOffset,
+) -> anyhow::Result<ExitCode> {
+    let (system, data) = open_system(args, name)?;
+    let (index, _, program) = system.programs().next().context("the program is missing")?;
+    let window = program.setup.facts.window.clone();
+    let options = gui::Options {
+        title: names::fill_in(&window.title, &system.hosts[index.host].title, name.as_str()),
+        settings_file: Some(data.folder().join("windows.ron")),
+        ..gui::Options::default()
+    };
+    let (changed, ready) = repaint_callbacks();
+    let start =
+        Start { args, system, data, offset, changed, reads_input: !io::stdin().is_terminal() };
+    start.run(|live| {
+        let channels = (live.snapshots.clone(), live.requests.clone());
+        gui::open_with(options, Some((name.clone(), window)), channels, ready)?;
+        Ok(())
+    })
+}
+
+/// Waits for a signal, and logs the state of the connection meanwhile.
+pub(super) fn without_window(
+    args: &Windows,
+    name: &NodeName,
+    offset: UtcOffset,
+) -> anyhow::Result<ExitCode> {
+    let (system, data) = open_system(args, name)?;
+    let (.., program) = system.programs().next().context("the program is missing")?;
+    let address = crate::text::joined(system.remote_targets(program), "or");
+    let changed = Box::new(|| {});
+    let start = Start { args, system, data, offset, changed, reads_input: !is_in_background() };
+    start.run(|live| {
+        errln!("There is no display, so {name} runs without a window until a signal ends it.");
+        let mut logged = None;
+        for snapshot in &live.snapshots {
+            let Some((_, program)) = snapshot.program(name) else { continue };
+            if let crate::world::snapshot::RunState::Failed(why) = &program.run {
+                return Err(anyhow!("{name} has failed: {why}"));
+            }
+            let line = program.run.is_alive().then(|| log_line(&program.state, &address)).flatten();
+            if let Some(text) = &line
+                && line != logged
+            {
+                errln!("{name} {text}");
+                logged = line;
+            }
+        }
+        Ok(())
+    })
+}
+
+/// None before the first try to connect has ended.
+fn log_line(state: &ProgramState, address: &str) -> Option<String> {
+    match (&state.connection, state.bridge) {
+        (ConnectionState::Offline { since, .. }, _) if since.is_zero() => None,
+        (ConnectionState::Offline { reason, .. }, _) => {
+            Some(format!("is not connected to {reason}"))
+        }
+        (ConnectionState::Online { .. }, Some((false, _))) => {
+            let bridged = state.remote_sensors.iter().filter(|sensor| sensor.needs_bridge);
+            let sensors = list(bridged.map(|sensor| &sensor.name));
+            let effect = if sensors.is_empty() {
+                String::new()
+            } else {
+                format!(": {sensors} may be out of date")
+            };
+            Some(format!("is connected to {address}, whose bridge is not connected{effect}"))
+        }
+        (ConnectionState::Online { .. }, _) => Some(format!("is connected to {address}")),
+    }
+}
+
+/// Whether this is a background job of a terminal, which the system would stop if it read its input.
+fn is_in_background() -> bool {
+    #[cfg(unix)]
+    return rustix::termios::tcgetpgrp(io::stdin())
+        .is_ok_and(|group| group != rustix::process::getpgrp());
+    #[cfg(not(unix))]
+    false
+}
+
+fn open_system(args: &Windows, name: &NodeName) -> anyhow::Result<(System, Data)> {
+    let folder = args.scenario.folder()?;
+    let mut address = None;
+    let mut engines = Vec::new();
+    for choice in &args.scenario_args.engine {
+        match choice {
+            EngineOverride { board: None, engine: Engine::Remote(own) } => {
+                address = Some(own.clone())
+            }
+            other => engines.push(other.clone()),
+        }
+    }
+    let scenario = folder.open_with(&open::host_name(), &engines)?;
+    let system = System::of_one_program(&folder.name, scenario, name, address)
+        .map_err(|why| anyhow!(why))?;
+    let data =
+        Data::new(args.scenario_args.data.as_deref(), &system.name).map_err(|why| anyhow!(why))?;
+    Ok((system, data))
+}
+
+struct Start<'a> {
+    args: &'a Windows,
+    system: System,
+    data: Data,
+    offset: UtcOffset,
+    /// Is called after each snapshot.
+    changed: Box<dyn Fn() + Send>,
+    reads_input: bool,
+}
+
+impl Start<'_> {
+    /// Runs the program until `wait` returns.
+    fn run(
+        self,
+        wait: impl FnOnce(&RunningWorld) -> anyhow::Result<()>,
+    ) -> anyhow::Result<ExitCode> {
+        let Self { args, system, data, offset, changed, reads_input } = self;
+        let _lock = data.lock()?;
+        let header = Header::new(&system.name, offset.whole_seconds());
+        let trace = args.trace_files.open(&header, None, false)?;
+        let (_, name, program) = system.programs().next().context("the program is missing")?;
+        let (pipe, mut to_pipe) = SensorPipe::new(name.clone(), &program.setup.sensors);
+        let mut to_trace = trace.listener();
+        let on_entry = move |entry: &std::sync::Arc<Entry>| {
+            to_pipe(entry);
+            if let Some(to_trace) = &mut to_trace {
+                to_trace(entry);
+            }
+        };
+        let program_path = open::program_path()?;
+        let options = Options {
+            data,
+            auto_ports: false,
+            offset,
+            program_path,
+            changed,
+            entries: Some(Box::new(on_entry)),
+        };
+        let live = live::start(system, options).context("the program cannot be started")?;
+        signals::on_stop(quit(&live.requests))?;
+        let ended = pipe.start(live.requests.clone(), reads_input).and_then(|()| wait(&live));
+        live.end();
+        trace.finish();
+        ended.map(|()| ExitCode::SUCCESS)
+    }
+}

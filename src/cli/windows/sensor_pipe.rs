@@ -1,0 +1,150 @@
+//! Joins the sensors of one program to the standard input and output, in a thread of its own.
+//!
+//! ```text
+//! a script that reads pins ---> lines ---> Command::Set ---> the program ---> its trace ---> lines ---> a script for lamps
+//! ```
+
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::Context;
+use crossbeam_channel::{Receiver, Sender, after, bounded, never, select, unbounded};
+
+use crate::cli::process::output::{self, errln};
+use crate::cli::script::step_input::read_lines;
+use crate::program::sensors::Sensor;
+use crate::program::sensors::lines::SensorLines;
+use crate::program::{self, SensorName};
+use crate::system::{Action, Command, NodeName};
+use crate::text::joined;
+use crate::trace::{Entry, EntryHandler, Event};
+use crate::world::request::Request;
+
+/// The changes that one message causes are reported within this time, and are one line.
+const SAME_MESSAGE: Duration = Duration::from_millis(10);
+/// How long a program may take to set a sensor.
+const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+
+pub(super) struct SensorPipe {
+    program: NodeName,
+    lines: SensorLines,
+    entries: Receiver<Arc<Entry>>,
+    /// The time of the changes that are not printed yet.
+    changed_at: Option<Duration>,
+    /// The sensors that the last line sets, until the program has done that. The next line waits so long.
+    pending: Vec<SensorName>,
+    line_number: u64,
+}
+
+impl SensorPipe {
+    /// The handler must get all entries of the program's trace.
+    pub(super) fn new(program: NodeName, sensors: &[Sensor]) -> (Self, EntryHandler) {
+        let (sender, entries) = unbounded();
+        let handler = move |entry: &Arc<Entry>| {
+            let is_wanted = matches!(
+                entry.event,
+                Event::Node { .. } | Event::Program { event: program::Event::Sensor { .. }, .. }
+            );
+            if is_wanted && sender.send(Arc::clone(entry)).is_err() {
+                tracing::debug!("the states are no longer printed");
+            }
+        };
+        let lines = SensorLines::new(sensors);
+        let pipe =
+            Self { program, lines, entries, changed_at: None, pending: Vec::new(), line_number: 0 };
+        (pipe, Box::new(handler))
+    }
+
+    /// The thread ends with the world.
+    pub(super) fn start(self, world: Sender<Request>, reads_input: bool) -> anyhow::Result<()> {
+        let input = if reads_input { read_lines()? } else { bounded(0).1 };
+        let thread = thread::Builder::new().name("sensors".to_owned());
+        thread.spawn(move || self.run(input, &world)).context("a thread cannot be started")?;
+        Ok(())
+    }
+
+    fn run(mut self, mut input: Receiver<String>, world: &Sender<Request>) {
+        loop {
+            let next_line = if self.pending.is_empty() { input.clone() } else { never() };
+            let timeout = match self.changed_at {
+                Some(_) => after(SAME_MESSAGE),
+                None if self.pending.is_empty() => never(),
+                None => after(ANSWER_LIMIT),
+            };
+            select! {
+                recv(self.entries) -> entry => match entry {
+                    Ok(entry) => self.record(&entry),
+                    Err(_) => return self.print(),
+                },
+                recv(next_line) -> line => match line {
+                    Ok(line) => self.set_sensors(&line, world),
+                    Err(_) => input = never(),
+                },
+                recv(timeout) -> _ => {
+                    if self.changed_at.is_none() {
+                        self.pending.clear();
+                        self.refuse("the program is not running");
+                    }
+                    self.print();
+                }
+            }
+        }
+    }
+
+    fn record(&mut self, entry: &Entry) {
+        match &entry.event {
+            Event::Program { event: program::Event::Sensor { sensor, state, value }, .. } => {
+                let is_of_line = self.pending.contains(sensor);
+                // The sensors of one line are set one after the other.
+                if !is_of_line && self.changed_at.is_some_and(|at| at != entry.at) {
+                    self.print();
+                }
+                self.lines.update(sensor, *state, value.as_deref());
+                self.changed_at = Some(entry.at);
+                self.pending.retain(|name| name != sensor);
+                if is_of_line && self.pending.is_empty() {
+                    self.print();
+                }
+            }
+            Event::Node { action: Action::Stop | Action::Kill | Action::Restart, .. } => {
+                self.print();
+                self.lines.forget();
+            }
+            _ => {}
+        }
+    }
+
+    fn print(&mut self) {
+        if self.changed_at.take().is_some() {
+            output::out_data(&format!("{}\n", self.lines.write()));
+        }
+    }
+
+    fn set_sensors(&mut self, line: &str, world: &Sender<Request>) {
+        self.print();
+        self.line_number += 1;
+        let line = line.trim_start_matches('\u{feff}').trim();
+        if line.is_empty() {
+            return;
+        }
+        let request = match self.lines.read(line) {
+            Ok(request) => request,
+            Err(why) => return self.refuse(&why),
+        };
+        if !request.foreign.is_empty() {
+            self.refuse(&format!("only another board can set {}", joined(&request.foreign, "and")));
+        }
+        for (sensor, value) in request.changes {
+            self.pending.push(sensor.clone());
+            let command = Command::Set { program: self.program.clone(), sensor, value };
+            if world.send(command.into()).is_err() {
+                return self.refuse("the program has ended");
+            }
+        }
+    }
+
+    fn refuse(&self, why: &str) {
+        errln!("twinboard: line {} of the input: {why}", self.line_number);
+    }
+}

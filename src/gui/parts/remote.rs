@@ -1,0 +1,62 @@
+//! What the Lab knows of a remote broker. It learns that only from its own clients there.
+
+use crate::gui::widgets::event_text::Level;
+use crate::program::ConnectionState;
+use crate::verdict::{Cause, Diagnosis, TWIN_RETURNS_WITHIN};
+use crate::world::Snapshot;
+use crate::world::snapshot::{BridgeState, BridgeView, BrokerView, ProgramView, RunState};
+
+pub(crate) fn is_remote(snapshot: &Snapshot, broker: &BrokerView) -> bool {
+    snapshot.system.remote_address(broker.name.as_str()).is_some()
+}
+
+/// The state of a remote broker to which nobody is connected; none for any other broker.
+pub(crate) fn unreached(snapshot: &Snapshot, broker: &BrokerView) -> Option<(&'static str, Level)> {
+    if !is_remote(snapshot, broker)
+        || broker.run != RunState::Running
+        || !broker.sessions.is_empty()
+    {
+        return None;
+    }
+    let mut programs = programs(snapshot);
+    if programs.any(|program| {
+        snapshot.broker_of(program).is_some_and(|board| board.as_str() == broker.name.as_str())
+    }) {
+        Some(("Not reached", Level::Warn))
+    } else {
+        Some(("Not known", Level::Normal))
+    }
+}
+
+/// The state of a bridge that a remote broker runs, as its notification gives it.
+pub(crate) fn bridge_state(bridge: &BridgeView) -> (&'static str, Level) {
+    match bridge.state {
+        BridgeState::Connected { .. } => ("Connected", Level::Good),
+        BridgeState::Waiting { .. } => ("Not connected", Level::Warn),
+        BridgeState::Connecting | BridgeState::Stopped => ("Not known", Level::Normal),
+    }
+}
+
+/// The running programs whose broker is remote.
+pub(crate) fn programs(snapshot: &Snapshot) -> impl Iterator<Item = &ProgramView> {
+    snapshot.programs().map(|(_, program)| program).filter(|program| {
+        let broker = snapshot.broker_of(program);
+        program.run == RunState::Running
+            && broker.is_some_and(|board| snapshot.system.remote_address(board.as_str()).is_some())
+    })
+}
+
+/// The cause, if a program still loses its connection to another client with its id.
+pub(crate) fn takeovers<'a>(
+    snapshot: &'a Snapshot,
+    program: &ProgramView,
+) -> Option<&'a Diagnosis> {
+    let (ConnectionState::Online { since, .. } | ConnectionState::Offline { since, .. }) =
+        program.state.connection;
+    if snapshot.now > since + TWIN_RETURNS_WITHIN {
+        return None;
+    }
+    let id = &program.setup.facts.session.client_id;
+    let mut causes = snapshot.lab.causes.iter();
+    causes.find(|found| found.cause == Cause::SameId && found.session.client == *id)
+}
