@@ -163,7 +163,13 @@ impl Transaction {
         let is_users = old.is_some()
             && self.old.contains_key(path)
             && draft_time(&self.folder).is_none()
-            && name(parent(parent(&self.folder.join(path)))) != MACHINES;
+            && self
+                .folder
+                .join(path)
+                .ancestors()
+                .skip(2)
+                .take(2)
+                .all(|folder| name(folder) != MACHINES);
         let had_secrets =
             old.is_some_and(|old| has_secrets(name(path), &String::from_utf8_lossy(old)));
         if !is_users && !had_secrets && has_secrets(name(path), new) {

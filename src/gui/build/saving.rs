@@ -1,6 +1,6 @@
 //! Saves the system: in the user's own conf files, in its folder, or in a new one with files for each real machine.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use egui::{Label, Ui};
 use lucide_icons::Icon;
@@ -12,6 +12,7 @@ use crate::files::discover::listed;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::Transaction;
 use crate::files::save::in_place::contents;
+use crate::files::save::machines::{README, is_readme_without_programs};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::outbox::Outbox;
@@ -111,6 +112,12 @@ impl Saving {
             old.retain(|path, _| {
                 place.join(path).exists() && (new.contains_key(path) || !now.machines().is_empty())
             });
+            if let Some(text) = old.get_mut(Path::new(README))
+                && let Ok(on_disk) = std::fs::read_to_string(place.join(README))
+                && is_readme_without_programs(&on_disk)
+            {
+                *text = on_disk;
+            }
             if old == new {
                 // An editor may have changed a board's file, and that of its machine is older. The user is asked.
                 old.retain(|path, text| {
@@ -222,13 +229,7 @@ impl Saving {
         let chosen = dialog.apply(&files.source.folder)?;
         let path = dialog.path.as_deref().map(typed_path);
         if let Some(path) = &path {
-            (files.source.disk.save_as)(
-                &Folder::of(
-                    &chosen.name,
-                    chosen.all_files().into_iter().chain(chosen.machine_files()).collect(),
-                ),
-                path,
-            )?;
+            (files.source.disk.save_as)(&chosen.with_machine_files(), path)?;
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {

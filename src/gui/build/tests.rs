@@ -107,6 +107,26 @@ fn saving_after_one_undo_too_many_asks_for_the_addresses_and_removes_nothing() {
 }
 
 #[test]
+fn a_folder_without_programs_gets_them_at_the_next_save() {
+    let (root, mut builder) = (tempfile::tempdir().expect("a folder"), Builder::garden());
+    let machines = root.path().join("new/machines");
+    builder.save_with(Some(&root.path().join("new")), |_| {});
+    let files = ["README.md", "garden/programs/scenario.toml", "laptop/scenario.toml"];
+    let texts = || files.map(|file| read(&root, &format!("new/machines/{file}")));
+    let complete = texts();
+    for folder in ["garden/programs", "house/programs", "laptop"] {
+        std::fs::remove_dir_all(machines.join(folder)).expect("a folder");
+    }
+    let released = "# Which file goes where\n\nOn each machine, in that folder:\n\n1. Copy only its own files there.\n";
+    std::fs::write(machines.join("README.md"), released).expect("a file");
+
+    let mut builder = Builder::open(&root.path().join("new"));
+    builder.save();
+    assert!(builder.saving.conflict.is_none());
+    assert_eq!(texts(), complete);
+}
+
+#[test]
 fn saving_names_the_files_that_it_removes() {
     let (root, mut builder) = (tempfile::tempdir().expect("a folder"), Builder::garden());
     builder.save_with(Some(&root.path().join("new")), |_| {});
@@ -228,9 +248,15 @@ fn secrets_are_the_owners_and_stay_when_a_machine_moves() {
     builder.save_with(Some(&root.path().join("new")), |dialog| dialog.security.tls = Tls::New);
     assert!(!read(&root, "new/machines/house/mosquitto.conf").contains("\nlistener 1"));
     #[cfg(unix)]
-    for file in
-        [".json", "/logins.txt", "/garden/mosquitto.conf", "/house/passwords", "/house/server.key"]
-    {
+    for file in [
+        ".json",
+        "/logins.txt",
+        "/garden/mosquitto.conf",
+        "/house/passwords",
+        "/house/server.key",
+        "/house/programs/scenario.toml",
+        "/laptop/scenario.toml",
+    ] {
         let file = root.path().join(format!("new/machines{file}"));
         assert_eq!(
             std::os::unix::fs::MetadataExt::mode(&file.metadata().expect("a file")) & 0o777,

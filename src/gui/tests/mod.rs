@@ -11,6 +11,7 @@ mod notices;
 mod opening;
 mod own_clients;
 mod programs;
+mod remote;
 mod stillness;
 mod systems;
 mod teacher;

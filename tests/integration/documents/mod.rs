@@ -3,6 +3,7 @@
 #![cfg(target_os = "linux")]
 
 mod dual_board;
+mod real_machines;
 mod terminal;
 
 use std::io::{BufRead, BufReader, Read, Write};

@@ -6,12 +6,19 @@
 //! standby 127.0.0.1:1885     -->   # Only in Twinboard: standby 127.0.0.1:1885
 //! ```
 //!
-//! A broker that has an original gets that, with the user's changes.
+//! A broker that has an original gets that, with the user's changes. Each other machine also gets a system with its
+//! programs.
+
+mod programs;
+mod readme;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use self::programs::{PROGRAMS, Systems};
+pub(crate) use self::readme::{README, is_readme_without_programs};
+use self::readme::{Readme, Section};
 use crate::broker::{Address, is_loopback};
 use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Entry, HOST, TLS_PORT, bridge_address, is_own_option,
@@ -156,6 +163,27 @@ impl Folder {
         Ok(())
     }
 
+    /// Writes all files to a new or empty folder, with those for the machines that `scenario.toml` names. With
+    /// `is_secure`, their brokers get passwords, and TLS with new certificates.
+    ///
+    /// # Errors
+    /// As [`Folder::save_as`], and when the secrets cannot be made.
+    pub fn save_for_machines(&self, path: &Path, is_secure: bool) -> Result<(), String> {
+        let mut folder = self.clone();
+        if is_secure {
+            let mut security = self.home.security.clone();
+            security.has_passwords = true;
+            security.tls = Tls::New;
+            folder.secure(security)?;
+        }
+        folder.with_machine_files().save_as(path)
+    }
+
+    /// All files that *Save as…* writes.
+    pub(crate) fn with_machine_files(&self) -> Self {
+        Self::of(&self.name, self.all_files().into_iter().chain(self.machine_files()).collect())
+    }
+
     /// Whether passwords and TLS can be chosen: those of an original stay as they are.
     pub(crate) fn has_new_brokers(&self) -> bool {
         self.read_machines().iter().any(|own| own.is_own() && own.original.is_none())
@@ -196,8 +224,12 @@ impl Folder {
         let named = machines.iter().filter(|own| own.is_own() && is_wanted(own));
         let confs: Vec<_> = named.map(|own| (own, writer.files(own))).collect();
         writer.add_devices(&self.boards());
-        let (mut all, mut rows, mut logins) = (BTreeMap::new(), String::new(), String::new());
-        for (own, mut files) in confs {
+        let mut all = BTreeMap::new();
+        let mut logins = String::new();
+        let mut readme = Readme::default();
+        let boards = self.boards();
+        let systems = Systems::new(&boards, &confs, &writer);
+        for (own, mut files) in confs.iter().cloned() {
             let (board, address) = (own.board.name.as_str(), own.address_of(own.config.ports()[0]));
             if own.original.is_none() {
                 // A pasted copy may have the users of the lab, whose password everybody knows.
@@ -232,22 +264,37 @@ impl Folder {
                     .chain(pem.into_iter().flat_map(|pem| [&pem.certificate, &pem.key]));
                 files.extend(TLS_FILES.map(str::to_owned).into_iter().zip(texts.cloned()));
             }
-            let place = own.original.map_or(format!("`{}`", security.path(board, "")), |_| {
-                "the places of the old ones".to_owned()
+            let (programs, system) = systems.of_machine(own).unzip();
+            readme.sections.push(Section {
+                board: board.to_owned(),
+                address,
+                files: files.keys().cloned().collect(),
+                place: own.original.is_none().then(|| security.path(board, "")),
+                programs: programs.unwrap_or_default(),
             });
-            rows += &format!(
-                "| `{board}/` | {} | {address} | {place} |\n",
-                files.keys().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
-            );
+            let system = system
+                .into_iter()
+                .flatten()
+                .map(|(name, text)| (format!("{PROGRAMS}/{name}"), text));
             all.extend(
-                files.into_iter().map(|(name, text)| (format!("{FOLDER}/{board}/{name}"), text)),
+                files
+                    .into_iter()
+                    .chain(system)
+                    .map(|(name, text)| (format!("{FOLDER}/{board}/{name}"), text)),
             );
         }
-        if !rows.is_empty() {
-            all.insert(
-                format!("{FOLDER}/README.md"),
-                include_str!("../../../assets/machines.md").replace("ROWS", rows.trim_end()),
+        if let Some(files) = systems.for_watching() {
+            let mut folder = "laptop".to_owned();
+            while boards.iter().any(|board| board.name.eq_ignore_ascii_case(&folder)) {
+                folder.push('_');
+            }
+            all.extend(
+                files.into_iter().map(|(name, text)| (format!("{FOLDER}/{folder}/{name}"), text)),
             );
+            readme.watch = Some(folder);
+        }
+        if !readme.sections.is_empty() {
+            all.insert(README.to_owned(), readme.to_string());
         }
         all.extend(
             (!logins.is_empty())

@@ -1,0 +1,349 @@
+//! The systems that run beside the real brokers: one with the programs of each machine, and one with which a laptop
+//! watches them. All their brokers are remote, and each has only the logins of its own programs.
+
+use std::collections::BTreeMap;
+
+use toml::{Table, Value};
+
+use super::{Machine, Writer};
+use crate::broker::{Address, is_loopback};
+use crate::conf::mosquitto::Document;
+use crate::conf::scenario::{Board, Program, SCENARIO_FILE};
+use crate::files::folder::security::{TLS_FILES, Tls};
+use crate::program::client::CLIENT;
+use crate::program::sensors::{self, SENSORS};
+
+/// The folder of a machine's system, beside its `mosquitto.conf`.
+pub(super) const PROGRAMS: &str = "programs";
+
+/// The options that say where a bridge leads, what it forwards, and where it reports its state. None is a secret.
+const BRIDGE_OPTIONS: [&str; 7] = [
+    "connection",
+    "address",
+    "remote_clientid",
+    "topic",
+    "notifications",
+    "notifications_local_only",
+    "notification_topic",
+];
+
+/// Texts by their file names.
+type Files = BTreeMap<String, String>;
+
+pub(super) struct Systems<'a> {
+    boards: &'a [Board],
+    /// The machines whose config files Twinboard has written, with these. It does not know the logins of others.
+    machines: Vec<(&'a Machine<'a>, &'a Files)>,
+    writer: &'a Writer<'a>,
+}
+
+impl<'a> Systems<'a> {
+    pub(super) fn new(
+        boards: &'a [Board],
+        confs: &'a [(&'a Machine<'a>, Files)],
+        writer: &'a Writer<'a>,
+    ) -> Self {
+        let new = confs.iter().filter(|(machine, _)| machine.original.is_none());
+        Self { boards, machines: new.map(|(machine, files)| (*machine, files)).collect(), writer }
+    }
+
+    /// The names of a machine's built-in programs, and the files of their system; none if it has no such program.
+    pub(super) fn of_machine(&self, machine: &Machine<'_>) -> Option<(Vec<String>, Files)> {
+        self.machine(&machine.board.name)?;
+        let mut brokers = vec![machine];
+        let mut names = Vec::new();
+        let mut programs = Vec::new();
+        for program in machine.board.programs.iter().filter(|program| program.setup.is_built_in()) {
+            let Some(targets) = self.targets(machine, program) else { continue };
+            let mut keys = self.keys(program, targets[0]);
+            for (key, target) in ["address", "second_address"].into_iter().zip(&targets) {
+                if key == "second_address" || target.board.name != machine.board.name {
+                    keys.insert(
+                        key.to_owned(),
+                        self.address(target, Some(machine)).to_string().into(),
+                    );
+                }
+                if brokers.iter().all(|known| known.board.name != target.board.name) {
+                    brokers.push(target);
+                }
+            }
+            names.push(program.name.clone());
+            programs.push(keys);
+        }
+        if programs.is_empty() {
+            return None;
+        }
+        let programs = BTreeMap::from([(machine.board.name.as_str(), programs)]);
+        Some((names, self.files(&machine.board.title, &brokers, Some(machine), programs)))
+    }
+
+    /// The files of a system with all brokers, and with a copy of each display; none if there is no display.
+    pub(super) fn for_watching(&self) -> Option<Files> {
+        let mut displays: BTreeMap<&str, Vec<Table>> = BTreeMap::new();
+        for board in self.boards {
+            let Some(machine) = self.machine(&board.name) else { continue };
+            for program in board.programs.iter().filter(|program| is_display(program)) {
+                let Some(targets) = self.targets(machine, program) else { continue };
+                let keys = self.keys_of_watcher(program, targets[0]);
+                displays.entry(&targets[0].board.name).or_default().push(keys);
+            }
+        }
+        if displays.is_empty() {
+            return None;
+        }
+        let brokers: Vec<_> = self.machines.iter().map(|(machine, _)| *machine).collect();
+        Some(self.files("The real machines", &brokers, None, displays))
+    }
+
+    fn machine(&self, board: &str) -> Option<&'a Machine<'a>> {
+        self.machines
+            .iter()
+            .map(|(machine, _)| *machine)
+            .find(|machine| machine.board.name == board)
+    }
+
+    /// The machines to which a program connects; none if one of its addresses is a balancer, or another port of the lab.
+    fn targets(&self, own: &Machine<'_>, program: &Program) -> Option<Vec<&'a Machine<'a>>> {
+        let at = |address: &Address| {
+            let mut machines = self.machines.iter().map(|(machine, _)| *machine);
+            machines
+                .find(|machine| address.is_loopback() && machine.config.ports()[0] == address.port)
+        };
+        let first = program.address.as_ref().map_or_else(|| self.machine(&own.board.name), at);
+        [first].into_iter().chain(program.second_address.as_ref().map(at)).collect()
+    }
+
+    /// Where a client on the machine `from` reaches a broker. `localhost` works while the network is down, and a new
+    /// certificate has that name, too.
+    fn address(&self, broker: &Machine<'_>, from: Option<&Machine<'_>>) -> Address {
+        let address = broker.address_of(broker.config.ports()[0]);
+        let is_own = from.is_some_and(|from| from.board.name == broker.board.name);
+        let bound = broker.config.listeners.first().and_then(|first| first.bind_address.as_deref());
+        let has_own_certificate = broker.gets_tls && self.writer.security.tls == Tls::Own;
+        if is_own && bound.is_none_or(is_loopback) && !has_own_certificate {
+            Address { host: "localhost".to_owned(), ..address }
+        } else {
+            address
+        }
+    }
+
+    fn keys(&self, program: &Program, broker: &Machine<'_>) -> Table {
+        let mut keys: Table = program.setup.written_keys().collect();
+        keys.insert("name".to_owned(), program.name.as_str().into());
+        keys.insert("kind".to_owned(), program.setup.kind.name.into());
+        if let Some(limit) = program.link.answer_within {
+            keys.insert("answer_within".to_owned(), limit.as_secs_f64().into());
+        }
+        self.add_login(
+            &mut keys,
+            program,
+            broker,
+            program.link.username.as_ref().unwrap_or(&program.name),
+        );
+        keys
+    }
+
+    /// The same display with a client id of its own. Its session is clean, so the broker queues nothing for a laptop
+    /// that is gone.
+    fn keys_of_watcher(&self, display: &Program, broker: &Machine<'_>) -> Table {
+        let built_in = sensors::keys_of(display.setup.kind.name).and_then(|keys| keys.parse().ok());
+        let mut keys: Table = built_in.unwrap_or_else(|| display.setup.written_keys().collect());
+        let id = format!("{}_watcher", display.setup.facts.session.client_id);
+        if is_plain_client(display) {
+            // Its name is its client id.
+            keys.insert("name".to_owned(), id.into());
+            keys.insert("kind".to_owned(), CLIENT.name.into());
+        } else {
+            keys.insert("name".to_owned(), display.name.as_str().into());
+            keys.insert("kind".to_owned(), SENSORS.name.into());
+            keys.insert("client_id".to_owned(), id.into());
+        }
+        keys.insert("clean_session".to_owned(), true.into());
+        self.add_login(&mut keys, display, broker, &format!("{}_owner", broker.board.name));
+        keys
+    }
+
+    /// Adds the login of `user` if the broker gets passwords, or else the one that the program has in the lab.
+    fn add_login(&self, keys: &mut Table, program: &Program, broker: &Machine<'_>, user: &str) {
+        let users = self.writer.users.get(broker.board.name.as_str());
+        let (user, password) = match users.and_then(|users| users.get_key_value(user)) {
+            Some((user, password)) => (Some(user), Some(password)),
+            None => (program.link.username.as_ref(), program.link.password.as_ref()),
+        };
+        for (key, value) in [("username", user), ("password", password)] {
+            keys.extend(value.map(|value| (key.to_owned(), Value::from(value.as_str()))));
+        }
+    }
+
+    /// `programs` are those of each board.
+    fn files(
+        &self,
+        title: &str,
+        brokers: &[&Machine<'_>],
+        from: Option<&Machine<'_>>,
+        mut programs: BTreeMap<&str, Vec<Table>>,
+    ) -> Files {
+        let security = self.writer.security;
+        let mut files = Files::new();
+        let mut text = format!("title = {}\n", Value::from(title));
+        for broker in brokers {
+            let name = broker.board.name.as_str();
+            let mut keys = vec![
+                ("name", name.to_owned()),
+                ("title", broker.board.title.clone()),
+                ("engine", "remote".to_owned()),
+                ("address", self.address(broker, from).to_string()),
+            ];
+            match (&security.authority, security.tls) {
+                _ if !broker.gets_tls => {}
+                (Some(authority), Tls::New) => {
+                    files.insert(TLS_FILES[0].to_owned(), authority.certificate.clone());
+                    keys.push(("cafile", TLS_FILES[0].to_owned()));
+                }
+                _ => keys.push((
+                    "cafile",
+                    security.tls_paths(&from.unwrap_or(broker).board.name)[0].clone(),
+                )),
+            }
+            if let Some(conf) = self.bridges(broker) {
+                files.insert(format!("{name}.conf"), conf);
+                keys.push(("conf", format!("{name}.conf")));
+            }
+            text += "\n[[board]]\n";
+            text.extend(
+                keys.into_iter().map(|(key, value)| format!("{key} = {}\n", Value::from(value))),
+            );
+            for program in programs.remove(name).unwrap_or_default() {
+                text += "\n[[board.program]]\n";
+                text.extend(program.iter().map(|(key, value)| format!("{key} = {value}\n")));
+            }
+        }
+        files.insert(SCENARIO_FILE.to_owned(), text);
+        files
+    }
+
+    /// A config file that describes the bridges of a real broker; none if it has no bridge.
+    fn bridges(&self, broker: &Machine<'_>) -> Option<String> {
+        let (_, files) =
+            self.machines.iter().find(|(machine, _)| machine.board.name == broker.board.name)?;
+        let real = Document::new(files.get("mosquitto.conf")?);
+        let entries = real.entries().filter(|entry| BRIDGE_OPTIONS.contains(&entry.name()));
+        let lines: String = entries.map(|entry| format!("{}\n", entry.line.text)).collect();
+        if lines.is_empty() {
+            return None;
+        }
+        let port = broker.config.ports()[0];
+        Some(format!(
+            "# No broker runs with this file. It tells Twinboard which bridges the real broker has.\n\
+             listener {port} 127.0.0.1\nallow_anonymous true\n\n{lines}"
+        ))
+    }
+}
+
+/// Whether it shows the sensors or the messages of others, and publishes nothing.
+fn is_display(program: &Program) -> bool {
+    let facts = &program.setup.facts;
+    let shows = !program.setup.sensors.is_empty() || is_plain_client(program);
+    // A member of a shared subscription would take messages away from the real ones.
+    let takes_work = facts.subscribes.iter().any(|(filter, _)| filter.group().is_some());
+    shows && facts.publishes.is_empty() && !takes_work
+}
+
+fn is_plain_client(program: &Program) -> bool {
+    program.setup.kind.name == CLIENT.name
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conf::builtin;
+    use crate::files::folder::Folder;
+    use crate::files::folder::security::Security;
+    use crate::system::{NodeName, System};
+
+    fn machine_files(system: &str, is_secure: bool) -> Files {
+        let mut folder = Folder::builtin(system).expect("built in");
+        let mut security = Security::default();
+        security.has_passwords = is_secure;
+        security.tls = if is_secure && cfg!(feature = "live") { Tls::New } else { Tls::None };
+        folder.secure(security).expect("secrets");
+        folder.all_machine_files()
+    }
+
+    fn open(files: &Files, folder: &str) -> Option<System> {
+        let own = files.iter().filter_map(|(name, text)| {
+            Some((name.strip_prefix(&format!("machines/{folder}/"))?.to_owned(), text.clone()))
+        });
+        let folder = Folder::of("test", own.collect());
+        folder.files.get(SCENARIO_FILE)?;
+        let opened = folder.open("host").unwrap_or_else(|error| panic!("{error}"));
+        Some(System::new("test", opened).expect("a system"))
+    }
+
+    #[test]
+    fn each_program_is_the_same_on_its_machine() {
+        let mut count = 0;
+        for name in builtin::NAMES {
+            let lab = Folder::builtin(name).expect("built in").open("host").expect("no mistake");
+            let files = machine_files(name, true);
+            open(&files, "laptop");
+            for board in &lab.scenario.boards {
+                let Some(system) = open(&files, &format!("{}/programs", board.name)) else {
+                    continue;
+                };
+                for (_, name, program) in system.programs() {
+                    let in_lab = board.programs.iter().find(|in_lab| in_lab.name == name.as_str());
+                    assert_eq!(program.setup, in_lab.expect("a program of this board").setup);
+                    assert!(!system.remote_targets(program).is_empty(), "{name}");
+                    count += 1;
+                }
+            }
+        }
+        assert!(count > 15, "{count}");
+    }
+
+    #[test]
+    fn a_machine_has_only_the_secrets_that_it_needs() {
+        let files = machine_files("dual-board", true);
+        let mut holders = BTreeMap::new();
+        for login in files["machines/logins.txt"].lines().skip(1) {
+            let [_, user, password] = login.split('\t').collect::<Vec<_>>()[..] else {
+                panic!("{login}")
+            };
+            let names = files
+                .iter()
+                .filter(|(_, text)| text.contains(password))
+                .map(|(name, _)| name.as_str());
+            holders.insert(
+                user,
+                names.filter(|name| !name.ends_with("logins.txt")).collect::<Vec<_>>(),
+            );
+        }
+        let expected = [
+            ("board1_owner", vec![]),
+            ("board2_owner", vec!["machines/laptop/scenario.toml"]),
+            ("bridge_to_broker1", vec!["machines/board2/mosquitto.conf"]),
+            ("card1_monitor", vec!["machines/board1/programs/scenario.toml"]),
+            ("card2_monitor", vec!["machines/board2/programs/scenario.toml"]),
+            ("global_display", vec!["machines/board2/programs/scenario.toml"]),
+        ];
+        assert_eq!(holders, expected.into());
+    }
+
+    #[test]
+    fn the_watcher_has_its_own_client_id_and_leaves_no_session() {
+        let system = open(&machine_files("dual-board", false), "laptop").expect("a system");
+        let [(_, _, display)] = system.programs().collect::<Vec<_>>()[..] else {
+            panic!("one program")
+        };
+        let session = &display.setup.facts.session;
+        assert_eq!(
+            (session.client_id.as_str(), session.clean_session),
+            ("global_display_watcher", true)
+        );
+        assert_eq!(system.remote_targets(display)[0].to_string(), "board2.local:1883");
+        let bridge = &system.hosts[1].broker().expect("a broker").bridges[0];
+        assert_eq!(bridge.remote, Some(NodeName::new("board1")));
+        assert!(system.findings.is_empty(), "{:?}", system.findings);
+    }
+}

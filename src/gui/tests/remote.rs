@@ -1,0 +1,67 @@
+//! A Lab whose brokers are remote. Another live world stands for the real machines.
+#![cfg(all(feature = "live", target_os = "linux"))]
+
+use super::own_clients::{LiveLab, dual_board};
+use super::*;
+use crate::cable::CableCommand;
+use crate::system::CableName;
+
+/// The system that *Save as…* writes for a laptop.
+fn laptop(real: &LiveLab) -> Folder {
+    let mut folder = dual_board();
+    for (host, broker) in real.snapshot.brokers() {
+        folder
+            .set_machine(host.name.as_str(), &format!("127.0.0.1:{}", broker.port))
+            .expect("a board");
+    }
+    let files = folder.machine_files().into_iter();
+    let files = files
+        .filter_map(|(name, text)| Some((name.strip_prefix("machines/laptop/")?.to_owned(), text)));
+    Folder::of("laptop", files.collect())
+}
+
+fn real_machines() -> LiveLab {
+    let mut real = LiveLab::start(&dual_board());
+    real.wait_until(|lab| lab.app.shows("The displays show the truth"));
+    real
+}
+
+#[test]
+fn a_laptop_shows_only_what_it_knows() {
+    let real = real_machines();
+    let send = |command| real.world().commands.send(command).expect("it runs");
+    let mut lab = LiveLab::start(&laptop(&real));
+    lab.wait_until(|lab| lab.app.shows("Connected to Board 2"));
+    lab.wait_until(|lab| lab.app.shows("Select bridge_to_broker1: Connected"));
+    lab.app.expect(&["Select Board 1's broker: Not known", "Select Board 2's broker: Running"]);
+    assert!(lab.app.find("Cut cable*").is_none() && !lab.app.shows_part("Restart Board"));
+
+    for state in ["KO", "OK", "KO"] {
+        send(Command::Toggle { program: program("card1_monitor"), sensor: 2.into() });
+        lab.wait_until(|lab| lab.app.shows(&format!("Global display shows sensor 2 as {state}")));
+    }
+    send(Command::Cable {
+        cable: CableName::new("bridge_to_broker1"),
+        command: CableCommand::cut(),
+    });
+    lab.wait_until(|lab| lab.app.shows("The bridge is not connected"));
+    lab.app
+        .expect(&["bridge_to_broker1: Not connected", "sensor 2 as KO; this may be out of date"]);
+    assert!(lab.app.shows("Global display shows sensor 5 as OK"));
+
+    send(Command::Node { node: program("board2"), action: Action::Kill });
+    lab.wait_until(|lab| lab.app.shows("Select Board 2's broker: Not reached"));
+    lab.wait_until(|lab| lab.app.shows("Global display is not connected"));
+    lab.app.expect(&["bridge_to_broker1: Not known"]);
+    assert!(lab.snapshot.verdict.is_kept(), "{:?}", lab.snapshot.verdict.breaches);
+}
+
+#[test]
+fn a_client_id_of_the_real_system_is_named() {
+    let real = real_machines();
+    let mut files = laptop(&real);
+    let scenario = files.files.get_mut("scenario.toml").expect("a file");
+    *scenario = scenario.replace("global_display_watcher", "global_display");
+    let mut lab = LiveLab::start(&files);
+    lab.wait_until(|lab| lab.app.shows("The client id global_display is in use elsewhere"));
+}
