@@ -1,6 +1,6 @@
 //! A crash of rumqttd is seen, and a board's rumqttd survives what is known to cause one.
 
-#![cfg(unix)]
+#![cfg(target_os = "linux")]
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -51,7 +51,6 @@ fn the_lab_shows_the_line_of_a_panic_and_starts_the_broker_again() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_run_fails_although_its_crashed_broker_was_started_again() {
     let scenario = r#"title = "Crash"
         board = [{ name = "hub", conf = "hub.conf", engine = "rumqttd", program = [{ name = "lamp", kind = "client", topics = ["a"] }] }]

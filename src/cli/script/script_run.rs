@@ -248,10 +248,11 @@ fn failed_parts(snapshot: &Snapshot) -> Vec<ExpectationReport> {
     let mut reports = Vec::new();
     for node in snapshot.hosts.iter().flat_map(|host| &host.nodes) {
         let crash = snapshot.lab.totals.crashes.get(&HostName::new(node.name().as_str()));
-        let why = match (node.run(), crash) {
-            (RunState::Failed(why), _) | (_, Some(why)) => why,
-            (_, None) => continue,
+        let failure = match node.run() {
+            RunState::Failed(why) => Some(why),
+            _ => crash,
         };
+        let Some(why) = failure else { continue };
         let what = match node {
             NodeView::Program(program) if program.setup.command().is_some() => continue,
             NodeView::Program(_) | NodeView::Balancer(_) => format!("{} runs", node.name()),
