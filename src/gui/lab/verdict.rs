@@ -92,6 +92,9 @@ impl Verdict {
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
         let has_found = lasts("found", !cx.lab.breaches.is_empty());
         let breach = cx.verdict.breaches.first().or(cx.lab.breaches.first().filter(|_| has_found));
+        if let Some(crash) = Self::of_crash(cx) {
+            return crash;
+        }
         if let Some(split) = Self::of_split(cx) {
             return split;
         }
@@ -128,6 +131,17 @@ impl Verdict {
         self.level == Level::Good
             && matches!(before.level, Level::Warn | Level::Bad)
             && cx.tiles().iter().any(Tile::is_wrong)
+    }
+
+    /// A broker has ended by itself, and was not started again.
+    fn of_crash(snapshot: &Snapshot) -> Option<Self> {
+        let (_, broker) = snapshot.brokers().find(|(host, broker)| {
+            matches!(broker.run, RunState::Failed(_))
+                && snapshot.lab.totals.crashes.contains_key(&host.name)
+        })?;
+        let name = names::part(&snapshot.system, broker.name.as_str());
+        let verdict = Self::new(Level::Bad, format!("{name} has crashed"), "Broker crashed");
+        Some(verdict.leading_to(Cause::Node(broker.name.clone())))
     }
 
     fn of_split(snapshot: &Snapshot) -> Option<Self> {
@@ -481,6 +495,7 @@ mod tests {
     use super::*;
     use crate::gui::fixtures;
     use crate::verdict::{self, Counts};
+    use crate::world::snapshot::NodeView;
 
     #[test]
     fn a_warning_stays_while_a_tile_is_wrong_but_not_marked_yet() {
@@ -492,6 +507,23 @@ mod tests {
         };
         assert!(stays(lab.cut("bridge_to_broker1").click("card1_monitor", 1).snapshot()));
         assert!(!stays(lab.mend("bridge_to_broker1").snapshot()));
+    }
+
+    #[test]
+    fn a_crash_is_named_until_the_broker_runs_again() {
+        let mut snapshot = fixtures::SimLab::builtin("dual-board").snapshot();
+        let text = |snapshot: &Snapshot| {
+            Verdict::of(&fixtures::context(snapshot), &[], &[], |_, holds| holds).text
+        };
+        let crashes = &mut Arc::make_mut(&mut snapshot.lab.totals).crashes;
+        crashes.insert(snapshot.hosts[0].name.clone(), "a panic".to_owned());
+        assert_eq!(text(&snapshot), "The displays show the truth");
+        for node in &mut snapshot.hosts[0].nodes {
+            if let NodeView::Broker(broker) = node {
+                broker.run = RunState::Failed("a panic".to_owned());
+            }
+        }
+        assert_eq!(text(&snapshot), "Board 1's broker has crashed");
     }
 
     #[test]
