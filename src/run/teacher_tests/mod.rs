@@ -52,9 +52,12 @@ fn is_connected(snapshot: &Snapshot) -> bool {
     are_programs_online && can_connect == matches!(bridge.state, BridgeState::Connected { .. })
 }
 
+/// Mosquitto repeats its notification at each failed attempt of the bridge, so those on `$SYS` do not count.
 fn last_packet(snapshot: &Snapshot) -> Option<u64> {
-    let mut packets =
-        snapshot.entries.iter().filter(|entry| matches!(entry.event, Event::Packet(_)));
+    let mut packets = snapshot.entries.iter().filter(|entry| {
+        let Event::Packet(packet) = &entry.event else { return false };
+        packet.topic().is_none_or(|topic| !topic.as_str().starts_with("$SYS/"))
+    });
     packets.next_back().map(|entry| entry.number)
 }
 
