@@ -100,6 +100,17 @@ fn only_a_retained_status_replaces_a_will() {
 }
 
 #[test]
+fn a_subscriber_to_all_topics_does_not_miss_a_fence() {
+    let mut trace = TestTrace::outside();
+    let logger = trace.clean_subscriber("logger", "#");
+    let monitor = trace.client("monitor", false);
+    trace.disconnect(logger);
+    trace.send(monitor, "twinboard/fence/monitor", "1", false);
+    trace.clean_subscriber("logger", "#");
+    trace.expect(None);
+}
+
+#[test]
 fn a_clean_session_misses_what_is_not_retained() {
     for (is_retained, leaves, is_missed) in
         [(false, false, true), (true, false, false), (false, true, true), (true, true, false)]

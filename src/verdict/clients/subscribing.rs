@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::{Accepted, Client};
 use crate::mqtt::packet::{Publish, Subscribe};
 use crate::mqtt::{Filter, QoS, Topic};
+use crate::program::fence::is_fence;
 use crate::text::{counted, joined, listed};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};
@@ -109,6 +110,10 @@ impl Subscribing {
     /// Its broker has accepted a message.
     pub(super) fn message(&mut self, client: &Client, at: Duration, message: &Accepted<'_>) {
         let Accepted { publisher, topic, publish } = *message;
+        // A built-in program sends its fence to itself. A subscriber to `#` that misses one has missed nothing.
+        if is_fence(topic.as_str()) {
+            return;
+        }
         if let Some(forgotten) = &mut self.forgotten
             && client.connection.is_some()
             && at >= client.since + SUBSCRIBE_TIME
