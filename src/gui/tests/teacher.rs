@@ -92,6 +92,20 @@ fn a_state_that_was_dropped_is_corrected_with_one_click() {
 }
 
 #[test]
+fn a_dropped_message_with_qos_0_comes_back_only_as_the_retained_one() {
+    let mut app = dual_board();
+    app.click_all(&["QoS 0 for sensors/card1 on the map", "Slow motion on bridge_to_broker1"]);
+    app.frames(100);
+    app.click_all(&["Click sensor 2 of *", "Drop this packet", "Slow motion on bridge_to_broker1"]);
+    app.frames(100);
+    app.click("Direction both for sensors/all on the map");
+    assert!((0..100).any(|_| {
+        app.frames(2);
+        app.shows_part("The retained message has brought the state")
+    }));
+}
+
+#[test]
 fn undo_names_its_change_and_moves_no_button() {
     let mut app = dual_board();
     let before = app.place("Play demo");

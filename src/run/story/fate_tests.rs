@@ -4,8 +4,10 @@ use super::{Fate, Subject, Tone};
 use crate::broker::event::DropReason;
 use crate::cable::fault::Hold;
 use crate::cable::{CableCommand, Fault};
+use crate::conf::scenario::PrivateStep;
 use crate::files::folder::Folder;
 use crate::mqtt::{Direction, Message, QoS, Topic};
+use crate::system::command::to_command;
 use crate::system::{Action, CableName, Command, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{HopState, Loss};
@@ -124,6 +126,18 @@ fn a_click_ends_at_the_hop_that_stops_it_also_if_only_packets_show_that() {
         let inferred = fate(&without_events(snapshot), &sensor_2());
         assert_eq!((inferred.state, inferred.caption), (told.state, told.caption), "{title}");
     }
+}
+
+#[test]
+fn a_prefix_is_named_also_if_a_witness_receives_the_message() {
+    let mut lab = dual_board("sensors/card1 in 0 b1/ \"\"");
+    let witness = PrivateStep::Console("mosquitto_sub -h board2 -t '#'".to_owned());
+    lab.execute(to_command(&witness.into())).click("card1_monitor", 2);
+    assert_eq!(
+        fate(&lab.snapshot(), &sensor_2()).caption.why,
+        "The prefix of a bridge's rule changed sensors/card1 to b1/sensors/card1, and Card 2 monitor \
+         does not subscribe to that topic."
+    );
 }
 
 #[test]

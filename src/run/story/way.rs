@@ -154,18 +154,12 @@ impl<'a> Way<'a> {
             Some((journey, hop))
                 if hop.state.is_unwanted() && self.has_lost_its_prefix(journey) =>
             {
-                let (tone, why) = if journey.visits.iter().all(|visit| visit.retain) {
-                    (Tone::Waits, "The bridge brings the retained message when it connects again.")
-                } else {
-                    (Tone::Lost, "It is not retained, so only a new message brings the state.")
-                };
-                Caption::at(self.place(viewer), tone, ": sent with a prefix that is gone now")
-                    .because(why)
+                self.prefix_is_gone(journey, viewer)
             }
             Some((journey, hop)) if hop.state != HopState::InFlight => {
                 Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system)
             }
-            _ => self.under_way(viewer),
+            _ => self.renamed_away(viewer).unwrap_or_else(|| self.under_way(viewer)),
         };
         let last = self.journeys.last().map_or(self.began, |journey| journey.began);
         Position {
@@ -173,6 +167,40 @@ impl<'a> Way<'a> {
             since: since.unwrap_or(last),
             state: stop.map(|(_, hop)| hop.state.clone()),
         }
+    }
+
+    fn prefix_is_gone(&self, journey: &Journey, viewer: Option<&ProgramView>) -> Caption {
+        let (tone, why) = if journey.visits.iter().all(|visit| visit.retain) {
+            (Tone::Waits, "The bridge brings the retained message when it connects again.")
+        } else {
+            (Tone::Lost, "It is not retained, so only a new message brings the state.")
+        };
+        Caption::at(self.place(viewer), tone, ": sent with a prefix that is gone now").because(why)
+    }
+
+    /// The message has reached the broker of `viewer` under a topic that no viewer subscribes to. No hop says that if
+    /// another client, such as a subscriber to `#`, has received it there.
+    fn renamed_away(&self, viewer: Option<&ProgramView>) -> Option<Caption> {
+        let board = self.snapshot().broker_of(viewer?)?;
+        let journey = self.journeys.last()?;
+        let visit = journey.visits.iter().find(|visit| visit.broker.as_board() == Some(board))?;
+        let before = journey.renamed_from(visit)?;
+        let mut subscriptions = self.viewers.iter().flat_map(|other| &other.setup.facts.subscribes);
+        if subscriptions.any(|(filter, _)| filter.matches(&visit.topic)) {
+            return None;
+        }
+        if self.has_lost_its_prefix(journey) {
+            return Some(self.prefix_is_gone(journey, viewer));
+        }
+        let name = names::part(&self.snapshot().system, viewer?.name.as_str());
+        let why = format!(
+            "The prefix of a bridge's rule changed {before} to {}, and {name} does not subscribe to that topic.",
+            visit.topic
+        );
+        Some(
+            Caption::at(board, Tone::Ends, format!(": renamed, and not sent to {name}"))
+                .because(why),
+        )
     }
 
     /// Whether a bridge has renamed the message, and no rule would do that any more.

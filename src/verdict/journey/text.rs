@@ -277,8 +277,10 @@ pub(crate) fn delay(
     let seconds = took.as_secs_f64();
     way.iter().find_map(|hop| {
         let was_lost = hop.publishes().next().is_some_and(|(_, first)| !first.outcome.arrived());
+        // A packet with QoS 0 is never resent, so a second one is the retained message.
+        let is_retained = hop.is_retained || was_lost && hop.qos == QoS::AtMostOnce;
         Some(match &hop.delay {
-            _ if hop.is_retained => {
+            _ if is_retained => {
                 let brought = format!(
                     "The retained message has brought the state after {seconds:.0} s, on the next connection."
                 );
