@@ -61,6 +61,11 @@ impl Handle {
         self.state.borrow().clone()
     }
 
+    /// The state of the program, also after its end.
+    pub(crate) fn watch_state(&self) -> watch::Receiver<Arc<ProgramState>> {
+        self.state.clone()
+    }
+
     /// See [`Program::is_finished`](crate::program::Program::is_finished).
     pub(crate) fn is_finished(&self) -> bool {
         self.is_finished.load(Ordering::Acquire)

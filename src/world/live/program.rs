@@ -104,10 +104,16 @@ impl ProgramNode {
     /// Stops the program cleanly or kills it.
     pub(crate) async fn end(&mut self, cleanly: bool) {
         if let Some(handle) = self.handle.take() {
-            self.state = (*handle.state()).clone();
-            self.state.connection = ConnectionState::default();
+            let state = handle.watch_state();
             self.run = RunState::ended(cleanly);
-            if cleanly { handle.stop().await } else { handle.kill().await }
+            if cleanly {
+                handle.stop().await
+            } else {
+                handle.kill().await
+            }
+            // Messages and acknowledgements may still have arrived while it stopped.
+            self.state = ProgramState::clone(&state.borrow());
+            self.state.connection = ConnectionState::default();
         }
     }
 
