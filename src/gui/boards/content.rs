@@ -58,7 +58,7 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
         ui.add_space((rect.height() / 2.0 - 3.0 * space::L).max(space::S));
         ui.add(Label::new(RichText::new(reason).heading().color(palette.weak)).wrap());
         if let Some(queue) = Queue::of(window.cx, window.program) {
-            ui.add(Label::new(queue.sentence()).wrap());
+            ui.add(Label::new(queue.sentence(window.cx, window.program)).wrap());
         }
         ui.add_space(space::S);
         let icon = if window.power { Icon::Play } else { Icon::Power };

@@ -101,6 +101,12 @@ impl Verdict {
         if let Some(takeovers) = Self::of_takeovers(cx) {
             return takeovers;
         }
+        // The loop protection has cut the bridges, so the loop is the cause of all else.
+        if let Some(found) = cx.verdict.breaches.iter().find(|found| found.kind == BreachKind::Loop)
+            && cx.cables.iter().any(|cable| cable.state != CableState::Whole)
+        {
+            return Self::of_breach(cx, found);
+        }
         // A click that ended with its program is the cause of its wrong tiles.
         let is_lost = |tile: &Tile<'_>| {
             let subject = Subject::of(tile);
@@ -280,9 +286,14 @@ impl Verdict {
         };
         let causes =
             || snapshot.lab.causes.iter().filter(|diagnosis| diagnosis.cause.is_of_broker());
-        let more: String = causes()
-            .map(|diagnosis| format!(". {}", text::capitalized(&diagnosis.to_string())))
-            .collect();
+        let mut more = String::new();
+        for diagnosis in causes() {
+            more += &format!(". {}", text::capitalized(&diagnosis.what));
+        }
+        let fixes: BTreeSet<_> = causes().filter_map(|diagnosis| diagnosis.fix).collect();
+        for fix in fixes {
+            more += &format!(". Fix: {fix}");
+        }
         let cause = Cause::Breach(
             breach.description.clone() + &more,
             breach.entries.first().map(|entry| entry.number),

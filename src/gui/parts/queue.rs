@@ -45,8 +45,18 @@ impl Queue {
         Some(Self::Messages(longest))
     }
 
-    pub(crate) fn sentence(self) -> String {
+    /// The header counts only messages of programs, so notifications of brokers are named.
+    pub(crate) fn sentence(self, snapshot: &Snapshot, program: &ProgramView) -> String {
+        let notifications = queued_notifications(snapshot, program);
         match self {
+            Self::Messages(count) if notifications > 0 && count > 0 => {
+                let verb = if count == 1 { "is" } else { "are" };
+                format!(
+                    "{} {verb} queued for it, including {} about the bridge.",
+                    counted(count, "message"),
+                    counted(notifications, "notification")
+                )
+            }
             Self::Messages(0) => "No message is queued for it.".to_owned(),
             Self::Messages(1) => "1 message is queued for it.".to_owned(),
             Self::Messages(count) => format!("{} are queued for it.", counted(count, "message")),
@@ -56,4 +66,14 @@ impl Queue {
             Self::BrokerIsDown => "Its broker is not running.".to_owned(),
         }
     }
+}
+
+fn queued_notifications(snapshot: &Snapshot, program: &ProgramView) -> usize {
+    let client = program.setup.facts.session.client_id.as_str();
+    let sessions = snapshot.brokers().flat_map(|(_, broker)| &broker.sessions);
+    let counts = sessions.filter(|session| session.client == client).map(|session| {
+        let topics = session.waiting.iter().map(|message| message.topic.as_str());
+        topics.filter(|topic| topic.starts_with("$SYS/broker/connection/")).count()
+    });
+    counts.max().unwrap_or(0)
 }

@@ -18,6 +18,9 @@ fn the_suggested_second_bridge_makes_a_loop() {
         app.click("Add that bridge");
         app.frames(30);
         assert!(app.snapshot().found_loop.is_some(), "{topic}");
+        app.click("Click sensor 2 of *");
+        app.frames(30);
+        assert!(app.shows_part("Messages have circulated in a loop"), "{topic}");
     }
 }
 
@@ -103,6 +106,19 @@ fn a_dropped_message_with_qos_0_comes_back_only_as_the_retained_one() {
         app.frames(2);
         app.shows_part("The retained message has brought the state")
     }));
+}
+
+#[test]
+fn a_stopped_program_tells_notifications_from_clicks() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.execute(Command::Node { node: program("card2_monitor"), action: Action::Stop });
+    let snapshot = lab.click("card1_monitor", 3).cut("bridge_to_broker1").snapshot();
+    let (_, monitor) = snapshot.program(&program("card2_monitor")).expect("the monitor");
+    let queue = crate::gui::parts::queue::Queue::of(&snapshot, monitor).expect("a queue");
+    assert_eq!(
+        queue.sentence(&snapshot, monitor),
+        "2 messages are queued for it, including 1 notification about the bridge."
+    );
 }
 
 #[test]

@@ -259,7 +259,7 @@ fn program_part(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, program: &Pr
     } else {
         controls::part_state(ui, board.power, &program.run);
         if let Some(queue) = Queue::of(snapshot, program) {
-            ui.add(Label::new(queue.sentence()).wrap());
+            ui.add(Label::new(queue.sentence(snapshot, program)).wrap());
         }
     }
     let facts = &program.setup.facts;
