@@ -145,7 +145,9 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     if !*has_tried {
         return Some(first);
     }
-    let has_bridges = snapshot.brokers().any(|(_, broker)| !broker.bridges.is_empty());
+    let has_bridges = snapshot.brokers().any(|(_, broker)| {
+        !broker.bridges.is_empty() && !parts::remote::is_remote(snapshot, broker)
+    });
     let mut events = snapshot.trace.iter().map(|entry| &entry.event);
     let is_mended =
         events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));

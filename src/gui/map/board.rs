@@ -28,6 +28,8 @@ pub(super) struct BoardCard {
     pub id: HostName,
     pub title: String,
     power: bool,
+    /// Whether its broker runs elsewhere, so that the Lab cannot switch it off.
+    is_remote: bool,
     pub kind: Kind,
     pub nodes: Vec<NodeCard>,
     /// How many of the last cards are clients from outside for which the map does not rearrange itself.
@@ -81,6 +83,7 @@ impl BoardCard {
             id: host.name.clone(),
             title: host.title.clone(),
             power: host.power,
+            is_remote: sources.cx.system.remote_address(host.name.as_str()).is_some(),
             kind: match (host.broker(), host.balancers().next()) {
                 (Some(_), _) => Kind::Broker,
                 (None, Some(_)) => Kind::Balancer,
@@ -166,7 +169,7 @@ impl BoardCard {
         if let Some(new_bridge) = new_bridge.filter(|_| self.kind == Kind::Broker) {
             room.max.x -= new_bridge.button(canvas, self, room);
         }
-        if canvas.has_buttons {
+        if canvas.has_buttons && !self.is_remote {
             self.power_button(canvas, power);
         }
         let font = egui::FontId { size: look.sizes.text + 1.0, ..look.sizes.bold_font() };

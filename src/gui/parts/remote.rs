@@ -12,16 +12,21 @@ pub(crate) fn is_remote(snapshot: &Snapshot, broker: &BrokerView) -> bool {
 
 /// The state of a remote broker to which nobody is connected; none for any other broker.
 pub(crate) fn unreached(snapshot: &Snapshot, broker: &BrokerView) -> Option<(&'static str, Level)> {
-    if !is_remote(snapshot, broker)
-        || broker.run != RunState::Running
-        || !broker.sessions.is_empty()
-    {
+    if !is_remote(snapshot, broker) || broker.run != RunState::Running {
         return None;
     }
-    let mut programs = programs(snapshot);
-    if programs.any(|program| {
+    let is_its_client = |program: &&ProgramView| {
         snapshot.broker_of(program).is_some_and(|board| board.as_str() == broker.name.as_str())
-    }) {
+    };
+    let clients: Vec<_> = programs(snapshot).filter(is_its_client).collect();
+    // If the network fails silently, a cable still has the connection that its program has given up.
+    let has_given_up = |id: &str| {
+        let mut offline = clients.iter().filter(|program| !program.is_online());
+        offline.any(|program| program.setup.facts.session.client_id.as_str() == id)
+    };
+    if broker.sessions.iter().any(|session| !has_given_up(&session.client)) {
+        None
+    } else if !clients.is_empty() {
         Some(("Not reached", Level::Warn))
     } else {
         Some(("Not known", Level::Normal))

@@ -35,6 +35,10 @@ fn a_laptop_shows_only_what_it_knows() {
     lab.wait_until(|lab| lab.app.shows("Select bridge_to_broker1: Connected"));
     lab.app.expect(&["Select Board 1's broker: Not known", "Select Board 2's broker: Running"]);
     assert!(lab.app.find("Cut cable*").is_none() && !lab.app.shows_part("Restart Board"));
+    assert!(lab.app.find("Power off*").is_none() && !lab.app.shows_part("Click \"Cut\""));
+    // The timeline has no lanes of the brokers and the bridge.
+    let painted = lab.app.painted();
+    assert!(!painted.iter().any(|text| ["running", "not connected"].contains(text)), "{painted:?}");
 
     for state in ["KO", "OK", "KO"] {
         send(Command::Toggle { program: program("card1_monitor"), sensor: 2.into() });

@@ -115,12 +115,15 @@ pub(super) fn sources<'a>(
     });
     let tallies = cx.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
     let mut numbers: Vec<_> = tallies.map(|(_, own)| Source::Numbers(own)).collect();
-    let bridges = cx.brokers().flat_map(|(_, broker)| &broker.bridges);
+    // The trace has no history of a remote broker and its bridges.
+    let local_brokers = cx.brokers().filter(|(_, broker)| !parts::remote::is_remote(cx, broker));
+    let bridges = local_brokers.flat_map(|(_, broker)| &broker.bridges);
     let (peers, bridges): (Vec<_>, Vec<_>) =
         bridges.partition(|own| cx.system.opposite_bridge(&own.name).is_some());
     let nodes = cx.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
     // The clients of the console come and go.
     let nodes = nodes.filter(|(_, node)| !node.is_of_console());
+    let nodes = nodes.filter(|(_, node)| cx.system.remote_address(node.name().as_str()).is_none());
     let (programs, mut brokers): (Vec<_>, Vec<_>) =
         nodes.partition(|(_, node)| matches!(node, NodeView::Program(_)));
     brokers.sort_by_key(|(_, node)| matches!(node, NodeView::Balancer(_)));
