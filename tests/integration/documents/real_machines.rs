@@ -136,6 +136,10 @@ fn save(root: &Path, is_secure: bool) -> [Machine; 2] {
     folder.set_machine("board1", "127.0.0.2:2883").expect("a board");
     folder.set_machine("board2", "127.0.0.3:3883").expect("a board");
     folder.save_for_machines(&root.join("saved"), is_secure).expect("it is saved");
+    for system in ["laptop", "board1/programs", "board2/programs"] {
+        let system = root.join("saved/machines").join(system);
+        twinboard(&["check", system.to_str().expect("a path")]);
+    }
     ["board1", "board2"].map(|board| Machine::new(root, board))
 }
 

@@ -194,18 +194,18 @@ impl<'a> Systems<'a> {
                 ("engine", "remote".to_owned()),
                 ("address", self.address(broker, from).to_string()),
             ];
-            match (&security.authority, security.tls) {
-                _ if !broker.gets_tls => {}
+            let cafile = match (&security.authority, security.tls) {
+                _ if !broker.gets_tls => None,
                 (Some(authority), Tls::New) => {
                     files.insert(TLS_FILES[0].to_owned(), authority.certificate.clone());
-                    keys.push(("cafile", TLS_FILES[0].to_owned()));
+                    Some(TLS_FILES[0].to_owned())
                 }
-                _ => keys.push((
-                    "cafile",
-                    security.tls_paths(&from.unwrap_or(broker).board.name)[0].clone(),
-                )),
+                _ => Some(security.tls_paths(&from.unwrap_or(broker).board.name)[0].clone()),
+            };
+            if let Some(cafile) = &cafile {
+                keys.push(("cafile", cafile.clone()));
             }
-            if let Some(conf) = self.bridges(broker) {
+            if let Some(conf) = self.bridges(broker, cafile.as_deref()) {
                 files.insert(format!("{name}.conf"), conf);
                 keys.push(("conf", format!("{name}.conf")));
             }
@@ -223,12 +223,19 @@ impl<'a> Systems<'a> {
     }
 
     /// A config file that describes the bridges of a real broker; none if it has no bridge.
-    fn bridges(&self, broker: &Machine<'_>) -> Option<String> {
+    fn bridges(&self, broker: &Machine<'_>, cafile: Option<&str>) -> Option<String> {
         let (_, files) =
             self.machines.iter().find(|(machine, _)| machine.board.name == broker.board.name)?;
         let real = Document::new(files.get("mosquitto.conf")?);
-        let entries = real.entries().filter(|entry| BRIDGE_OPTIONS.contains(&entry.name()));
-        let lines: String = entries.map(|entry| format!("{}\n", entry.line.text)).collect();
+        let mut lines = String::new();
+        for entry in real.entries() {
+            if BRIDGE_OPTIONS.contains(&entry.name()) {
+                lines += &format!("{}\n", entry.line.text);
+            } else if entry.name() == "bridge_cafile" {
+                // Without this line, `twinboard check` would say that the bridge lacks TLS.
+                lines += &format!("{}\n", entry.with_value(cafile.unwrap_or(entry.text())));
+            }
+        }
         if lines.is_empty() {
             return None;
         }
