@@ -4,10 +4,10 @@
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// the description, in what the script says, or in listeners for clients from outside.
 pub(crate) const EQUIVALENT: [(&str, &str); 11] = [
-    ("ae58118f", "5e69a32c"),
-    ("dfc690c9", "5e69a32c"),
-    ("c203b44c", "5e69a32c"),
-    ("a6cc1ae8", "5e69a32c"),
+    ("ae58118f", "ee1e83aa"),
+    ("dfc690c9", "ee1e83aa"),
+    ("c203b44c", "ee1e83aa"),
+    ("a6cc1ae8", "ee1e83aa"),
     ("7770ab1d", "6ca64b59"),
     ("0caa9799", "46b0f477"),
     ("adc1bc4e", "46b0f477"),
