@@ -72,11 +72,18 @@ pub(crate) fn out_data(text: &str) {
 
 /// The same for bytes.
 pub(crate) fn out_bytes(bytes: &[u8]) {
-    if let Err(error) = data().write_all(bytes)
-        && error.kind() != ErrorKind::BrokenPipe
-    {
-        errln!("twinboard: standard output cannot be written: {error}");
-        std::process::exit(1);
+    out_to_reader(bytes);
+}
+
+/// As [`out_bytes`]. Returns false if the reader of a pipe has ended.
+pub(crate) fn out_to_reader(bytes: &[u8]) -> bool {
+    match data().write_all(bytes) {
+        Ok(()) => true,
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => false,
+        Err(error) => {
+            errln!("twinboard: standard output cannot be written: {error}");
+            std::process::exit(1);
+        }
     }
 }
 

@@ -35,6 +35,8 @@ pub(super) struct SensorPipe {
     /// The sensors that the last line sets, until the program has done that. The next line waits so long.
     pending: Vec<SensorName>,
     line_number: u64,
+    /// Whether somebody still reads the standard output.
+    has_reader: bool,
 }
 
 impl SensorPipe {
@@ -51,8 +53,15 @@ impl SensorPipe {
             }
         };
         let lines = SensorLines::new(sensors);
-        let pipe =
-            Self { program, lines, entries, changed_at: None, pending: Vec::new(), line_number: 0 };
+        let pipe = Self {
+            program,
+            lines,
+            entries,
+            changed_at: None,
+            pending: Vec::new(),
+            line_number: 0,
+            has_reader: true,
+        };
         (pipe, Box::new(handler))
     }
 
@@ -116,8 +125,14 @@ impl SensorPipe {
     }
 
     fn print(&mut self) {
-        if self.changed_at.take().is_some() {
-            output::out_data(&format!("{}\n", self.lines.write()));
+        if self.changed_at.take().is_none() || !self.has_reader {
+            return;
+        }
+        self.has_reader = output::out_to_reader(format!("{}\n", self.lines.write()).as_bytes());
+        if !self.has_reader {
+            errln!(
+                "twinboard: the reader of the output has ended, so the states are no longer printed"
+            );
         }
     }
 
