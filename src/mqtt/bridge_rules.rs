@@ -45,7 +45,8 @@ impl BridgeRules {
     pub fn new(all: Vec<BridgeRule>, unsubscribes: bool) -> Self {
         let skipped = skipped(&all);
         let kept = || all.iter().enumerate().filter(|(at, _)| !skipped.contains_key(at));
-        let (mut out, mut back) = (BTreeMap::new(), BTreeMap::new());
+        let mut out = BTreeMap::new();
+        let mut back = BTreeMap::new();
         for (at, rule) in kept() {
             if rule.goes(Direction::Out) {
                 out.insert(rule.local_filter(), at);
@@ -68,7 +69,8 @@ impl BridgeRules {
             }
             way
         };
-        let (outgoing, incoming) = (one_way(Direction::Out, out), one_way(Direction::In, back));
+        let outgoing = one_way(Direction::Out, out);
+        let incoming = one_way(Direction::In, back);
         Self(Rules { all, skipped, outgoing, incoming }.into())
     }
 
@@ -139,6 +141,7 @@ fn skipped(all: &[BridgeRule]) -> BTreeMap<usize, usize> {
     fn combinations(parts: [[Part<'_>; 2]; 3]) -> impl Iterator<Item = [Part<'_>; 3]> {
         (0..8).map(move |bits| [0, 1, 2].map(|part| parts[part][bits >> part & 1]))
     }
+    // Each kept rule is entered under all keys by which a later rule may look for it, so that no two are compared.
     let mut known: BTreeMap<(u8, QoS, [Part<'_>; 3]), usize> = BTreeMap::new();
     let mut skipped = BTreeMap::new();
     for (at, rule) in all.iter().enumerate() {

@@ -134,8 +134,10 @@ mod tests {
     #[test]
     fn filters_match_topics() {
         let check = |filter: &str, topic: &str, expected: bool| {
-            let (filter, topic) = (Filter::parse(filter), Topic::parse(topic));
-            let (filter, topic) = (filter.expect("a filter"), topic.expect("a topic"));
+            let filter = Filter::parse(filter);
+            let topic = Topic::parse(topic);
+            let filter = filter.expect("a filter");
+            let topic = topic.expect("a topic");
             assert_eq!(filter.matches(&topic), expected, "{filter} on {topic}");
         };
         check("a/b", "a/b", true);

@@ -27,8 +27,14 @@ pub struct Message {
 impl Message {
     /// A message without properties.
     pub fn new(topic: Topic, payload: impl Into<Bytes>, qos: QoS, retain: bool) -> Self {
-        let (payload, properties) = (payload.into(), Properties::NONE);
-        Self { topic, payload, qos, retain, properties, expires_at: None }
+        Self {
+            topic,
+            payload: payload.into(),
+            qos,
+            retain,
+            properties: Properties::NONE,
+            expires_at: None,
+        }
     }
 
     /// Sets after how many seconds it expires: its publisher must use MQTT 5.

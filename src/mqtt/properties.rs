@@ -272,7 +272,7 @@ fn binary<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     Some(value)
 }
 
-/// [MQTT 5.0, section 1.5.5]
+/// Takes a Variable Byte Integer from the start of `bytes`. [MQTT 5.0, section 1.5.5]
 pub(super) fn var_int(bytes: &mut &[u8]) -> Option<u32> {
     let mut value = 0;
     for shift in [0, 7, 14, 21] {
@@ -286,7 +286,7 @@ pub(super) fn var_int(bytes: &mut &[u8]) -> Option<u32> {
     None
 }
 
-/// [MQTT 5.0, section 1.5.5]
+/// Appends a Variable Byte Integer. [MQTT 5.0, section 1.5.5]
 pub(super) fn put_var_int(bytes: &mut BytesMut, mut value: u32) {
     assert!(value < 1 << 28, "{value} does not fit into four bytes");
     loop {
@@ -299,7 +299,7 @@ pub(super) fn put_var_int(bytes: &mut BytesMut, mut value: u32) {
     }
 }
 
-/// [MQTT 5.0, section 1.5.6]
+/// Appends Binary Data, after its length. [MQTT 5.0, section 1.5.6]
 pub(super) fn put_binary(bytes: &mut BytesMut, value: &[u8]) {
     bytes.put_u16(u16::try_from(value.len()).expect("at most 65,535 bytes"));
     bytes.put_slice(value);

@@ -276,7 +276,8 @@ mod tests {
     #[test]
     fn a_rule_forwards_only_in_its_direction() {
         let topic = Topic::parse("a").expect("a topic");
-        let (out, back) = (rule("a", Direction::Out, "", ""), rule("a", Direction::In, "", ""));
+        let out = rule("a", Direction::Out, "", "");
+        let back = rule("a", Direction::In, "", "");
         assert_eq!(back.rename(Direction::Out, &topic), None);
         assert_eq!(out.rename(Direction::In, &topic), None);
         assert_eq!(back.rename(Direction::In, &topic), Some(topic));

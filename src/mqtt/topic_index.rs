@@ -9,13 +9,13 @@ use super::topic_set::LevelPattern;
 /// Values by sets of topics.
 #[derive(Debug, Clone)]
 pub struct TopicIndex<V> {
-    root: Node<V>,
+    root: LevelNode<V>,
 }
 
 /// The sets that begin with the same patterns, one for each level.
 #[derive(Debug, Clone)]
-struct Node<V> {
-    children: BTreeMap<LevelPattern, Node<V>>,
+struct LevelNode<V> {
+    children: BTreeMap<LevelPattern, LevelNode<V>>,
     /// The sets without more levels.
     ended: Vec<V>,
     /// The sets in which more levels may follow, whatever their names.
@@ -30,7 +30,7 @@ enum Relation {
     Covers,
 }
 
-impl<V> Default for Node<V> {
+impl<V> Default for LevelNode<V> {
     fn default() -> Self {
         Self { children: BTreeMap::new(), ended: Vec::new(), open_ended: Vec::new() }
     }
@@ -38,7 +38,7 @@ impl<V> Default for Node<V> {
 
 impl<V> Default for TopicIndex<V> {
     fn default() -> Self {
-        Self { root: Node::default() }
+        Self { root: LevelNode::default() }
     }
 }
 
@@ -49,7 +49,11 @@ impl<V> TopicIndex<V> {
         for level in levels {
             node = node.children.entry(level.clone()).or_default();
         }
-        if is_open_ended { &mut node.open_ended } else { &mut node.ended }.push(value);
+        if is_open_ended {
+            node.open_ended.push(value);
+        } else {
+            node.ended.push(value);
+        }
     }
 
     /// The values whose sets have a topic in common with `topics`, in no certain order.
@@ -63,13 +67,14 @@ impl<V> TopicIndex<V> {
     }
 
     fn search(&self, topics: &TopicSet, relation: Relation) -> Vec<&V> {
-        let ((levels, is_open_ended), mut found) = (topics.parts(), Vec::new());
+        let (levels, is_open_ended) = topics.parts();
+        let mut found = Vec::new();
         self.root.search(levels, is_open_ended, relation, &mut found);
         found
     }
 }
 
-impl<V> Node<V> {
+impl<V> LevelNode<V> {
     /// `levels` are those that are left of the other set.
     fn search<'a>(
         &'a self,
@@ -90,8 +95,9 @@ impl<V> Node<V> {
         };
         let any = [LevelPattern::Any, LevelPattern::AnyWithoutDollar];
         if matches!(level, LevelPattern::Name(_)) || relation == Relation::Covers {
-            let own = std::iter::once(level).filter(|level| !any.contains(level));
-            for pattern in own.chain(&any).filter(|pattern| pattern.is_superset(level)) {
+            // Only the same name and the two wildcards can fit, so these children are looked up.
+            let same_name = std::iter::once(level).filter(|level| !any.contains(level));
+            for pattern in same_name.chain(&any).filter(|pattern| pattern.is_superset(level)) {
                 if let Some(child) = self.children.get(pattern) {
                     child.search(rest, is_open_ended, relation, found);
                 }

@@ -108,7 +108,8 @@ impl TopicSet {
 
     /// Whether this set has every topic of `other`.
     pub fn is_superset(&self, other: &Self) -> bool {
-        let (own, others) = (self.levels.len(), other.levels.len());
+        let own = self.levels.len();
+        let others = other.levels.len();
         let lengths_fit =
             if self.open_ended { own <= others } else { own == others && !other.open_ended };
         lengths_fit && self.levels.iter().zip(&other.levels).all(|(one, two)| one.is_superset(two))
@@ -123,7 +124,11 @@ impl TopicSet {
         if from == to {
             return Some(self.clone());
         }
-        let (parents, partial) = from.rsplit_once('/').map_or((None, from), |(a, b)| (Some(a), b));
+        // A prefix is some whole levels, and then the beginning of the next one.
+        let (parents, partial) = match from.rsplit_once('/') {
+            Some((parents, partial)) => (Some(parents), partial),
+            None => (None, from),
+        };
         let mut rest = self.levels.clone();
         let parent_count = parents.map_or(0, |parents| parents.split('/').count());
         // Topics with fewer levels than the prefix do not begin with it.
@@ -143,6 +148,7 @@ impl TopicSet {
             LevelPattern::Any | LevelPattern::AnyWithoutDollar if partial.is_empty() => {}
             LevelPattern::Any | LevelPattern::AnyWithoutDollar => return None,
         }
+        // What follows the last slash of the new prefix joins the first level that is left.
         let mut levels: Vec<_> =
             to.split('/').map(|name| LevelPattern::Name(name.to_owned())).collect();
         if let (Some(LevelPattern::Name(glue)), Some(first)) = (levels.pop(), rest.first_mut()) {
@@ -165,7 +171,7 @@ impl TopicSet {
     /// if the set has such topics. `None` if the name is not valid.
     pub fn example(&self, name: &str, depth: usize) -> Option<Topic> {
         let level = |level: &LevelPattern| match level {
-            LevelPattern::Name(own) => own.clone(),
+            LevelPattern::Name(fixed) => fixed.clone(),
             LevelPattern::Any | LevelPattern::AnyWithoutDollar => name.to_owned(),
         };
         let mut levels: Vec<_> = self.levels.iter().map(level).collect();
@@ -307,7 +313,8 @@ mod tests {
     proptest! {
         #[test]
         fn sets_equal_their_filters(one in filters(), two in filters(), topic in topics()) {
-            let (first, second) = (TopicSet::of(&one), TopicSet::of(&two));
+            let first = TopicSet::of(&one);
+            let second = TopicSet::of(&two);
             prop_assert_eq!(first.contains(&topic), one.matches(&topic));
             let shared = first.intersection(&second);
             let both = one.matches(&topic) && two.matches(&topic);
@@ -329,11 +336,16 @@ mod tests {
             let forwarded = TopicSet::of(&filter).intersection(&TopicSet::of(rule.local_filter()));
             let moved = forwarded.and_then(|set| set.replace_prefix(local, remote));
             if filter.matches(&topic) && let Some(renamed) = rename(&rule, &topic) {
-                prop_assert!(moved.as_ref().is_some_and(|set| set.contains(&renamed)), "{}", renamed);
+                prop_assert!(
+                    moved.as_ref().is_some_and(|set| set.contains(&renamed)),
+                    "{}",
+                    renamed
+                );
             }
             // The set has no other topics: each is the new name of a topic that `filter` matches.
             if let Some(set) = &moved && set.contains(&topic) {
-                let back = BridgeRule::new(&pattern, Direction::Out, QoS::AtMostOnce, remote, local);
+                let back =
+                    BridgeRule::new(&pattern, Direction::Out, QoS::AtMostOnce, remote, local);
                 let back = back.expect("the reverse rule");
                 let source = rename(&back, &topic);
                 let source = source.filter(|source| filter.matches(source));

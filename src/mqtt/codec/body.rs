@@ -44,7 +44,7 @@ impl Body {
         self.take(len)
     }
 
-    /// [MQTT-1.5.3-1, -2]
+    /// The next field as a string: UTF-8 without the null character. [MQTT-1.5.3-1, -2]
     pub(super) fn text(&mut self) -> Result<String, DecodeError> {
         let bytes = self.binary()?;
         let text = utf8(&bytes)?;

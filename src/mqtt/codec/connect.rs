@@ -19,6 +19,15 @@ pub(super) const RETURN_CODES: [Reason; 6] = [
     Reason::NotAuthorized,
 ];
 
+// The flags of CONNECT. [MQTT 5.0, section 3.1.2.3]
+const RESERVED: u8 = 0b0000_0001;
+const CLEAN_START: u8 = 0b0000_0010;
+const WILL: u8 = 0b0000_0100;
+const WILL_QOS: u8 = 0b0001_1000;
+const WILL_RETAIN: u8 = 0b0010_0000;
+const PASSWORD: u8 = 0b0100_0000;
+const USER_NAME: u8 = 0b1000_0000;
+
 pub(super) fn connect(mut body: Body) -> Result<Packet, DecodeError> {
     let protocol = body.text()?;
     let byte = body.u8()?;
@@ -44,15 +53,15 @@ pub(super) fn connect(mut body: Body) -> Result<Packet, DecodeError> {
         return Err(DecodeError::Protocol("CONNECT has authentication data without a method"));
     }
     let client_id = ClientId::new(&body.text()?);
-    let will = if flags & 0b0000_0100 == 0 { None } else { Some(will(flags, &mut body)?) };
-    let username = if flags & 0b1000_0000 == 0 { None } else { Some(body.text()?) };
-    let password = if flags & 0b0100_0000 == 0 { None } else { Some(body.binary()?) };
+    let will = if flags & WILL == 0 { None } else { Some(will(flags, &mut body)?) };
+    let username = if flags & USER_NAME == 0 { None } else { Some(body.text()?) };
+    let password = if flags & PASSWORD == 0 { None } else { Some(body.binary()?) };
     body.expect_end()?;
     Ok(Packet::Connect(Box::new(Connect {
         level,
         bridge,
         client_id,
-        clean_start: flags & 0b0000_0010 != 0,
+        clean_start: flags & CLEAN_START != 0,
         keep_alive_s,
         will,
         username,
@@ -62,14 +71,14 @@ pub(super) fn connect(mut body: Body) -> Result<Packet, DecodeError> {
 }
 
 fn check_flags(flags: u8, level: ProtocolLevel) -> Result<(), DecodeError> {
-    if flags & 1 != 0 {
+    if flags & RESERVED != 0 {
         return Err(DecodeError::Value("the reserved flag of CONNECT is set")); // [MQTT-3.1.2-3]
     }
-    if flags & 0b0000_0100 == 0 && flags & 0b0011_1000 != 0 {
+    if flags & WILL == 0 && flags & (WILL_QOS | WILL_RETAIN) != 0 {
         // [MQTT-3.1.2-11, -13, -15]
         return Err(DecodeError::Value("CONNECT has a will QoS or will retain without a will"));
     }
-    if level != ProtocolLevel::V5 && flags & 0b1100_0000 == 0b0100_0000 {
+    if level != ProtocolLevel::V5 && flags & PASSWORD != 0 && flags & USER_NAME == 0 {
         // [MQTT 3.1.1: MQTT-3.1.2-22]; MQTT 5 allows it.
         return Err(DecodeError::Value("CONNECT has a password without a user name"));
     }
@@ -77,11 +86,13 @@ fn check_flags(flags: u8, level: ProtocolLevel) -> Result<(), DecodeError> {
 }
 
 fn will(flags: u8, body: &mut Body) -> Result<Will, DecodeError> {
-    let qos = QoS::from_level(flags >> 3 & 0b11).ok_or(DecodeError::Value("the will has QoS 3"))?; // [MQTT-3.1.2-14]
+    // [MQTT-3.1.2-14]
+    let qos =
+        QoS::from_level((flags & WILL_QOS) >> 3).ok_or(DecodeError::Value("the will has QoS 3"))?;
     let properties = body.properties(PropertyContext::Will)?;
     let topic = Topic::parse(&body.text()?).map_err(DecodeError::Topic)?;
     let payload = Bytes::copy_from_slice(&body.binary()?);
-    let mut message = Message::new(topic, payload, qos, flags & 0b0010_0000 != 0);
+    let mut message = Message::new(topic, payload, qos, flags & WILL_RETAIN != 0);
     message.properties = properties.forwarded();
     Ok(Will {
         message,

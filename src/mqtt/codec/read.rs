@@ -51,7 +51,9 @@ impl Reader {
 
     fn read_packet(&mut self, buffer: &mut BytesMut) -> Result<Option<Packet>, DecodeError> {
         let Self { level, max_packet_size, .. } = *self;
-        if let Some(packet) = short_ack(buffer).filter(|_| max_packet_size >= SHORT_ACK_BYTES) {
+        if max_packet_size >= SHORT_ACK_BYTES
+            && let Some(packet) = short_ack(buffer)
+        {
             buffer.advance(SHORT_ACK_BYTES);
             return Ok(Some(packet));
         }
@@ -247,7 +249,8 @@ fn notice(
 }
 
 fn publish(flags: u8, mut body: Body, last: &mut Option<Topic>) -> Result<Packet, DecodeError> {
-    let qos = QoS::from_level(flags >> 1 & 0b11).ok_or(DecodeError::Value("PUBLISH has QoS 3"))?; // [MQTT-3.3.1-4]
+    // [MQTT-3.3.1-4]
+    let qos = QoS::from_level(flags >> 1 & 0b11).ok_or(DecodeError::Value("PUBLISH has QoS 3"))?;
     let dup = flags & 0b1000 != 0;
     if dup && qos == QoS::AtMostOnce {
         return Err(DecodeError::Value("PUBLISH has DUP with QoS 0")); // [MQTT-3.3.1-2]
@@ -261,7 +264,8 @@ fn publish(flags: u8, mut body: Body, last: &mut Option<Topic>) -> Result<Packet
             return Err(DecodeError::Protocol("PUBLISH has neither a topic nor an alias"));
         }
         Topic::omitted()
-    } else if let Some(topic) = last.as_ref().filter(|topic| topic.as_str().as_bytes() == &name[..])
+    } else if let Some(topic) = last.as_ref()
+        && topic.as_str().as_bytes() == &name[..]
     {
         topic.clone()
     } else {
@@ -294,8 +298,9 @@ fn subscribe(body: &mut Body) -> Result<Packet, DecodeError> {
 }
 
 fn options_v3(byte: u8) -> Result<SubscribeOptions, DecodeError> {
+    // [MQTT-3-8.3-4]
     let qos =
-        QoS::from_level(byte).ok_or(DecodeError::Value("SUBSCRIBE asks for a QoS above 2"))?; // [MQTT-3-8.3-4]
+        QoS::from_level(byte).ok_or(DecodeError::Value("SUBSCRIBE asks for a QoS above 2"))?;
     Ok(SubscribeOptions::from(qos))
 }
 

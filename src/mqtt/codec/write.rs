@@ -166,10 +166,14 @@ fn write_connect(connect: &Connect, buffer: &mut BytesMut) {
     let level = connect.level;
     let name = if level == ProtocolLevel::V31 { "MQIsdp" } else { "MQTT" };
     let will = connect.will.as_ref();
-    let flags = u8::from(connect.clean_start) << 1
-        | will.map_or(0, |Will { message, .. }| {
+    let will_flags = match will {
+        Some(Will { message, .. }) => {
             0b100 | message.qos.level() << 3 | u8::from(message.retain) << 5
-        })
+        }
+        None => 0,
+    };
+    let flags = u8::from(connect.clean_start) << 1
+        | will_flags
         | u8::from(connect.password.is_some()) << 6
         | u8::from(connect.username.is_some()) << 7;
     let mut body = BytesMut::new();
@@ -180,10 +184,14 @@ fn write_connect(connect: &Connect, buffer: &mut BytesMut) {
     put_properties(&mut body, &connect.properties, level);
     put_binary(&mut body, connect.client_id.as_str().as_bytes());
     if let Some(will) = will {
-        let expiry = will.expiry_s.map(Property::MessageExpiryInterval);
-        let delay = (will.delay_s > 0).then_some(Property::WillDelayInterval(will.delay_s));
-        let own: Vec<_> = expiry.into_iter().chain(delay).collect();
-        put_properties(&mut body, &will.message.properties.with(&own), level);
+        let mut intervals = Vec::new();
+        if let Some(seconds) = will.expiry_s {
+            intervals.push(Property::MessageExpiryInterval(seconds));
+        }
+        if will.delay_s > 0 {
+            intervals.push(Property::WillDelayInterval(will.delay_s));
+        }
+        put_properties(&mut body, &will.message.properties.with(&intervals), level);
         put_binary(&mut body, will.message.topic.as_str().as_bytes());
         put_binary(&mut body, &will.message.payload);
     }

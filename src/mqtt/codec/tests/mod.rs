@@ -45,7 +45,8 @@ fn a_stream_may_be_split_anywhere() {
         write(packet, ProtocolLevel::V5, &mut stream);
     }
     for step in [1, 2, 3, 7, 1000] {
-        let (mut buffer, mut seen) = (BytesMut::new(), Vec::new());
+        let mut buffer = BytesMut::new();
+        let mut seen = Vec::new();
         for piece in stream.chunks(step) {
             buffer.extend_from_slice(piece);
             while let Some(packet) =
@@ -275,7 +276,9 @@ proptest! {
                     // A decoded packet can be encoded and decoded again.
                     let mut again = BytesMut::new();
                     write(&packet, level, &mut again);
-                    if !matches!(&packet, Packet::Connect(c) if matches!(c.level, ProtocolLevel::Unknown(_))) {
+                    let has_unknown_level = matches!(&packet, Packet::Connect(connect)
+                        if matches!(connect.level, ProtocolLevel::Unknown(_)));
+                    if !has_unknown_level {
                         prop_assert_eq!(read(&mut again, level, LIMIT), Ok(Some(packet)));
                     }
                 }
