@@ -54,9 +54,11 @@ pub fn first(bytes: &[u8]) -> Result<Option<Frame<'_>>, NotMqtt> {
 
 /// How many packets these bytes have; 1 if they are not MQTT.
 pub fn count(bytes: &[u8]) -> u64 {
-    let (mut packets, mut start) = (0, 0);
+    let mut packets = 0;
+    let mut start = 0;
     while let Ok(Some(frame)) = first(&bytes[start..]) {
-        (packets, start) = (packets + 1, start + frame.bytes().len());
+        packets += 1;
+        start += frame.bytes().len();
     }
     packets.max(1)
 }

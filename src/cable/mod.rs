@@ -30,6 +30,6 @@ pub use state::{Cable, CableCommand, CableState, Decision, PacketOutcome};
 
 /// Why a connection ended, if nothing went wrong. Stored traces have this text, so it must not change.
 pub const CLOSED_BY_BOTH: &str = "both ends closed the connection";
-/// The same for a dialer that has not reacted to the end of its connection.
+/// Why a connection ended whose dialer has not reacted when the other end closed it.
 pub(crate) const CLOSED_BY_TARGET: &str =
     "the broker closed the connection, and the client did not react";

@@ -239,7 +239,10 @@ impl fmt::Display for CableCommand {
             Self::Clear(name) => write!(f, "remove the fault `{name}`"),
             Self::Release { direction, packets } => {
                 write!(f, "let {} go", counted(packets, "packet"))?;
-                direction.map_or(Ok(()), |direction| write!(f, " ({direction})"))
+                match direction {
+                    Some(direction) => write!(f, " ({direction})"),
+                    None => Ok(()),
+                }
             }
             Self::Reset => f.write_str("reset all connections"),
             Self::Mend => f.write_str("mend"),

@@ -39,7 +39,8 @@ macro_rules! kinds {
 
         /// An example of each kind, and what it does: for `help`, and for the manual.
         #[cfg(feature = "live")]
-        pub(crate) const FORMS: &[(&str, &str)] = &[$((concat!($name, " = ", $example), $meaning)),*];
+        pub(crate) const FORMS: &[(&str, &str)] =
+            &[$((concat!($name, " = ", $example), $meaning)),*];
 
         impl FaultKind {
             /// Whether it disturbs the cable until it is cleared, and not only single packets.
@@ -172,6 +173,9 @@ impl fmt::Display for FaultKind {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.kind.fmt(f)?;
-        self.direction.map_or(Ok(()), |direction| write!(f, " ({direction})"))
+        match self.direction {
+            Some(direction) => write!(f, " ({direction})"),
+            None => Ok(()),
+        }
     }
 }

@@ -41,7 +41,8 @@ impl<'de> Visitor<'de> for FaultVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fault, A::Error> {
-        let (mut direction, mut kind) = (None, None);
+        let mut direction = None;
+        let mut kind = None;
         while let Some(key) = map.next_key::<String>()? {
             if key == DIRECTION {
                 direction = Some(map.next_value::<Direction>()?);
