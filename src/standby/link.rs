@@ -2,7 +2,7 @@
 //! their faults and the trace work with it as with any other connection.
 //!
 //! ```text
-//! CONNECT, CONNACK: a user property says how each machine stands
+//! CONNECT, CONNACK: a user property has each machine's role and its number of starts
 //! PUBLISH (QoS 0): pieces of a stream of messages; a count shows a lost packet
 //! ```
 
@@ -210,12 +210,11 @@ fn decode(mut body: &[u8]) -> Result<(Duration, LinkMessage), Damaged> {
         1 => LinkMessage::Part(encode::take_all(body)?),
         2 => {
             let start_count = body.try_get_u32()?;
-            let after = Some(body.try_get_u64()?).filter(|id| *id != u64::MAX).map(MessageId);
-            LinkMessage::State(StoredRole {
-                start_count,
-                is_standby: true,
-                taken_over_after: after,
-            })
+            let taken_over_after = match body.try_get_u64()? {
+                u64::MAX => None,
+                id => Some(MessageId(id)),
+            };
+            LinkMessage::State(StoredRole { start_count, is_standby: true, taken_over_after })
         }
         3 => LinkMessage::Commit(encode::take_all(body)?),
         4 => LinkMessage::MayTakeOver,
@@ -263,13 +262,15 @@ pub(super) fn records_of(state: &StoredState) -> Vec<Record> {
             packet_id: *packet_id,
             digest: *digest,
         }));
-        let (rules, missed) = (session.retained_sent_for, session.missed_retained);
-        let (expiry, ends_at, will) = (session.expiry, session.ends_at, session.will);
         records.extend([
-            Record::BridgeRetainedSent { client: client(), rules },
-            Record::MissedRetained { client: client(), missed },
-            Record::SessionExpiry { client: client(), expiry, ends_at },
-            Record::Will { client: client(), will },
+            Record::BridgeRetainedSent { client: client(), rules: session.retained_sent_for },
+            Record::MissedRetained { client: client(), missed: session.missed_retained },
+            Record::SessionExpiry {
+                client: client(),
+                expiry: session.expiry,
+                ends_at: session.ends_at,
+            },
+            Record::Will { client: client(), will: session.will },
         ]);
     }
     records

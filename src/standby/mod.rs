@@ -54,7 +54,7 @@ pub(crate) fn is_link(client: &ClientId) -> bool {
 /// state from now on. Returns what the store must commit first.
 pub fn take_over_by_hand(state: &mut StoredState) -> Option<Record> {
     let newest = pair::newest_message(state);
-    state.role.is_standby.then(|| pair::own_state(state, newest))
+    if state.role.is_standby { Some(pair::own_state(state, newest)) } else { None }
 }
 
 /// A broker that may have a standby, or be one.

@@ -17,7 +17,7 @@ impl StateObserver {
         let broker = replica.broker_mut();
         let before = std::mem::replace(self, Self { is_serving: broker.is_some(), is_copied });
         let Some(broker) = broker else {
-            return before.is_serving.then_some(StateChange::Stopped).into_iter().collect();
+            return if before.is_serving { vec![StateChange::Stopped] } else { Vec::new() };
         };
         let mut changes: Vec<_> =
             broker.take_ended_sessions().into_iter().map(StateChange::SessionEnded).collect();

@@ -96,7 +96,8 @@ fn messages_cross_in_small_and_large_pieces() {
     ];
     let at = Duration::from_millis(1500);
     for max_packet_size in [20, 100, 2_000_000] {
-        let (mut sender, mut receiver) = (Sender::default(), Receiver::default());
+        let mut sender = Sender::default();
+        let mut receiver = Receiver::default();
         for message in &messages {
             sender.push(at, message);
         }
@@ -113,7 +114,8 @@ fn messages_cross_in_small_and_large_pieces() {
 
 #[test]
 fn a_lost_packet_is_noticed() {
-    let (mut sender, mut receiver) = (Sender::default(), Receiver::default());
+    let mut sender = Sender::default();
+    let mut receiver = Receiver::default();
     let mut next = || {
         sender.push(Duration::ZERO, &LinkMessage::MayTakeOver);
         let Packet::Publish(publish) = sender.next_packet(1000) else { panic!("a PUBLISH") };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{GivesWay, Link, Pair, Phase};
+use super::{GivesWay, Link, NEVER_CONFIRMED, Pair, Phase};
 use crate::broker::durable::StoredRole;
 use crate::broker::{ConnId, Input, Output};
 use crate::mqtt::packet::{ConnAck, ProtocolLevel};
@@ -74,7 +74,7 @@ impl Pair {
     fn other_connects(&mut self, conn: ConnId, other: Introduction) {
         self.waiting.remove(&conn);
         self.forward(Input::Closed { conn, reason: "it is the other machine".to_owned() });
-        let own = self.state.role.start_count;
+        let own_starts = self.state.role.start_count;
         let is_primary = other.claim != Claim::Standby;
         if matches!(self.phase, Phase::Standby { .. }) {
             return self.other_connects_to_standby(conn, other);
@@ -83,20 +83,21 @@ impl Pair {
             self.close(conn, "the other machine is the primary");
             return self.give_way();
         }
-        if is_primary && other.start_count > own && self.serves_alone() {
+        if is_primary && other.start_count > own_starts && self.serves_alone() {
             // If the other machine serves clients too, it does not give way. Then this one follows when it dials.
             self.outputs.push(Output::Send { conn, packet: self.introduction().to_connack() });
             return self.close(conn, "this machine has started alone");
         }
-        if is_primary && other.start_count > own {
+        if is_primary && other.start_count > own_starts {
             self.close(conn, "the other machine is the primary");
             return self.step_down();
         }
-        if is_primary && other.start_count == own {
+        if is_primary && other.start_count == own_starts {
             self.say("has no standby: the other machine is a primary and needs `standby_of`");
             return self.close(conn, "both machines are primaries");
         }
-        if other.start_count > own || other.start_count == own && !self.has_sent_state {
+        if other.start_count > own_starts || other.start_count == own_starts && !self.has_sent_state
+        {
             self.say("has an older state than its standby, which takes over");
             self.gives_way = Some(GivesWay::OldStore);
             self.step_down();
@@ -105,6 +106,11 @@ impl Pair {
                 .outputs
                 .push(Output::Send { conn, packet: self.introduction().to_connack() });
         }
+        self.accept_standby(conn);
+    }
+
+    /// Makes this connection the link to the standby, and queues the whole state for it.
+    fn accept_standby(&mut self, conn: ConnId) {
         self.close_link("there is a newer connection");
         if self.phase == Phase::Starting {
             self.start_as_primary();
@@ -119,7 +125,9 @@ impl Pair {
         }
         link.state_number =
             link.push(LinkMessage::State(StoredRole { is_standby: true, ..self.state.role }));
-        (self.link, self.silent_checks, self.has_sent_state) = (Some(link), 0, true);
+        self.link = Some(link);
+        self.silent_checks = 0;
+        self.has_sent_state = true;
         self.say("sends its state to the other machine");
     }
 
@@ -182,9 +190,9 @@ impl Pair {
         if other.claim == Claim::Alone {
             return self.close_link("the other machine sends no state");
         }
-        let own = self.state.role.start_count;
-        let is_newer =
-            other.start_count > own || other.start_count == own && self.options.is_standby;
+        let own_starts = self.state.role.start_count;
+        let is_newer = other.start_count > own_starts
+            || other.start_count == own_starts && self.options.is_standby;
         if !matches!(self.phase, Phase::Standby { .. }) {
             if !is_newer {
                 return self.close_link("the other machine follows");
@@ -216,7 +224,7 @@ impl Pair {
                     return self.go_on_alone();
                 }
                 if let Some(outstanding) = &mut self.outstanding {
-                    outstanding.awaits = Some(u64::MAX);
+                    outstanding.awaits = Some(NEVER_CONFIRMED);
                 }
                 let silent = Duration::from_secs(self.silent_checks.into());
                 let most = Duration::from_secs(self.options.takeover_after_s.into());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{GivesWay, Outstanding, Pair, Phase, STARTS_PER_TAKEOVER};
+use super::{GivesWay, NEVER_CONFIRMED, Outstanding, Pair, Phase, STARTS_PER_TAKEOVER};
 use crate::broker::durable::StoredRole;
 use crate::broker::{Commit, Input, MessageId, Record, StoredState};
 use crate::defect;
@@ -36,7 +36,8 @@ impl Pair {
                 self.take_over("the primary hands over");
             }
             LinkMessage::Stored { number, has_room } => {
-                (link.stored, link.has_room) = (number, has_room);
+                link.stored = number;
+                link.has_room = has_room;
                 if !link.is_copied && number >= link.state_number {
                     self.standby_has_state();
                 }
@@ -84,8 +85,9 @@ impl Pair {
     fn only_here(&self, primary: &StoredRole) -> Vec<Topic> {
         if self.gives_way == Some(GivesWay::OldStore) {
             // What an old disk has of earlier starts was on the other machine, too.
-            let own = self.state.messages.range(MessageId::first(self.state.role.start_count)..);
-            return own.map(|(_, message)| message.topic.clone()).collect();
+            let of_this_start =
+                self.state.messages.range(MessageId::first(self.state.role.start_count)..);
+            return of_this_start.map(|(_, message)| message.topic.clone()).collect();
         }
         let takeover = primary.start_count - primary.start_count % STARTS_PER_TAKEOVER;
         let known = match primary.taken_over_after {
@@ -111,7 +113,7 @@ impl Pair {
         self.has_started_alone = false;
         self.say("has a standby that can take over");
         if self.alone_from.is_some() {
-            // The state has what waited.
+            // The commit that waited for the lost standby is part of the state that the new one has stored.
             self.go_on_alone();
         }
         if self.hands_back_until.take_if(|until| self.now < *until).is_some() {
@@ -154,10 +156,12 @@ impl Pair {
             outstanding.of_broker = Some(commit.number);
             if let Some(link) = self.link.as_mut().filter(|link| link.is_open) {
                 let number = link.push(LinkMessage::Commit(commit.records.clone()));
-                outstanding.awaits = link.is_copied.then_some(number);
+                if link.is_copied {
+                    outstanding.awaits = Some(number);
+                }
             }
             if self.alone_from.is_some() {
-                outstanding.awaits = Some(u64::MAX);
+                outstanding.awaits = Some(NEVER_CONFIRMED);
             }
             records = commit.records;
         }
@@ -172,7 +176,9 @@ impl Pair {
     /// This machine's store has finished a commit.
     pub(super) fn stored(&mut self, number: u64) {
         self.store_fails = false;
-        if let Some(outstanding) = self.outstanding.as_mut().filter(|own| own.number == number) {
+        if let Some(outstanding) = self.outstanding.as_mut()
+            && outstanding.number == number
+        {
             outstanding.is_stored = true;
             if let (Some((conn, number)), Some(link)) = (outstanding.confirms, &mut self.link)
                 && link.conn == conn

@@ -25,7 +25,10 @@ const MAX_STARTS: u32 = (1 << 24) - 1;
 /// When both machines start within this time, they have the roles that their conf files give them.
 const HAND_BACK_WITHIN: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// No message on the link has this number. A commit that awaits it waits until the primary goes on alone.
+const NEVER_CONFIRMED: u64 = u64::MAX;
+
+/// One machine of a pair: the primary, or its standby.
 #[derive(Debug, Clone)]
 pub struct Pair {
     settings: Settings,
@@ -133,10 +136,11 @@ struct Link {
 struct Outstanding {
     number: u64,
     is_stored: bool,
-    /// At the primary: the number that the core knows it by, and the message that the standby must confirm.
+    /// At the primary: the number by which the [`Broker`] knows this commit.
     of_broker: Option<u64>,
+    /// At the primary: the number of the message on the link that the standby must confirm.
     awaits: Option<u64>,
-    /// At the standby: the connection and the last message that it contains.
+    /// At the standby: the link's connection, and the number of the last message whose records are in this commit.
     confirms: Option<(ConnId, u64)>,
 }
 
@@ -328,6 +332,7 @@ impl Pair {
         }
     }
 
+    /// Passes an input on to the broker, if this machine serves clients.
     fn forward(&mut self, input: Input) {
         if let Some(broker) = &mut self.broker {
             broker.has_standby = Some(self.link.as_ref().is_some_and(|link| link.is_copied));
@@ -339,6 +344,7 @@ impl Pair {
         self.outputs.push(Output::Close { conn, reason: reason.to_owned() });
     }
 
+    /// Reports an event about this machine, unless it repeats the last one.
     fn say(&mut self, text: &str) {
         if self.last_said != text {
             text.clone_into(&mut self.last_said);

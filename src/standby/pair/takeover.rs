@@ -11,8 +11,11 @@ use crate::standby::link::LinkMessage;
 
 /// How many checks a machine waits at least for the other one when it starts. The other one dials at each check.
 const STARTING_CHECKS: u32 = 3;
-/// A shorter delay of a standby is none.
+/// A standby whose check is late by less than this does not count as paused.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
+
+const CANNOT_TAKE_OVER: &str = "does not take over: the other machine may have newer messages. \
+    To start this one alone, remove `standby` and `standby_of` from its conf file";
 
 impl Pair {
     /// A standby that did nothing for so long that the primary has given it up does not take over: it may have missed
@@ -55,9 +58,7 @@ impl Pair {
                 let text = format!("has no standby: {} does not connect", self.options.other);
                 self.say(&text);
             }
-            Phase::Standby { .. } if self.is_silent() => self.say(
-                "does not take over: the other machine may have newer messages. To start this one alone, \
-                 remove `standby` and `standby_of` from its conf file"),
+            Phase::Standby { .. } if self.is_silent() => self.say(CANNOT_TAKE_OVER),
             Phase::Starting | Phase::Primary { .. } | Phase::Standby { .. } | Phase::Stopping => {}
         }
     }
