@@ -52,7 +52,8 @@ impl BrokerProcess {
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
         let mut child = spawn(command)?;
-        let (stderr, log_tail) = (child.stderr.take(), Arc::default());
+        let stderr = child.stderr.take();
+        let log_tail = Arc::default();
         let mut process = Self {
             name: name.to_owned(),
             child,

@@ -23,7 +23,7 @@ fn or_plain_fsync(file: &File, full: io::Result<()>) -> io::Result<()> {
     let unsupported = [Errno::NOTSUP, Errno::OPNOTSUPP, Errno::INVAL, Errno::NOTTY, Errno::NOSYS];
     match full {
         Err(error)
-            if Errno::from_io_error(&error).is_some_and(|own| unsupported.contains(&own)) =>
+            if Errno::from_io_error(&error).is_some_and(|errno| unsupported.contains(&errno)) =>
         {
             match rustix::fs::fsync(file) {
                 Err(error) if !unsupported.contains(&error) => Err(error.into()),
