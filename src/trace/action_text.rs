@@ -81,11 +81,8 @@ fn of_cable<'a>(cable: &'a str, command: &CableCommand) -> ActionText<'a> {
                 _ => format!("cable set to {fault}"),
             };
             // Each packet that a fault for single packets disturbs gets its own mark.
-            (
-                long,
-                if fault.kind.lasts() { MarkEffect::Breaks } else { MarkEffect::Moment },
-                Level::Bad,
-            )
+            let effect = if fault.kind.lasts() { MarkEffect::Breaks } else { MarkEffect::Moment };
+            (long, effect, Level::Bad)
         }
         CableCommand::Mend => ("its cable is mended".to_owned(), MarkEffect::Heals, Level::Good),
         CableCommand::Clear(_) => (format!("cable: {command}"), MarkEffect::Heals, Level::Warn),

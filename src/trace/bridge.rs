@@ -1,4 +1,5 @@
-//! What conf files say of the bridges.
+//! The settings of a bridge that a trace records. With them, the verdict knows which messages a
+//! bridge must forward, also when it reads a saved trace without the config files.
 
 use serde::{Deserialize, Serialize};
 

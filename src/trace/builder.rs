@@ -97,8 +97,11 @@ impl TraceBuilder {
     pub fn target(&self, ends: &CableEnds) -> Option<&Endpoint> {
         let dialer = ends.dialer.as_ref()?;
         let numbers = self.by_cable.get(&ends.cable)?.iter().rev();
-        let mut own = numbers.filter_map(|number| Some(&self.connections.get(number)?.connection));
-        own.find(|own| own.balancer.is_none() && own.dialer == *dialer).map(|own| &own.target)
+        let mut connections =
+            numbers.filter_map(|number| Some(&self.connections.get(number)?.connection));
+        let newest = connections
+            .find(|connection| connection.balancer.is_none() && connection.dialer == *dialer)?;
+        Some(&newest.target)
     }
 
     /// Bytes were forwarded without a delay. They contain only complete packets.
@@ -133,8 +136,8 @@ impl TraceBuilder {
         let (Direction::In, Some(publish)) = (event.direction, event.publish()) else {
             return None;
         };
-        let (client, payload) =
-            (event.connection.client.clone(), PayloadDigest::of(&publish.payload));
+        let client = event.connection.client.clone();
+        let payload = PayloadDigest::of(&publish.payload);
         Some(Fact::Forwarded { client, payload }.into())
     }
 
@@ -160,8 +163,10 @@ impl TraceBuilder {
     #[cfg(feature = "live")]
     pub(crate) fn closed_by_dialer(&self, connection: u64) -> Option<Fact> {
         let tracked = self.connections.get(&connection)?;
-        (tracked.decoder.client().is_some() && tracked.is_of_client())
-            .then_some(Fact::ClosedByClient { connection })
+        if tracked.decoder.client().is_none() || !tracked.is_of_client() {
+            return None;
+        }
+        Some(Fact::ClosedByClient { connection })
     }
 
     /// Decodes the next packet of a connection; none if the connection is not tracked.
@@ -241,8 +246,10 @@ impl TraceBuilder {
         }
         let is_known = tracked.decoder.client().is_some();
         let to_balancer = matches!(tracked.connection.target, Endpoint::Balancer(_));
-        (is_known && !to_balancer)
-            .then_some(Event::ConnectionEnded { connection: tracked.connection, reason })
+        if !is_known || to_balancer {
+            return None;
+        }
+        Some(Event::ConnectionEnded { connection: tracked.connection, reason })
     }
 }
 
@@ -261,12 +268,11 @@ impl TrackedConnection {
 
     /// Sets the client id from CONNECT, or from CONNACK if the broker assigned it.
     fn update_client(&mut self, decoded: &DecodedPacket) {
-        let introduces = matches!(decoded.packet, Ok(Packet::Connect(_) | Packet::ConnAck(_)));
-        let Some(client) = self.decoder.client().filter(|id| introduces && !id.as_str().is_empty())
-        else {
+        if !matches!(decoded.packet, Ok(Packet::Connect(_) | Packet::ConnAck(_))) {
             return;
-        };
-        if self.connection.client.as_ref() == Some(client) {
+        }
+        let Some(client) = self.decoder.client() else { return };
+        if client.as_str().is_empty() || self.connection.client.as_ref() == Some(client) {
             return;
         }
         let mut connection = Connection::clone(&self.connection);

@@ -46,7 +46,9 @@ impl<'de> Visitor<'de> for EntryVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Entry, A::Error> {
-        let (mut number, mut at, mut event) = (None, None, None);
+        let mut number = None;
+        let mut at = None;
+        let mut event = None;
         while let Some(key) = map.next_key::<String>()? {
             match key.as_str() {
                 "number" => number = Some(map.next_value()?),
@@ -76,8 +78,8 @@ impl<'de, A: MapAccess<'de>> Deserializer<'de> for NextEvent<'_, A> {
     }
 
     serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
-        newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit
+        unit_struct newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
     }
 }
 

@@ -107,7 +107,8 @@ mod tests {
         let last = u64::try_from(BLOCK * (MAX_BLOCKS + 3) + 7).expect("a small number");
         let mut copy = log.clone();
         for number in 1..=last {
-            let (at, event) = (Duration::ZERO, Event::Note(number.to_string()));
+            let at = Duration::ZERO;
+            let event = Event::Note(number.to_string());
             log.push(&Arc::new(Entry { number, at, event }));
             if number == 10 {
                 copy = log.clone();
@@ -128,14 +129,16 @@ mod tests {
     fn logs_of_one_run_share_entries_until_it_goes_back() {
         let add = |log: &mut EntryLog, numbers: std::ops::RangeInclusive<u64>| {
             for number in numbers {
-                let (at, event) = (Duration::ZERO, Event::Fresh);
+                let at = Duration::ZERO;
+                let event = Event::Fresh;
                 log.push(&Arc::new(Entry { number, at, event }));
             }
         };
         let mut log = EntryLog::default();
         assert_eq!(log.last_shared(&log.clone()), 0);
         add(&mut log, 1..=700);
-        let (mut longer, mut shorter) = (log.clone(), EntryLog::default());
+        let mut longer = log.clone();
+        let mut shorter = EntryLog::default();
         add(&mut longer, 701..=1500);
         assert_eq!((longer.last_shared(&log), log.last_shared(&longer)), (700, 700));
         // The run goes back to entry 700, and continues differently.

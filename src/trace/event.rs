@@ -64,8 +64,8 @@ pub enum Event {
 
 impl Event {
     /// Whether there are many such events for each message, packet or subscription. Ladders and
-    /// message paths need them, but lists for people leave them out. Of `Published`, only internal
-    /// messages are details.
+    /// message paths need them, but lists for people leave them out. A `Published` event is a
+    /// detail only for an internal message.
     pub fn is_detail(&self) -> bool {
         use broker::Event as E;
         match self {

@@ -114,7 +114,8 @@ impl fmt::Display for RelayGap {
             Self::Message(refusal) => write!(f, "a message is dropped, because {refusal}"),
             Self::Retained(filter) => write!(
                 f,
-                "retained messages for {filter} may be missing, because rumqttd sends only {MAX_RETAINED} for a filter"
+                "retained messages for {filter} may be missing, because rumqttd sends only \
+                 {MAX_RETAINED} for a filter"
             ),
         }
     }
@@ -139,11 +140,13 @@ pub(crate) struct Conclusion {
 impl SystemFacts {
     pub(crate) fn of(system: &System) -> Self {
         let mut facts = Self::default();
-        let own = system.programs().filter(|(.., program)| !program.setup.is_built_in());
-        facts.own_programs.extend(own.map(|(_, name, _)| name.clone()));
+        let own_programs = system.programs().filter(|(.., program)| !program.setup.is_built_in());
+        facts.own_programs.extend(own_programs.map(|(_, name, _)| name.clone()));
         for (_, host, broker) in system.brokers() {
             facts.packet_limits.insert(host.name.clone(), broker.settings.limits.max_packet_size);
-            facts.rumqttd.extend((broker.engine == Engine::Rumqttd).then(|| host.name.clone()));
+            if broker.engine == Engine::Rumqttd {
+                facts.rumqttd.insert(host.name.clone());
+            }
             if broker.is_remote() {
                 facts.remote.insert(host.name.clone());
                 continue;

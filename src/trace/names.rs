@@ -98,8 +98,10 @@ pub(crate) fn cable(system: &System, id: &str) -> String {
 
 /// A sentence of the command line, which has its ids in backticks. The names of parts need none, and other ids get quotes.
 pub(crate) fn unquoted(system: &System, text: &str) -> String {
-    let name =
-        |id| Some(place(system, id)).filter(|name| name != id).or_else(|| bridge_of(system, id));
+    let name = |id| {
+        let name = place(system, id);
+        if name == id { bridge_of(system, id) } else { Some(name) }
+    };
     let pieces = text.split('`').enumerate().map(|(index, piece)| match index % 2 {
         0 => piece.to_owned(),
         _ => name(piece).unwrap_or_else(|| format!("\"{piece}\"")),
@@ -110,7 +112,8 @@ pub(crate) fn unquoted(system: &System, text: &str) -> String {
 /// The name of the bridge or the program that has this client id; otherwise the id itself.
 pub(crate) fn client(system: &System, id: &str) -> String {
     let mut programs = system.programs();
-    let program = programs.find(|(.., own)| own.setup.facts.session.client_id.as_str() == id);
+    let program =
+        programs.find(|(.., program)| program.setup.facts.session.client_id.as_str() == id);
     match program {
         Some((index, ..)) => of_node(&system.hosts[index.host], system.node(index)),
         None => bridge_of(system, id).unwrap_or_else(|| id.to_owned()),

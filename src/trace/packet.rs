@@ -77,7 +77,7 @@ impl PacketEvent {
     /// The message, unless it has a topic that brokers and programs use only for themselves.
     pub fn message(&self) -> Option<&Publish> {
         let publish = self.publish()?;
-        (!is_internal(self.topic()?)).then_some(publish)
+        if is_internal(self.topic()?) { None } else { Some(publish) }
     }
 
     /// The topic of a PUBLISH, or of the PUBLISH that a handshake packet belongs to.
@@ -216,7 +216,9 @@ impl PacketEvent {
         match packet {
             Packet::Connect(connect) => write_connect(&mut words, connect, persistent),
             Packet::ConnAck(answer) => {
-                words += if answer.session_present { " session present" } else { "" };
+                if answer.session_present {
+                    words += " session present";
+                }
                 write_reason(&mut words, answer.reason);
             }
             Packet::Publish(publish) => self.write_publish(&mut words, publish),
