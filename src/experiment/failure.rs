@@ -85,7 +85,8 @@ impl Failure {
             Self::Cut(name) => {
                 let (index, number) = system.bridge_index(&BridgeName::new(name)).ok()?;
                 let broker = system.node(index).as_broker()?;
-                let (local, remote) = (simulated(broker), broker.bridges[number].remote.as_ref());
+                let local = simulated(broker);
+                let remote = broker.bridges[number].remote.as_ref();
                 let bridge = &local.bridges[number];
                 let remote = remote.and_then(|name| settings(name.as_str()));
                 let port = bridge.addresses.first()?.port;

@@ -1,4 +1,5 @@
-//! Brokers joined by wires. No time passes, packets keep their order, and each commit is durable at once.
+//! A small network of broker cores, joined by wires, on which the linter and the experiments send
+//! their test messages. No time passes, packets keep their order, and each commit is durable at once.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -29,6 +30,7 @@ pub(crate) struct Net {
     pub received: Vec<(ConnId, Publish)>,
 }
 
+/// A broker with its disk. Callers name it by its index.
 #[derive(Debug, Clone)]
 struct Site {
     settings: Settings,
@@ -68,12 +70,10 @@ impl Net {
             ..settings
         };
         for limits in settings.limits_by_port.values_mut().chain([&mut settings.limits]) {
-            // A mark has not the size of a real message, and held messages may overtake each other.
-            (
-                limits.wait_for_subscribers,
-                limits.message_size_limit,
-                limits.max_topic_alias_broker,
-            ) = (false, 0, 0);
+            // A test message does not have the size of a real one, and held messages may overtake each other.
+            limits.wait_for_subscribers = false;
+            limits.message_size_limit = 0;
+            limits.max_topic_alias_broker = 0;
         }
         let disk = StoredState::default();
         self.sites.push(Site {
@@ -120,8 +120,9 @@ impl Net {
 
     pub(crate) fn cut(&mut self) {
         self.is_cut = true;
-        (0..2 * self.wires.len() as u64)
-            .for_each(|conn| self.close(ConnId(conn), "cut".to_owned()));
+        for conn in 0..2 * self.wires.len() as u64 {
+            self.close(ConnId(conn), "cut".to_owned());
+        }
         self.settle();
     }
 
@@ -129,15 +130,20 @@ impl Net {
     pub(super) fn cut_in_flight(&mut self, site: usize, message: Message, is_delivered: bool) {
         self.held = Some(VecDeque::new());
         self.publish(site, message);
-        for (conn, publish) in self.held.take().into_iter().flatten().filter(|_| is_delivered) {
-            self.pass(conn, Packet::Publish(publish));
+        let held = self.held.take().unwrap_or_default();
+        if is_delivered {
+            for (conn, publish) in held {
+                self.pass(conn, Packet::Publish(publish));
+            }
         }
         self.cut();
     }
 
     /// Starts a broker again from its disk, while the wires are cut.
     pub(super) fn restart(&mut self, site: usize, ending: Ending) {
-        self.inputs.extend((ending != Ending::Kill).then_some((site, Input::Shutdown)));
+        if ending != Ending::Kill {
+            self.inputs.push_back((site, Input::Shutdown));
+        }
         self.settle();
         let Site { settings, broker, disk, .. } = &mut self.sites[site];
         if ending == Ending::StoreRemoved {
@@ -189,21 +195,23 @@ impl Net {
     fn open(&mut self, dialer: Option<usize>, target: Target) -> ConnId {
         let conn = ConnId(2 * self.wires.len() as u64 + 1);
         self.wires.push(Wire { dialer, target, level: ProtocolLevel::V311 });
-        let trusted =
-            target.is_trusted.then_some(Input::PasswordChecked { conn, is_correct: true });
-        let inputs = [Input::Accepted { conn }, Input::Port { conn, port: target.port }]
-            .into_iter()
-            .chain(trusted);
-        self.inputs.extend(inputs.map(|input| (target.site, input)));
+        self.inputs.push_back((target.site, Input::Accepted { conn }));
+        self.inputs.push_back((target.site, Input::Port { conn, port: target.port }));
+        if target.is_trusted {
+            self.inputs.push_back((target.site, Input::PasswordChecked { conn, is_correct: true }));
+        }
         other(conn)
     }
 
     fn close(&mut self, conn: ConnId, reason: String) {
-        self.inputs.extend(self.site_of(conn).map(|site| (site, Input::Closed { conn, reason })));
+        if let Some(site) = self.site_of(conn) {
+            self.inputs.push_back((site, Input::Closed { conn, reason }));
+        }
     }
 
     fn pass(&mut self, from: ConnId, mut packet: Packet) {
-        let (conn, level) = (other(from), &mut self.wires[wire_of(from)].level);
+        let conn = other(from);
+        let level = &mut self.wires[wire_of(from)].level;
         match &packet {
             Packet::Connect(connect) => *level = connect.level,
             // MQTT 3.1.1 has no bytes for some of their fields.
@@ -226,6 +234,7 @@ impl Net {
         }
     }
 
+    /// Gives the brokers their inputs, until none is left.
     fn settle(&mut self) {
         let mut outputs = Vec::new();
         while let Some((site, input)) = self.inputs.pop_front() {

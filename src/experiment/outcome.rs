@@ -62,17 +62,24 @@ impl Outcome {
 /// "nothing lost", or "retained messages lost, 50 of 50 queued messages lost".
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts = [
-            (!self.is_loss()).then(|| "nothing lost".to_owned()),
-            self.retained
-                .filter(|retained| *retained != Retained::Kept)
-                .map(|retained| format!("retained messages {retained}")),
-            (self.lost > 0).then(|| format!("{} of {QUEUED} queued messages lost", self.lost)),
-            self.in_flight
-                .filter(|in_flight| *in_flight != InFlight::Delivered)
-                .map(|in_flight| format!("messages in flight {in_flight}")),
-        ];
-        f.write_str(&parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+        let mut parts = Vec::new();
+        if !self.is_loss() {
+            parts.push("nothing lost".to_owned());
+        }
+        if let Some(retained) = self.retained
+            && retained != Retained::Kept
+        {
+            parts.push(format!("retained messages {retained}"));
+        }
+        if self.lost > 0 {
+            parts.push(format!("{} of {QUEUED} queued messages lost", self.lost));
+        }
+        if let Some(in_flight) = self.in_flight
+            && in_flight != InFlight::Delivered
+        {
+            parts.push(format!("messages in flight {in_flight}"));
+        }
+        f.write_str(&parts.join(", "))
     }
 }
 
@@ -103,10 +110,13 @@ impl fmt::Display for Cause {
             Self::NotSavedYet => "mosquitto loses what it has received since its last save",
             Self::EmptyStore => "the broker's data is not in a volume",
             Self::Qos0 => "QoS 0 messages are not queued",
-            Self::ServiceQos0 => "the service sends all messages with QoS 0, so no rule can have them queued",
+            Self::ServiceQos0 => {
+                "the service sends all messages with QoS 0, so no rule can have them queued"
+            }
             Self::CleanSession => "the bridge has no persistent session",
             Self::Dropped(DropReason::InFlight) => {
-                "after a cut, mosquitto's bridge sends more QoS 2 messages at once than the remote broker accepts"
+                "after a cut, mosquitto's bridge sends more QoS 2 messages at once than the \
+                 remote broker accepts"
             }
             Self::Dropped(reason) => return reason.fmt(f),
         })

@@ -1,4 +1,6 @@
-//! Sends the probes through one failure: of a broker alone, or of a bridge between its two brokers alone.
+//! Sends test messages (the probes) through one failure, and counts what arrives. [`of_broker`]
+//! restarts a single broker, and [`of_bridge`] cuts a bridge between two brokers. The rest of the
+//! system is left out, and the results are cached by the settings that matter.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -18,15 +20,19 @@ use crate::mqtt::{
 };
 
 const TOPIC: &str = "t";
-/// How many experiments of each kind are remembered.
-const MAX_REMEMBERED: usize = 64;
+/// The indexes of a bridge's two brokers in its [`Net`].
+const LOCAL: usize = 0;
+const REMOTE: usize = 1;
+/// How many experiments of each kind are cached.
+const MAX_CACHED: usize = 64;
 
-type Memory<K, V> = RefCell<Vec<(K, V)>>;
+type Cache<K, V> = RefCell<Vec<(K, V)>>;
 
 thread_local! {
     // Most brokers and bridges of a system are of one kind, and a fix changes only one of them.
-    static BROKERS: Memory<(Settings, Ending), Outcome> = const { RefCell::new(Vec::new()) };
-    static BRIDGES: Memory<([Settings; 2], Direction), Option<Way>> = const { RefCell::new(Vec::new()) };
+    static BROKERS: Cache<(Settings, Ending), Outcome> = const { RefCell::new(Vec::new()) };
+    static BRIDGES: Cache<([Settings; 2], Direction), Option<Way>> =
+        const { RefCell::new(Vec::new()) };
 }
 
 /// How a broker ends before it starts again.
@@ -61,6 +67,8 @@ impl Way {
     }
 }
 
+/// What a broker loses when it ends in this way, and starts again.
+///
 /// The broker has a retained message, and has queued messages for an offline client. It ends right after the last one.
 pub(crate) fn of_broker(settings: &Settings, ending: Ending) -> Outcome {
     let defaults = Limits::default();
@@ -72,26 +80,27 @@ pub(crate) fn of_broker(settings: &Settings, ending: Ending) -> Outcome {
         mount_point: None,
         ..settings.limits.clone()
     };
-    remembered(&BROKERS, (alone(settings, &limits), ending), |(settings, ending)| {
+    cached(&BROKERS, (storage_settings(settings, &limits), ending), |(settings, ending)| {
         restart(settings, *ending)
     })
 }
 
-/// The bridge is cut. `remote` is its remote broker with the port that it connects to, if the system has that broker.
+/// What a bridge loses when it is cut.
+///
+/// `remote` is its remote broker with the port that it connects to, if the system has that broker.
 /// Rules that forward nothing at all are left out.
 pub(crate) fn of_bridge(
     local: &Settings,
     bridge: &BridgeSettings,
     remote: Option<(&Settings, u16)>,
 ) -> Vec<Way> {
-    let remote = remote.map_or_else(
-        || {
-            let mut addresses = bridge.addresses.iter();
-            let service = addresses.find_map(|address| service::of_bridge(address, &bridge.rules));
-            Settings { service: service.map(for_probes), ..stand_in(local, bridge) }
-        },
-        |(remote, port)| alone(remote, remote.limits_by_port.get(&port).unwrap_or(&remote.limits)),
-    );
+    let remote = if let Some((remote, port)) = remote {
+        storage_settings(remote, remote.limits_by_port.get(&port).unwrap_or(&remote.limits))
+    } else {
+        let mut addresses = bridge.addresses.iter();
+        let service = addresses.find_map(|address| service::of_bridge(address, &bridge.rules));
+        Settings { service: service.map(for_probes), ..stand_in(local, bridge) }
+    };
     let mut ways = Vec::new();
     for direction in [Direction::Out, Direction::In] {
         let mut by_qos: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -104,16 +113,12 @@ pub(crate) fn of_bridge(
             let has_wildcard = remote.service.is_some()
                 && rules.iter().any(|at| bridge.rules[*at].pattern().contains(['#', '+']));
             let pattern = if has_wildcard { "+" } else { TOPIC };
-            let rule = BridgeRule::new(
-                pattern,
-                if goes_back { Direction::Both } else { direction },
-                qos,
-                "",
-                "",
-            );
+            let rule_direction = if goes_back { Direction::Both } else { direction };
+            let rule = BridgeRule::new(pattern, rule_direction, qos, "", "");
             let bridge = with_one_rule(bridge, rule.expect("a rule"));
-            let local = Settings { bridges: vec![bridge], ..alone(local, &local.limits) };
-            let way = remembered(&BRIDGES, ([local, remote.clone()], direction), |(ends, _)| {
+            let local =
+                Settings { bridges: vec![bridge], ..storage_settings(local, &local.limits) };
+            let way = cached(&BRIDGES, ([local, remote.clone()], direction), |(ends, _)| {
                 cut(ends, direction, qos)
             });
             ways.extend(way.map(|way| Way { rules, ..way }));
@@ -136,10 +141,13 @@ pub(crate) fn stand_in(local: &Settings, bridge: &BridgeSettings) -> Settings {
 }
 
 /// Only the settings that decide what a broker keeps.
-fn alone(Settings { persistence, autosave, service, .. }: &Settings, limits: &Limits) -> Settings {
+fn storage_settings(
+    Settings { persistence, autosave, service, .. }: &Settings,
+    limits: &Limits,
+) -> Settings {
     let limits =
         Limits { client_id_prefix: String::new(), username_as_client_id: false, ..limits.clone() };
-    let service = service.as_ref().map(|own| for_probes(own.service));
+    let service = service.as_ref().map(|imitation| for_probes(imitation.service));
     Settings {
         limits,
         persistence: *persistence,
@@ -184,17 +192,17 @@ fn goes_back(rules: &BridgeRules, at: usize, direction: Direction) -> bool {
     rules[at].goes(back) || example() == Some(true)
 }
 
-fn remembered<K: PartialEq, V: Clone>(
-    memory: &'static LocalKey<Memory<K, V>>,
+fn cached<K: PartialEq, V: Clone>(
+    cache: &'static LocalKey<Cache<K, V>>,
     key: K,
     play: impl FnOnce(&K) -> V,
 ) -> V {
-    memory.with_borrow_mut(|known| {
-        if let Some((_, value)) = known.iter().find(|(own, _)| *own == key) {
+    cache.with_borrow_mut(|known| {
+        if let Some((_, value)) = known.iter().find(|(known_key, _)| *known_key == key) {
             return value.clone();
         }
         let value = play(&key);
-        known.truncate(MAX_REMEMBERED);
+        known.truncate(MAX_CACHED);
         known.insert(0, (key, value.clone()));
         value
     })
@@ -218,7 +226,8 @@ fn first_drop(net: &Net) -> Option<Cause> {
 }
 
 fn restart(settings: &Settings, ending: Ending) -> Outcome {
-    let (mut net, qos) = (Net::default(), settings.limits.max_qos.min(QoS::AtLeastOnce));
+    let mut net = Net::default();
+    let qos = settings.limits.max_qos.min(QoS::AtLeastOnce);
     net.add(settings.clone(), Vec::new());
     let connect = |net: &mut Net| {
         let connect = Connect {
@@ -232,10 +241,13 @@ fn restart(settings: &Settings, ending: Ending) -> Outcome {
     if settings.limits.retain_available {
         net.publish(0, Message::new(topic(), "state", qos, true));
     }
-    let (conn, filter) = (connect(&mut net), Filter::parse(TOPIC).expect("a filter"));
+    let conn = connect(&mut net);
+    let filter = Filter::parse(TOPIC).expect("a filter");
     net.send(conn, Packet::Subscribe(Subscribe::new(PacketId::MIN, vec![(filter, qos.into())])));
     net.cut();
-    (0..QUEUED).for_each(|_| net.publish(0, Message::new(topic(), "queued", qos, false)));
+    for _ in 0..QUEUED {
+        net.publish(0, Message::new(topic(), "queued", qos, false));
+    }
     let is_dropped = |event: &&(usize, Event)| matches!(event.1, Event::Dropped { .. });
     let dropped = net.events.iter().filter(is_dropped).count();
     net.restart(0, ending);
@@ -255,23 +267,28 @@ fn restart(settings: &Settings, ending: Ending) -> Outcome {
     Outcome { lost, retained, in_flight: None, cause }
 }
 
-/// None if the bridge forwards nothing.
+/// Cuts a bridge with one rule, once for each kind of probe; none if it forwards nothing.
 fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Option<Way> {
-    let (sender, receiver) = if direction == Direction::Out { (0, 1) } else { (1, 0) };
+    let (sender, receiver) =
+        if direction == Direction::Out { (LOCAL, REMOTE) } else { (REMOTE, LOCAL) };
     // The remote broker would close the connection of a bridge that sends more.
-    let service = remote.service.as_ref().map(|own| own.service);
-    let refusing = service.filter(|own| own.above_max_qos != Some(Reaction::Lowers));
+    let service = remote.service.as_ref().map(|imitation| imitation.service);
+    let refusing = service.filter(|service| service.above_max_qos != Some(Reaction::Lowers));
     let accepted = refusing.map_or(remote.limits.max_qos, Service::max_qos);
-    let best = if sender == 0 { accepted } else { QoS::ExactlyOnce };
-    let retains = sender == 0 || service.is_none_or(|own| own.retains);
+    let best_qos = if sender == LOCAL { accepted } else { QoS::ExactlyOnce };
+    let retains = sender == LOCAL || service.is_none_or(|service| service.retains);
     let mut connected = Net::default();
-    connected.add(local.clone(), vec![Target { number: 0, site: 1, port: 0, is_trusted: true }]);
+    connected
+        .add(local.clone(), vec![Target { number: 0, site: REMOTE, port: 0, is_trusted: true }]);
     connected.add(remote.clone(), Vec::new());
     connected.mend();
     let message =
         |payload: &'static str, qos, retain| Message::new(topic(), payload, qos, retain && retains);
     let arrived = |net: &Net| {
-        let is_probe = |event: &Event| matches!(event, Event::Published { topic, .. } if topic.as_str() == TOPIC);
+        let is_probe = |event: &Event| match event {
+            Event::Published { topic, .. } => topic.as_str() == TOPIC,
+            _ => false,
+        };
         net.events.iter().filter(|(site, event)| *site == receiver && is_probe(event)).count()
     };
     let published_in_cut = |before: &Net, messages: Vec<Message>| {
@@ -285,29 +302,31 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
     };
     let arrivals_from_flight = |is_delivered| {
         let mut net = connected.clone();
-        net.cut_in_flight(sender, message("flying", best, false), is_delivered);
+        net.cut_in_flight(sender, message("flying", best_qos, false), is_delivered);
         net.mend();
         arrived(&net)
     };
 
     let mut with_state = connected.clone();
-    with_state.publish(sender, message("old", best, true));
+    with_state.publish(sender, message("old", best_qos, true));
     if arrived(&with_state) == 0 {
         return None;
     }
     let loses_retain_flag = retained(&with_state, receiver).is_none();
     // Some bridges bring the retain flag only when they connect.
     let with_state = published_in_cut(&with_state, Vec::new());
-    let changed = published_in_cut(&with_state, vec![message("new", best, true)]);
-    let deleted = published_in_cut(&with_state, vec![message("", best, true)]);
+    let changed = published_in_cut(&with_state, vec![message("new", best_qos, true)]);
+    let deleted = published_in_cut(&with_state, vec![message("", best_qos, true)]);
     let is_new = |site| retained(&changed, site).is_some_and(|payload| payload == "new");
-    let state = if is_new(0) && is_new(1) { Retained::Kept } else { Retained::Stale };
+    let state = if is_new(LOCAL) && is_new(REMOTE) { Retained::Kept } else { Retained::Stale };
 
-    let queued = published_in_cut(&connected, vec![message("queued", best, false); QUEUED]);
+    let queued = published_in_cut(&connected, vec![message("queued", best_qos, false); QUEUED]);
     let lost = QUEUED.saturating_sub(arrived(&queued));
-    let unqueued = if sender == 1 && service.is_some_and(|own| own.max_qos() == QoS::AtMostOnce) {
+    let unqueued = if sender == REMOTE
+        && service.is_some_and(|service| service.max_qos() == QoS::AtMostOnce)
+    {
         Cause::ServiceQos0
-    } else if qos.min(best) == QoS::AtMostOnce {
+    } else if qos.min(best_qos) == QoS::AtMostOnce {
         Cause::Qos0
     } else {
         Cause::CleanSession
