@@ -30,31 +30,34 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     }
     let topic = keys.parse("topic", "", Topic::parse);
     let to = keys.parse("to", "alarm", Topic::parse);
-    let (topic, key) = (topic?, keys.take("key"));
-    let (range, to) = (keys.take::<(f64, f64)>("range")?, to?);
+    let topic = topic?;
+    let key = keys.take("key");
+    let range = keys.take::<(f64, f64)>("range")?;
+    let to = to?;
     let mut state = ProgramState::default();
     state.shown.about = format!("{topic} from {} to {}", range.0, range.1).into();
     state.shown.counts = vec![Count::new("alarms", 0)];
     state.shown.foot = Some((format!("On {to}"), ""));
-    let (verdict, published, is_acknowledged) = (None, 0, true);
-    let alarm = Alarm { topic, key, range, to, state, verdict, published, is_acknowledged };
+    let alarm =
+        Alarm { topic, key, range, to, state, verdict: None, published: 0, is_acknowledged: true };
     let mut facts = Facts::new(keys.session(false), "alarm");
     facts.publishes = vec![(alarm.to.clone(), QoS::AtLeastOnce)];
     facts.subscribes = vec![alarm.subscription()];
-    (facts.window.size, facts.window.least) = ((380, 260), (300, 220));
+    facts.window.size = (380, 260);
+    facts.window.least = (300, 220);
     Some((facts, start(move |_, _| alarm.clone())))
 }
 
 #[derive(Debug, Clone)]
 struct Alarm {
-    /// Where the number comes.
+    /// The topic on which the number arrives.
     topic: Topic,
-    /// Its key, if the messages are JSON objects.
+    /// The key of the number, if the messages are JSON objects.
     key: Option<String>,
     range: (f64, f64),
     to: Topic,
     state: ProgramState,
-    /// What it says; none before the first number.
+    /// `ok`, `low` or `high`; none before the first number.
     verdict: Option<&'static str>,
     published: u64,
     is_acknowledged: bool,
@@ -68,7 +71,10 @@ impl Alarm {
     /// The number in a message.
     fn number(&self, payload: &[u8]) -> Option<f64> {
         let value: Value = serde_json::from_slice(payload).ok()?;
-        self.key.as_ref().map_or(Some(&value), |key| value.get(key))?.as_f64()
+        match &self.key {
+            Some(key) => value.get(key)?.as_f64(),
+            None => value.as_f64(),
+        }
     }
 
     fn verdict(&self, number: f64) -> &'static str {
@@ -82,7 +88,7 @@ impl Alarm {
         }
     }
 
-    /// Publishes what it says now, retained: later messages replace it, so only the last one is sent again.
+    /// Publishes the verdict, retained. Later messages replace it, so only the last one is sent again.
     fn publish(&mut self) -> Option<Output> {
         let payload = self.verdict?;
         self.published += 1;

@@ -71,7 +71,8 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let publications = publications?;
     let messages = publications.iter().map(|publication| &publication.message);
     let topics = messages.chain(&will).map(|message| (message.topic.clone(), message.qos));
-    let (publishes, client) = (topics.collect(), Client::new(subscribes.clone(), publications));
+    let publishes = topics.collect();
+    let client = Client::new(subscribes.clone(), publications);
     let session = ConnectOptions { will, level, ..keys.session(clean_session) };
     let facts = Facts { publishes, subscribes, ..Facts::new(session, "client") };
     Some((facts, start(move |_, _| client.clone())))
@@ -145,7 +146,9 @@ impl Client {
             return outputs;
         }
         for (due, publication) in self.due.iter_mut().zip(&self.publications) {
-            let Some(_) = due.filter(|due| *due <= now) else { continue };
+            if due.is_none_or(|due| due > now) {
+                continue;
+            }
             *due = publication.interval.map(|interval| now + interval);
             if self.waiting.len() >= MAX_UNACKNOWLEDGED {
                 continue;
@@ -188,7 +191,10 @@ impl Program for Client {
     }
 
     fn deadline(&self) -> Option<Duration> {
-        self.due.iter().flatten().min().copied().filter(|_| self.state.connection.is_online())
+        if !self.state.connection.is_online() {
+            return None;
+        }
+        self.due.iter().flatten().min().copied()
     }
 
     fn state(&self) -> &ProgramState {

@@ -20,7 +20,6 @@ use super::sensors::{MAX_BYTES, Sensor, SensorTopic, payload, read};
 use super::state::ReceivedMessage;
 use super::{
     ConnectOptions, ConnectionState, Input, Origin, Output, Program, ProgramState, SensorName,
-    SensorState,
 };
 use crate::mqtt::{ClientId, Topic};
 use crate::text::{listed, visible};
@@ -48,7 +47,8 @@ pub(crate) struct Settings {
     pub words: Vec<String>,
     sensors: Vec<Sensor>,
     topics: Vec<SensorTopic>,
-    /// By the places of the sensors: whether only its own topics have its value. Other sensors are found in any message.
+    /// For each sensor: whether its value is read only from the topics that are declared for it.
+    /// Otherwise it is looked for in every message.
     is_bound: Vec<bool>,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn text(words: &[String]) -> String {
     quoted.collect::<Vec<_>>().join(" ")
 }
 
-/// The same without passwords, for the map and for reports.
+/// As [`text`], but without passwords, for the map and for reports.
 pub(crate) fn shown(words: &[String]) -> String {
     text(&super::passwords::hide(words))
 }
@@ -84,26 +84,31 @@ pub(crate) fn words(text: &str) -> Result<Vec<String>, String> {
 pub(crate) fn left_out<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
     let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
     let are = if names.len() == 1 { "is" } else { "are" };
-    (!names.is_empty()).then(|| {
-        format!(
-            "{} {are} left out: your own programs run only in real time, in the desktop windows or with \
-             `twinboard run --allow-commands`",
-            listed(names, 5)
-        )
-    })
+    if names.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{} {are} left out: your own programs run only in real time, in the desktop windows or with \
+         `twinboard run --allow-commands`",
+        listed(names, 5)
+    ))
+}
+
+/// The words of the key `command`; none if they are not a program and its arguments.
+fn take_command(keys: &mut Keys) -> Option<Vec<String>> {
+    let toml::Value::Array(items) = keys.take::<toml::Value>("command")? else { return None };
+    let words: Vec<String> =
+        items.iter().map(|item| item.as_str().map(str::to_owned)).collect::<Option<_>>()?;
+    let program = words.first()?;
+    if program.trim().is_empty() || words.iter().any(|word| word.contains('\0')) {
+        return None;
+    }
+    Some(words)
 }
 
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
-    let help = Some("write each word by itself: `command = [\"python3\", \"card1.py\"]`");
-    let words = match keys.take::<toml::Value>("command") {
-        Some(toml::Value::Array(words)) => {
-            words.iter().map(|word| word.as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
-        }
-        _ => None,
-    };
-    let words =
-        words.filter(|words| words.first().is_some_and(|program| !program.trim().is_empty()));
-    let Some(words) = words.filter(|words| words.iter().all(|word| !word.contains('\0'))) else {
+    let Some(words) = take_command(keys) else {
+        let help = Some("write each word by itself: `command = [\"python3\", \"card1.py\"]`");
         keys.refuse(
             "command",
             "`command` must be a list of texts: a program and its arguments",
@@ -129,8 +134,8 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let topics = read::declare_topics(keys, &sensors, &mut facts)?;
     let is_bound = sensors.iter().enumerate().map(|(place, sensor)| {
         let shares_key = sensors.iter().filter(|other| other.key == sensor.key).count() > 1;
-        let own = if shares_key { &topics } else { &keys.own_topics };
-        own.iter().any(|topic| topic.has(place))
+        let binding_topics = if shares_key { &topics } else { &keys.own_topics };
+        binding_topics.iter().any(|topic| topic.has(place))
     });
     let is_bound = is_bound.collect();
     let settings = Arc::new(Settings { words, sensors, topics, is_bound });
@@ -227,44 +232,50 @@ impl Mirror {
     /// The values in JSON with the keys of the sensors, or the one value on a topic that belongs to one sensor or ends with
     /// its key.
     fn values_in(&self, topic: &Topic, payload: &[u8]) -> Vec<(usize, Value)> {
-        let text =
-            std::str::from_utf8(payload).ok().filter(|text| (1..MAX_BYTES).contains(&text.len()));
-        let Some(text) = text.filter(|_| !self.known.is_empty()) else { return Vec::new() };
-        let all = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
-        let found = self.settings.sensors.iter().enumerate().filter_map(|(place, sensor)| {
-            let mut topics = self.settings.topics.iter();
-            let declared = topics.find(|own| own.topic == *topic && own.has(place));
-            if declared.is_none() && self.settings.is_bound[place] {
-                return None;
-            }
-            let is_alone = declared.is_some_and(|own| own.keys.len() == 1)
-                || topic.levels().last() == Some(&sensor.key);
-            let value = payload::find(&all, &sensor.key)
-                .or((is_alone && !all.is_object()).then_some(&all))?;
-            let exact = payload::check(&sensor.key, &sensor.values, value.clone()).ok();
-            Some((
-                place,
-                exact.or_else(|| sensor.value_for(value)).filter(|value| !value.is_null())?,
-            ))
-        });
-        found.collect()
+        let Ok(text) = std::str::from_utf8(payload) else { return Vec::new() };
+        if !(1..MAX_BYTES).contains(&text.len()) || self.known.is_empty() {
+            return Vec::new();
+        }
+        let message = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
+        let places = 0..self.settings.sensors.len();
+        places.filter_map(|place| Some((place, self.value_of(place, topic, &message)?))).collect()
+    }
+
+    /// The value that a message has for the sensor at `place`.
+    fn value_of(&self, place: usize, topic: &Topic, message: &Value) -> Option<Value> {
+        let sensor = &self.settings.sensors[place];
+        let mut topics = self.settings.topics.iter();
+        let declared = topics.find(|declared| declared.topic == *topic && declared.has(place));
+        if declared.is_none() && self.settings.is_bound[place] {
+            return None;
+        }
+        let has_topic_to_itself = declared.is_some_and(|declared| declared.keys.len() == 1)
+            || topic.levels().last() == Some(&sensor.key);
+        let value = match payload::find(message, &sensor.key) {
+            Some(value) => value,
+            None if has_topic_to_itself && !message.is_object() => message,
+            None => return None,
+        };
+        let exact = payload::check(&sensor.key, &sensor.values, value.clone()).ok();
+        exact.or_else(|| sensor.value_for(value)).filter(|value| !value.is_null())
     }
 
     fn set(&mut self, now: Duration, place: usize, value: Value, origin: Origin) {
         let ProgramState { own_sensors, remote_sensors, updated, .. } = &mut self.state;
-        let (known, mut all) =
-            (&mut self.known[place], own_sensors.iter_mut().chain(remote_sensors));
-        let Some(shown) = all.find(|own: &&mut SensorState| own.place == place) else { return };
+        let known = &mut self.known[place];
+        let mut sensors = own_sensors.iter_mut().chain(remote_sensors);
+        let Some(shown) = sensors.find(|sensor| sensor.place == place) else { return };
         if known.value.as_ref() != Some(&value) {
-            self.settings.sensors[place].show(shown, &value, (origin, now));
+            self.settings.sensors[place].show(shown, &value, origin, now);
         }
         // A program whose payloads the lab cannot read would never be done with a click.
         shown.unsent = known.clicked.is_some() && known.is_published;
-        (known.value, *updated) = (Some(value), Some(now));
+        known.value = Some(value);
+        *updated = Some(now);
     }
 }
 
-/// It sends nothing: the process does that.
+/// The mirror has no outputs: the user's process sends its packets by itself.
 impl Program for Mirror {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
         match input {
@@ -297,7 +308,7 @@ impl Program for Mirror {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::program::Setup;
+    use crate::program::{SensorState, Setup};
 
     fn mirror() -> Mirror {
         let keys = "command = ['x']
@@ -315,13 +326,15 @@ mod tests {
     }
 
     fn receive(mirror: &mut Mirror, name: &str, payload: &'static str) {
-        let (topic, payload) = (topic(name), payload.into());
+        let topic = topic(name);
+        let payload = payload.into();
         mirror.handle(Duration::ZERO, Input::Message { topic, payload, retain: true });
     }
 
     #[test]
     fn a_click_is_a_line_of_json() {
-        let (mut mirror, now) = (mirror(), Duration::ZERO);
+        let mut mirror = mirror();
+        let now = Duration::ZERO;
         let mut click =
             |name: &str, value: Option<Value>| mirror.click(now, &name.into(), value.as_ref());
         assert_eq!(click("1", Some("KO".into())).as_deref(), Some("{\"s1\": false}\n"));
@@ -333,7 +346,8 @@ mod tests {
 
     #[test]
     fn it_shows_what_the_program_has_received_and_published() {
-        let (mut mirror, now) = (mirror(), Duration::ZERO);
+        let mut mirror = mirror();
+        let now = Duration::ZERO;
         receive(&mut mirror, "state", r#"{"s1": false, "far": true, "mode": null}"#);
         assert_eq!(shown(&mirror), ["KO", "unknown", "OK"]);
         mirror.published(now, &topic("state"), br#"{"s1": true}"#);
@@ -373,7 +387,8 @@ mod tests {
 
     #[test]
     fn a_click_waits_until_the_program_has_published_it() {
-        let (mut mirror, now) = (mirror(), Duration::ZERO);
+        let mut mirror = mirror();
+        let now = Duration::ZERO;
         mirror.published(now, &topic("state"), br#"{"s1": true}"#);
         mirror.click(now, &1.into(), None);
         mirror.published(now, &topic("state"), br#"{"s1": true}"#);

@@ -81,8 +81,10 @@ impl Event {
         if let Some(ignored) = &after.ignored
             && before.ignored_count != after.ignored_count
         {
-            let (topic, reason) = (ignored.topic.clone(), ignored.reason.clone());
-            events.push(Self::Ignored { topic, reason });
+            events.push(Self::Ignored {
+                topic: ignored.topic.clone(),
+                reason: ignored.reason.clone(),
+            });
         }
         for (old, new) in before.sensors().zip(after.sensors()) {
             if (old.state, &old.text) != (new.state, &new.text) {
@@ -94,7 +96,11 @@ impl Event {
             events.push(Self::Restored);
         }
         let (told, last) = &after.shown.told;
-        events.extend(last.clone().filter(|_| before.shown.told.0 != *told));
+        if before.shown.told.0 != *told
+            && let Some(event) = last
+        {
+            events.push(event.clone());
+        }
         events
     }
 }
@@ -152,7 +158,8 @@ mod tests {
         );
         check(
             |state| {
-                let (topic, reason) = ("a".to_owned(), "b".to_owned());
+                let topic = "a".to_owned();
+                let reason = "b".to_owned();
                 state.ignored = Some(IgnoredMessage { at: Duration::ZERO, topic, reason });
                 state.ignored_count = 1;
             },

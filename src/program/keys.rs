@@ -32,6 +32,8 @@ pub struct KeyMistake {
     pub help: Option<String>,
 }
 
+/// The keys of one program while its kind reads them. It collects the mistakes, and what the kind leaves for its
+/// [`super::Setup`].
 pub struct Keys {
     /// The name of the program.
     pub(super) name: String,
@@ -184,7 +186,7 @@ pub fn parse_qos(level: Option<u64>) -> Result<QoS, String> {
 /// A time of 0 to [`MAX_SECONDS`].
 ///
 /// # Errors
-/// When it is another one.
+/// When `seconds` is outside that range.
 pub fn parse_seconds(key: &str, seconds: f64) -> Result<Duration, String> {
     if (0.0..=MAX_SECONDS).contains(&seconds) {
         return Ok(Duration::from_secs_f64(seconds));

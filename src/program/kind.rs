@@ -1,5 +1,6 @@
-//! What the program knows of a kind of programs: one [`Kind`] value in the kind's own file. `scenario.toml`, both
-//! worlds, the windows, the map, the terminal and the reports take all from it.
+//! Describes programs before they run. Each kind of program defines one [`Kind`] in its own file. A [`Setup`] is one
+//! program of a kind with its keys from `scenario.toml`, and can start it. Both worlds, the windows, the map, the
+//! terminal and the reports know programs only through these types.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,7 +39,7 @@ pub struct Kind {
 /// broker reports the state of its bridge, if it does.
 pub type Start = Arc<dyn Fn(u64, Option<Topic>) -> Box<dyn Program> + Send + Sync>;
 
-/// A [`Start`].
+/// Wraps the constructor of a program as a [`Start`].
 pub fn start<P: Program + 'static>(
     make: impl Fn(u64, Option<Topic>) -> P + Send + Sync + 'static,
 ) -> Start {
@@ -74,13 +75,14 @@ pub struct Window {
 
 impl Default for Window {
     fn default() -> Self {
-        let (title, heading) = ("{board} - {name}".to_owned(), "{name}".to_owned());
+        let title = "{board} - {name}".to_owned();
+        let heading = "{name}".to_owned();
         Self { title, heading, size: (380, 400), least: (300, 320) }
     }
 }
 
 impl Facts {
-    /// Those of a program that has nothing yet but its session.
+    /// The facts of a program that has nothing yet but its session.
     pub fn new(session: ConnectOptions, about: &str) -> Self {
         Self { session, about: about.to_owned(), ..Self::default() }
     }
@@ -122,7 +124,8 @@ impl Setup {
     pub(super) fn of_line(
         kind: &'static Kind,
         line: Arc<Line>,
-        (facts, start): (Facts, Start),
+        facts: Facts,
+        start: Start,
     ) -> Self {
         Self {
             kind,
@@ -197,7 +200,9 @@ impl Setup {
         let tiles = std::mem::take(&mut keys.tiles).into();
         let sensors = std::mem::take(&mut keys.sensors).into();
         let mistakes = keys.into_mistakes();
-        let found = found.filter(|_| mistakes.is_empty());
+        if !mistakes.is_empty() {
+            return (None, mistakes);
+        }
         let setup = found.map(|(facts, start)| Self {
             kind,
             facts: facts.into(),
@@ -219,7 +224,8 @@ impl Setup {
     pub fn parse(kind: &'static Kind, name: &str, text: &str) -> Result<Self, String> {
         let entries: Entries = toml::from_str(text).map_err(|error| error.message().to_owned())?;
         let (setup, mistakes) = Self::read(kind, name, entries);
-        setup.ok_or_else(|| mistakes.into_iter().next().map_or_else(String::new, |one| one.what))
+        setup
+            .ok_or_else(|| mistakes.into_iter().next().map_or_else(String::new, |first| first.what))
     }
 
     /// A new process of the program: see [`Start`].
@@ -230,7 +236,10 @@ impl Setup {
     /// The same program with another QoS or retain flag in what it publishes.
     pub(crate) fn change_messages(&mut self, change: fn(&mut Message)) {
         let original = Arc::clone(&self.start);
-        self.start = start(move |seed, bridge_topic| Changed(original(seed, bridge_topic), change));
+        self.start = start(move |seed, bridge_topic| WithChangedMessages {
+            program: original(seed, bridge_topic),
+            change,
+        });
     }
 
     /// Whether steps and conditions can use this word for it.
@@ -241,27 +250,30 @@ impl Setup {
 
 /// See [`Setup::change_messages`].
 #[derive(Clone)]
-struct Changed(Box<dyn Program>, fn(&mut Message));
+struct WithChangedMessages {
+    program: Box<dyn Program>,
+    change: fn(&mut Message),
+}
 
-impl Program for Changed {
+impl Program for WithChangedMessages {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
-        let mut outputs = self.0.handle(now, input);
+        let mut outputs = self.program.handle(now, input);
         for output in &mut outputs {
             if let Output::Publish(_, message) = output
                 && !is_internal(&message.topic)
             {
-                self.1(message);
+                (self.change)(message);
             }
         }
         outputs
     }
 
     fn deadline(&self) -> Option<Duration> {
-        self.0.deadline()
+        self.program.deadline()
     }
 
     fn state(&self) -> &ProgramState {
-        self.0.state()
+        self.program.state()
     }
 }
 

@@ -1,5 +1,8 @@
-//! `relay`: works on each message of one topic, and publishes it on another one. Two of them play a primary and
-//! its backup that are programs, to compare them with a broker that has a standby.
+//! The program kind `relay`: it works on each message of one topic for a while, and then publishes it on another
+//! topic. Two relays can act as a primary and its backup, to compare failover in programs with a broker that has a
+//! standby.
+//!
+//! It is unrelated to the relay that replaces a bridge for rumqttd (`world/live/rumqttd_relay`).
 //!
 //! ```text
 //! primary: topic ---> work ---> to
@@ -107,6 +110,7 @@ struct Relay {
 }
 
 impl Relay {
+    /// Whether it is a backup that believes that the primary is alive.
     fn is_passive(&self) -> bool {
         self.copies.is_some() && self.failed_checks < MAX_FAILED_CHECKS
     }
@@ -158,16 +162,17 @@ impl Relay {
         let mut output = None;
         if self.done_at.is_some_and(|at| at <= now) {
             self.done_at = None;
-            output = self.waiting.pop_front().map(|payload| {
+            if let Some(payload) = self.waiting.pop_front() {
                 self.published += 1;
                 let token = Token(self.published);
                 self.unacknowledged.insert(token, payload.clone());
-                self.publish(token, payload)
-            });
+                output = Some(self.publish(token, payload));
+            }
         }
         if self.done_at.is_none() && !self.waiting.is_empty() {
             let (least, most) = self.work;
             let range = most.saturating_sub(least);
+            // 24 random bits choose a point in the range.
             let part = u32::try_from(next_simple(&mut self.random) >> 40).unwrap_or(0);
             self.done_at = Some(now + least + range * part / (1 << 24));
         }
@@ -234,7 +239,8 @@ mod tests {
 
     /// Gives it a message at a time in milliseconds.
     fn receive(relay: &mut Box<dyn Program>, at_ms: u64, name: &str, payload: &str) {
-        let (topic, payload) = (topic(name), Bytes::from(payload.to_owned()));
+        let topic = topic(name);
+        let payload = Bytes::from(payload.to_owned());
         let message = Input::Message { topic, payload, retain: false };
         assert_eq!(relay.handle(Duration::from_millis(at_ms), message), []);
     }

@@ -36,7 +36,7 @@ pub struct Session {
     /// Set for a `mosquitto_sub` of the console.
     pub(super) reader: Option<Reader>,
     /// The broker's Receive Maximum.
-    window: usize,
+    broker_window: usize,
     /// Whether it has a connection, with or without CONNACK.
     dialled: bool,
     online: bool,
@@ -89,7 +89,7 @@ impl Session {
             is_stopped: false,
             keep_alive: KEEP_ALIVE,
             reader: None,
-            window: usize::MAX,
+            broker_window: usize::MAX,
             dialled: false,
             online: false,
             awaits_suback: false,
@@ -153,7 +153,9 @@ impl Session {
         self.todo.clear();
         self.events.clear();
         self.last_id = 0;
-        self.reader.iter_mut().for_each(Reader::restart);
+        if let Some(reader) = &mut self.reader {
+            reader.restart();
+        }
     }
 
     /// The DISCONNECT with which it leaves.
@@ -206,12 +208,14 @@ impl Session {
 
     /// How many messages of QoS 1 and 2 may be in flight.
     fn window(&self) -> usize {
-        let own_window = match self.is_program {
-            _ if self.link.http => 1,
-            true => usize::from(MAX_IN_FLIGHT),
-            false => usize::MAX,
+        let own_window = if self.link.http {
+            1
+        } else if self.is_program {
+            usize::from(MAX_IN_FLIGHT)
+        } else {
+            usize::MAX
         };
-        own_window.min(self.window)
+        own_window.min(self.broker_window)
     }
 
     /// It has a new connection: the CONNECT that it sends.
@@ -221,9 +225,12 @@ impl Session {
         let mut properties = Vec::new();
         if level == ProtocolLevel::V5 {
             let expires = !clean_session || self.expiry_s < u32::MAX;
-            let expiry = expires.then_some(Property::SessionExpiryInterval(self.expiry_s));
-            properties.extend(expiry);
-            properties.extend(self.receive_maximum.map(Property::ReceiveMaximum));
+            if expires {
+                properties.push(Property::SessionExpiryInterval(self.expiry_s));
+            }
+            if let Some(maximum) = self.receive_maximum {
+                properties.push(Property::ReceiveMaximum(maximum));
+            }
         }
         let keep_alive = if self.is_program { self.keep_alive } else { Duration::ZERO };
         Connect {
@@ -240,14 +247,17 @@ impl Session {
 
     /// Its connection has ended.
     pub fn disconnected(&mut self, reason: &str) {
-        (self.dialled, self.online, self.awaits_suback) = (false, false, false);
+        self.dialled = false;
+        self.online = false;
+        self.awaits_suback = false;
         self.open_inbound_ids.clear();
         self.events.push(Input::Disconnected { reason: reason.to_owned() });
     }
 
     /// The packets that it can send now.
     pub fn send_pending(&mut self) -> Vec<Packet> {
-        let (mut packets, window) = (Vec::new(), self.window());
+        let mut packets = Vec::new();
+        let window = self.window();
         // [MQTT 5.0, section 4.9]
         let limited = |todo: &Todo| match todo {
             Todo::Publish(message, _) => message.qos > QoS::AtMostOnce,
@@ -276,7 +286,7 @@ impl Session {
         match packet {
             Packet::ConnAck(answer) if answer.reason == Reason::Success => {
                 let window = answer.properties.receive_maximum();
-                self.window = window.map_or(usize::MAX, usize::from);
+                self.broker_window = window.map_or(usize::MAX, usize::from);
                 self.accepted(answer.session_present)
             }
             // The real tool has ended before it reads this one, so the broker keeps it.
@@ -360,10 +370,11 @@ impl Session {
             }
             (QoS::ExactlyOnce, Some(id)) => {
                 self.open_inbound_ids.insert(id);
-                let receive_maximum = self
-                    .receive_maximum
-                    .filter(|_| self.options.level == ProtocolLevel::V5 && self.reader.is_none());
-                let limit = receive_maximum.map_or(usize::MAX, usize::from);
+                let is_checked = self.options.level == ProtocolLevel::V5 && self.reader.is_none();
+                let limit = match self.receive_maximum {
+                    Some(maximum) if is_checked => usize::from(maximum),
+                    _ => usize::MAX,
+                };
                 assert!(
                     self.open_inbound_ids.len() <= limit,
                     "{}: the broker sent more than {limit} messages at once",

@@ -41,7 +41,7 @@ pub struct Shown {
     pub about: Arc<str>,
     /// Numbers with their captions. The first one is the largest.
     pub counts: Vec<Count>,
-    /// More about them.
+    /// Lines of text about the numbers.
     pub lines: Vec<Line>,
     /// A number for the foot of the window, and what it means.
     pub foot: Option<(String, &'static str)>,
@@ -72,7 +72,10 @@ pub struct Count {
 impl Count {
     /// The name, in the singular for one: "alarm".
     pub(crate) fn noun(&self) -> &'static str {
-        self.name.strip_suffix('s').filter(|_| self.number == 1).unwrap_or(self.name)
+        match self.name.strip_suffix('s') {
+            Some(singular) if self.number == 1 => singular,
+            _ => self.name,
+        }
     }
 
     pub fn new(name: &'static str, number: u64) -> Self {
@@ -154,7 +157,8 @@ impl Shown {
 
     /// Shows how many messages were published, received, and not acknowledged.
     pub fn set_traffic(&mut self, published: u64, received: u64, unacknowledged: usize) {
-        let (published, received) = (group_digits(published), group_digits(received));
+        let published = group_digits(published);
+        let received = group_digits(received);
         self.foot = Some((format!("Published: {published} | Received: {received}"), ""));
         let text = format!("Not acknowledged: {unacknowledged}");
         let line = Line { at: None, text, level: Level::Pending };

@@ -82,7 +82,8 @@ impl Bench {
         match &self.input(Input::Subscribed)[..] {
             [Output::Publish(_, Message { topic, payload, qos, retain: false, .. })] => {
                 assert_eq!(*qos, QoS::ExactlyOnce);
-                let (topic, payload) = (topic.clone(), payload.clone());
+                let topic = topic.clone();
+                let payload = payload.clone();
                 self.publications(Input::Message { topic, payload, retain: false })
             }
             other => panic!("expected a fence, got {other:?}"),
@@ -357,7 +358,8 @@ fn invalid_messages_change_nothing_and_are_shown() {
         bench.connect();
         bench.receive(ALL_TOPIC, r#"{"sensor_1": true, "sensor_4": true}"#);
         bench.return_fence();
-        let (states, updated) = (bench.states(), bench.state().updated);
+        let states = bench.states();
+        let updated = bench.state().updated;
         let invalid = [
             (ALL_TOPIC, r#"{"sensor_1": false, "sensor_2": 2}"#, "sensor_2 is 2"),
             (ALL_TOPIC, r#"{"sensor_7": true}"#, "sensor_7"),

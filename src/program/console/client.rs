@@ -107,7 +107,7 @@ impl Program for Client {
     }
 
     fn deadline(&self) -> Option<Duration> {
-        self.due.filter(|_| !self.is_finished)
+        if self.is_finished { None } else { self.due }
     }
 
     fn is_finished(&self) -> bool {

@@ -22,7 +22,13 @@ struct Flag {
 
 macro_rules! flags {
     ($($short:literal $long:literal $values:literal $only:expr, $about:literal;)*) => {
-        const FLAGS: &[Flag] = &[$(Flag { short: $short, long: $long, values: $values, only: $only, about: $about }),*];
+        const FLAGS: &[Flag] = &[$(Flag {
+            short: $short,
+            long: $long,
+            values: $values,
+            only: $only,
+            about: $about,
+        }),*];
     };
 }
 
@@ -149,7 +155,10 @@ impl Flags {
 
     /// The values of each use of a flag.
     pub(super) fn all(&self, flag: &str) -> impl Iterator<Item = &[String]> {
-        debug_assert!(FLAGS.iter().any(|own| [own.short, own.long].contains(&flag)), "{flag}");
+        debug_assert!(
+            FLAGS.iter().any(|known| [known.short, known.long].contains(&flag)),
+            "{flag}"
+        );
         self.all.iter().filter(move |(name, _)| *name == flag).map(|(_, values)| &values[..])
     }
 
@@ -188,7 +197,8 @@ fn tool(word: &str) -> Option<Tool> {
 }
 
 fn find(tool: Tool, word: &str) -> Result<&'static Flag, String> {
-    let (name, shown) = (tool.name(), shortened(word, MAX_QUOTED));
+    let name = tool.name();
+    let shown = shortened(word, MAX_QUOTED);
     let found =
         FLAGS.iter().find(|flag| !word.is_empty() && [flag.short, flag.long].contains(&word));
     let left_out = LEFT_OUT.iter().find(|(flags, _)| flags.contains(&word));
@@ -236,7 +246,9 @@ fn words(line: &str) -> Result<Vec<String>, String> {
             *word = flags.find(is_flag).unwrap_or_else(|| word.clone());
         }
     }
-    words.drain(..usize::from(words.first().is_some_and(|word| word == "sudo")));
+    if words.first().is_some_and(|word| word == "sudo") {
+        words.remove(0);
+    }
     words.pop_if(|word| word == "&");
     Ok(words)
 }

@@ -16,14 +16,14 @@ use crate::text::{hex, shortened, visible};
 /// The most characters of a message that are printed.
 const MAX_PRINTED: usize = 2_000;
 
+/// A parsed line of `mosquitto_pub` or `mosquitto_sub`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Line {
     /// As it was typed.
     pub text: String,
     pub host: Option<String>,
     pub port: Option<u16>,
-    /// The client id, or its beginning if the number of the line follows.
-    id: (String, bool),
+    id: IdChoice,
     pub(super) session: ConnectOptions,
     pub link: Link,
     pub keep_alive: Duration,
@@ -32,6 +32,16 @@ pub(crate) struct Line {
     pub work: Work,
 }
 
+/// How the client of a line gets its client id.
+#[derive(Debug, Clone, PartialEq)]
+enum IdChoice {
+    /// Given with `-i`.
+    Exact(String),
+    /// This prefix, followed by the number of the line.
+    Numbered(String),
+}
+
+/// What the client does once it is connected.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Work {
     Publish { message: Message, count: u64, delay: Duration },
@@ -68,7 +78,7 @@ impl Line {
         let flags = &Flags::read(text)?;
         let url = flags.text("-L").map(url).transpose()?.unwrap_or_default();
         let topics: Vec<_> =
-            url.topic.into_iter().chain(flags.all("-t").map(|own| &*own[0])).collect();
+            url.topic.into_iter().chain(flags.all("-t").map(|values| &*values[0])).collect();
         let Some(last) = topics.last() else {
             return Err("A topic is missing: add -t TOPIC.".to_owned());
         };
@@ -85,22 +95,22 @@ impl Line {
             return Err("A persistent session needs a client id: add -i ID to -c.".to_owned());
         }
         let level = level(flags, session_expiry_s.is_some() || flags.has("-D"))?;
-        let (username, password) =
-            (flags.text("-u").or(url.username), flags.text("-P").or(url.password));
+        let username = flags.text("-u").or(url.username);
+        let password = flags.text("-P").or(url.password);
         if password.is_some() && username.is_none() {
             return Err("A password needs a user name: add -u USER.".to_owned());
         }
-        let prefix =
-            flags.text("-I").map_or_else(|| format!("{}_", flags.tool.name()), str::to_owned);
+        let id = match (flags.text("-i"), flags.text("-I")) {
+            (Some(id), _) if !id.is_empty() => IdChoice::Exact(id.to_owned()),
+            (_, Some(prefix)) => IdChoice::Numbered(prefix.to_owned()),
+            (_, None) => IdChoice::Numbered(format!("{}_", flags.tool.name())),
+        };
         let keep_alive = number(flags.text("-k"), "-k", 5..=u64::from(u16::MAX))?;
         Ok(Self {
             text: text.trim().to_owned(),
             host: flags.text("-h").or(url.host).map(str::to_owned),
             port: number(flags.text("-p").or(url.port), "The port", 1..=u16::MAX)?,
-            id: flags
-                .text("-i")
-                .filter(|id| !id.is_empty())
-                .map_or((prefix, true), |id| (id.to_owned(), false)),
+            id,
             session: ConnectOptions {
                 clean_session: !flags.has("-c"),
                 will: will(flags)?,
@@ -143,8 +153,8 @@ impl Line {
 
     pub(super) fn client_id(&self, number: u64) -> String {
         match &self.id {
-            (prefix, true) => format!("{prefix}{number}"),
-            (id, false) => id.clone(),
+            IdChoice::Numbered(prefix) => format!("{prefix}{number}"),
+            IdChoice::Exact(id) => id.clone(),
         }
     }
 }
@@ -169,7 +179,7 @@ impl Subscriber {
                 .iter()
                 .map(|text| Ok((filter(text)?, qos)))
                 .collect::<Result<_, String>>()?,
-            hidden: flags.all("-T").map(|own| filter(&own[0])).collect::<Result<_, _>>()?,
+            hidden: flags.all("-T").map(|values| filter(&values[0])).collect::<Result<_, _>>()?,
             format: format.to_owned(),
             hides_retained: flags.has("-R"),
             only_retained: flags.has("--retained-only"),
@@ -188,9 +198,13 @@ impl Subscriber {
     /// What it prints for a message, as one line.
     pub(crate) fn print(&self, topic: &Topic, publish: &Publish) -> String {
         let start = &publish.payload[..publish.payload.len().min(4 * MAX_PRINTED + 1)];
-        let (mut text, mut letters) = (String::new(), self.format.chars());
-        while let Some(letter) = letters.next().filter(|_| text.len() <= 4 * MAX_PRINTED) {
-            text += &match (letter == '%').then(|| letters.next()).flatten() {
+        let mut text = String::new();
+        let mut letters = self.format.chars();
+        while text.len() <= 4 * MAX_PRINTED
+            && let Some(letter) = letters.next()
+        {
+            let code = if letter == '%' { letters.next() } else { None };
+            text += &match code {
                 Some('t') => topic.to_string(),
                 Some('p') if start.is_empty() && self.format == "%t %p" => "(null)".to_owned(),
                 Some('p') => String::from_utf8_lossy(start).into_owned(),
@@ -236,8 +250,11 @@ fn will(flags: &Flags) -> Result<Option<Message>, String> {
     let Some(name) = flags.text("--will-topic") else {
         let other = ["--will-payload", "--will-qos", "--will-retain"]
             .into_iter()
-            .find(|own| flags.has(own));
-        return other.map_or(Ok(None), |flag| Err(format!("{flag} needs --will-topic TOPIC.")));
+            .find(|flag| flags.has(flag));
+        return match other {
+            Some(flag) => Err(format!("{flag} needs --will-topic TOPIC.")),
+            None => Ok(None),
+        };
     };
     let payload = flags.text("--will-payload").unwrap_or_default().to_owned();
     Ok(Some(Message::new(
@@ -286,13 +303,18 @@ fn url(text: &str) -> Result<Url<'_>, String> {
     let parts = text.strip_prefix("mqtt://").and_then(|rest| rest.split_once('/'));
     let (server, topic) =
         parts.ok_or("-L must have the form mqtt://[user[:password]@]host[:port]/topic.")?;
-    let (login, address) =
-        server.rsplit_once('@').map_or((None, server), |(login, rest)| (Some(login), rest));
-    let (username, password) = login.map(at_colon).unzip();
-    let (host, port) = at_colon(address);
+    let (login, address) = match server.rsplit_once('@') {
+        Some((login, address)) => (Some(login), address),
+        None => (None, server),
+    };
+    let (username, password) = login.map(split_at_colon).unzip();
+    let (host, port) = split_at_colon(address);
     Ok(Url { username, password: password.flatten(), host: Some(host), port, topic: Some(topic) })
 }
 
-fn at_colon(text: &str) -> (&str, Option<&str>) {
-    text.split_once(':').map_or((text, None), |(first, second)| (first, Some(second)))
+fn split_at_colon(text: &str) -> (&str, Option<&str>) {
+    match text.split_once(':') {
+        Some((before, after)) => (before, Some(after)),
+        None => (text, None),
+    }
 }

@@ -52,7 +52,7 @@ impl Tool {
 /// Whether a client of the console can have this name: `mosquitto_sub 3`.
 pub(crate) fn is_client(name: &str) -> bool {
     name.split_once(' ').is_some_and(|(tool, number)| {
-        Tool::ALL.iter().any(|own| own.name() == tool) && number.parse::<u64>().is_ok()
+        Tool::ALL.iter().any(|known| known.name() == tool) && number.parse::<u64>().is_ok()
     })
 }
 
@@ -64,7 +64,7 @@ impl Line {
         facts.window = Window { heading: name.clone(), ..Window::default() };
         let line = Arc::clone(self);
         let start = start(move |_, _| Client::new(Arc::clone(&line)));
-        (name, Setup::of_line(&CONSOLE, Arc::clone(self), (facts, start)), self.link.clone())
+        (name, Setup::of_line(&CONSOLE, Arc::clone(self), facts, start), self.link.clone())
     }
 
     /// What the client for the line with this number asks of its broker.

@@ -16,7 +16,7 @@ impl Reader {
         Self { subscriber, printed: 0, has_seen_live: false }
     }
 
-    /// Whether it has ended by itself, or does with its SUBACK.
+    /// Whether `mosquitto_sub` wants no more messages. With `-E` this is true from the start, and it ends at its SUBACK.
     pub(crate) fn has_enough(&self) -> bool {
         self.subscriber.only_retained && self.has_seen_live
             || self.subscriber.count.is_some_and(|count| self.printed >= count)
@@ -30,12 +30,13 @@ impl Reader {
         prints
     }
 
-    /// Whether an end by itself is that of `-W`.
+    /// For a `mosquitto_sub` that has ended by itself: whether the time limit of `-W` ended it.
     pub(crate) fn has_timed_out(&self) -> bool {
         self.subscriber.timeout.is_some() && !self.has_enough()
     }
 
     pub(crate) fn restart(&mut self) {
-        (self.printed, self.has_seen_live) = (0, false);
+        self.printed = 0;
+        self.has_seen_live = false;
     }
 }

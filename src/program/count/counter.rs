@@ -155,8 +155,12 @@ impl Counter {
     /// Its settings in one line: "count · QoS 2 · 10 a second up to 400".
     fn about(&self) -> String {
         let mut parts = vec![format!("{} · QoS {}", self.topic, self.qos.level())];
-        parts.extend(self.retain.then(|| "retained".to_owned()));
-        parts.extend(self.clean_session.then(|| "clean session".to_owned()));
+        if self.retain {
+            parts.push("retained".to_owned());
+        }
+        if self.clean_session {
+            parts.push("clean session".to_owned());
+        }
         parts.push(match (self.every, self.limit) {
             (None, _) => "by hand".to_owned(),
             (Some(every), None) => rate_text(every),
@@ -216,7 +220,10 @@ impl Counter {
 
     /// When the next number is due at the rate; `None` without a rate or at the limit.
     fn due(&self) -> Option<Duration> {
-        self.next.filter(|_| self.every.is_some() && !self.is_at_limit())
+        if self.every.is_none() || self.is_at_limit() {
+            return None;
+        }
+        self.next
     }
 
     /// Counts the requested numbers, as far as possible now.
@@ -234,7 +241,10 @@ impl Counter {
     fn count_due(&mut self, now: Duration, outputs: &mut Vec<Output>) {
         let every = self.every.unwrap_or_default();
         for _ in 0..MAX_UNACKNOWLEDGED {
-            let Some(due) = self.due().filter(|due| self.can_count() && *due <= now) else { break };
+            let Some(due) = self.due() else { break };
+            if !self.can_count() || due > now {
+                break;
+            }
             self.next = Some(due + every);
             outputs.extend(self.count_one(now));
         }
@@ -257,8 +267,7 @@ impl Counter {
 
     fn publication(&self, n: u64) -> Output {
         let payload = CountMessage { n, run: self.run.clone() }.encode();
-        let (token, topic) = (Token(n), self.topic.clone());
-        Output::Publish(token, Message::new(topic, payload, self.qos, self.retain))
+        Output::Publish(Token(n), Message::new(self.topic.clone(), payload, self.qos, self.retain))
     }
 
     fn acknowledge(&mut self, Token(n): Token) {
@@ -304,8 +313,10 @@ impl Program for Counter {
             }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Acknowledged(token) => self.acknowledge(token),
+            // This is `Input::KEEP_COUNTING`.
             Input::PublishNumbers(0) => {
-                (self.limit, self.state.shown.told.1) = (None, None);
+                self.limit = None;
+                self.state.shown.told.1 = None;
                 self.next = self.next.map(|due| due.max(now));
                 self.state.shown.about = self.about().into();
             }
@@ -343,8 +354,10 @@ impl Program for Counter {
     }
 
     fn deadline(&self) -> Option<Duration> {
-        let requested = (self.waiting > 0).then_some(Duration::ZERO);
-        requested.or_else(|| self.due()).filter(|_| self.can_count())
+        if !self.can_count() {
+            return None;
+        }
+        if self.waiting > 0 { Some(Duration::ZERO) } else { self.due() }
     }
 
     fn state(&self) -> &ProgramState {

@@ -209,10 +209,9 @@ impl Tally {
         let Counted { received, missing, doubled, out_of_order, retained, last_anomaly, .. } =
             &self.count;
         let mut lines = self.run_lines();
-        lines.extend(last_anomaly.iter().map(|odd| {
-            let text = odd.to_string();
-            Line { at: Some(odd.at), text, level: Level::Bad }
-        }));
+        if let Some(anomaly) = last_anomaly {
+            lines.push(Line { at: Some(anomaly.at), text: anomaly.to_string(), level: Level::Bad });
+        }
         let about = self.about();
         let shown = &mut self.state.shown;
         shown.counts = vec![
@@ -238,7 +237,7 @@ impl Tally {
         let more = Duration::from_millis(
             (next_simple(&mut self.random) >> 33) % range_ms.saturating_add(1),
         );
-        self.done_at = (!self.waiting.is_empty()).then_some(now + least + more);
+        self.done_at = if self.waiting.is_empty() { None } else { Some(now + least + more) };
     }
 
     fn add_to_history(&mut self, now: Duration, n: u64) {
@@ -265,14 +264,14 @@ impl Tally {
         }
         self.add_to_history(now, n);
         let arrival = self.record_number(n, topic, &run);
-        // The other members of the group get the other numbers.
+        // With a shared subscription, skipped numbers are not missing: other members of the group get them.
         let is_shared = self.topics.iter().all(|filter| filter.group().is_some());
         let anomaly =
             |fault, numbers| Some(Anomaly { at: now, fault, numbers, run, topic: topic.clone() });
         let count = &mut self.count;
         let skipped = match arrival {
             Arrival::InOrder { skipped } => {
-                let skipped = skipped.filter(|_| !is_shared);
+                let skipped = if is_shared { None } else { skipped };
                 count.received += 1;
                 if let Some(numbers) = skipped {
                     count.last_anomaly = anomaly(AnomalyKind::Missing, numbers);
@@ -284,7 +283,7 @@ impl Tally {
                 count.missing = count.missing.saturating_sub(u64::from(was_missing));
                 count.out_of_order += 1;
                 count.last_anomaly = anomaly(AnomalyKind::OutOfOrder, (n, n));
-                skipped.filter(|_| !is_shared)
+                if is_shared { None } else { skipped }
             }
             Arrival::Duplicate => {
                 count.doubled += 1;
@@ -306,7 +305,8 @@ impl Tally {
     /// one with every message.
     fn anomaly_event(&self, before: &Counted) -> Option<Event> {
         let odd = self.count.last_anomaly.as_ref()?;
-        let (old, so_far) = (before.anomaly_count(odd.fault), self.count.anomaly_count(odd.fault));
+        let old = before.anomaly_count(odd.fault);
+        let so_far = self.count.anomaly_count(odd.fault);
         let has_more_digits = old.checked_ilog10() != so_far.checked_ilog10();
         has_more_digits.then(|| Event::Odd { odd: odd.clone(), so_far })
     }
@@ -339,8 +339,8 @@ impl Tally {
         runs.sort_by_key(|(_, known)| std::cmp::Reverse(known.last_message));
         let lines = runs.into_iter().take(MAX_SHOWN_RUNS).map(|((topic, run), known)| {
             let (first, last) = known.numbers.span();
-            let (first, last) = (group_digits(first), group_digits(last));
-            let text = format!("Run {run} on {topic}: {first} to {last}");
+            let text =
+                format!("Run {run} on {topic}: {} to {}", group_digits(first), group_digits(last));
             Line { at: None, text, level: Level::Normal }
         });
         lines.collect()

@@ -117,8 +117,9 @@ impl Connection for Client {
         while let Some(event) = self.events.state.events.pop_front() {
             events.extend(self.event(event));
         }
-        let disconnected = disconnect_reason.map(|reason| self.disconnected(reason));
-        events.extend(disconnected.map(ClientEvent::Input));
+        if let Some(reason) = disconnect_reason {
+            events.push(ClientEvent::Input(self.disconnected(reason)));
+        }
         events
     }
 }
@@ -131,7 +132,8 @@ impl Client {
         options.set_inflight(MAX_IN_FLIGHT);
         let (requests, mut events) = AsyncClient::new(options, 2 * usize::from(MAX_IN_FLIGHT));
         events.network_options.set_tcp_nodelay(true);
-        let (outbox, delivered) = (Outbox::new(requests), BTreeMap::new());
+        let outbox = Outbox::new(requests);
+        let delivered = BTreeMap::new();
         Self { connect_options, link, address, events, outbox, delivered, releases_old_ids: true }
     }
 
@@ -183,8 +185,10 @@ impl Client {
             self.outbox.in_flight.clear();
             self.outbox.resent.clear();
         }
-        (self.outbox.online, self.outbox.broken) = (true, false);
-        (self.outbox.subscribing, self.outbox.waiting_since) = (false, Instant::now());
+        self.outbox.online = true;
+        self.outbox.broken = false;
+        self.outbox.subscribing = false;
+        self.outbox.waiting_since = Instant::now();
         self.releases_old_ids = false;
         Input::Connected { session_present }
     }
@@ -202,7 +206,8 @@ impl Client {
     /// Handles SUBACK. A refusal ends the connection, because the program would wait forever.
     fn subscribed(&mut self, suback: &SubAck) -> Input {
         if !suback.return_codes.contains(&SubscribeReasonCode::Failure) {
-            (self.outbox.subscribing, self.outbox.waiting_since) = (false, Instant::now());
+            self.outbox.subscribing = false;
+            self.outbox.waiting_since = Instant::now();
             return Input::Subscribed;
         }
         self.events.clean();
@@ -269,8 +274,13 @@ fn options(connect_options: &ConnectOptions, link: &Link, address: SocketAddr) -
         options.set_credentials(name, link.password.as_deref().unwrap_or_default());
     }
     if let Some(will) = &connect_options.will {
-        let (topic, payload) = (will.topic.as_str(), will.payload.clone());
-        options.set_last_will(LastWill::new(topic, payload, to_rumqttc(will.qos), will.retain));
+        let qos = to_rumqttc(will.qos);
+        options.set_last_will(LastWill::new(
+            will.topic.as_str(),
+            will.payload.clone(),
+            qos,
+            will.retain,
+        ));
     }
     options
 }
@@ -301,7 +311,7 @@ fn describe_error(error: &ConnectionError, address: SocketAddr, link: &Link) -> 
     }
 }
 
-/// The same for an error of the socket.
+/// Says what an error of the socket means, for the program's window.
 pub(crate) fn describe_io(error: &io::Error, address: SocketAddr) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => {
@@ -315,7 +325,7 @@ pub(crate) fn describe_io(error: &io::Error, address: SocketAddr) -> String {
     }
 }
 
-/// The same for a CONNACK with an error.
+/// Says what the error in a CONNACK means, for the program's window.
 pub(crate) fn describe_refusal(reason: Reason, has_login: bool) -> String {
     if reason == Reason::NotAuthorized && !has_login {
         "not authorized: the broker needs `allow_anonymous true`, or the client a password"

@@ -57,7 +57,8 @@ impl HttpTask {
                     Some(Ok(())) => {
                         pause = self.limits.first_wait;
                         self.answered();
-                        (work, is_busy) = (self.next_request(), !self.waiting.is_empty());
+                        work = self.next_request();
+                        is_busy = !self.waiting.is_empty();
                     }
                     Some(Err(reason)) => {
                         self.waiting.clear();
@@ -70,7 +71,8 @@ impl HttpTask {
                     }
                     None => {
                         self.input(CAN_PUBLISH);
-                        (work, is_busy) = (self.next_request(), !self.waiting.is_empty());
+                        work = self.next_request();
+                        is_busy = !self.waiting.is_empty();
                     }
                 },
                 command = self.commands.recv() => match command {
@@ -91,7 +93,8 @@ impl HttpTask {
                 () = sleep_until(due), if deadline.is_some() => self.input(Input::Time),
             }
             if !is_busy && !self.waiting.is_empty() {
-                (work, is_busy) = (self.next_request(), true);
+                work = self.next_request();
+                is_busy = true;
             }
         }
     }
@@ -117,7 +120,7 @@ impl HttpTask {
         }
     }
 
-    /// The first message that waits is published.
+    /// The broker has accepted the first message that waits.
     fn answered(&mut self) {
         let Some(Publication { token, qos, .. }) = self.waiting.pop_front() else { return };
         if qos > QoS::AtMostOnce {
@@ -129,7 +132,8 @@ impl HttpTask {
     fn next_request(&self) -> Working {
         let Some(publication) = self.waiting.front() else { return Box::pin(pending()) };
         let address = self.addresses.borrow().first().copied();
-        let (link, body) = (self.link.clone(), publication.body.to_string());
+        let link = self.link.clone();
+        let body = publication.body.to_string();
         Box::pin(async move {
             Some(match address {
                 Some(address) => post(address, &link, body).await,

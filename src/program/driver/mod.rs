@@ -73,7 +73,8 @@ pub(crate) enum ClientKind {
 ///
 /// Each dial uses the next of the current `addresses`; while there is none, the task does not dial. A
 /// change of them ends a wait or an attempt to connect, but no connection. `clock` gives the time of
-/// the program's world. `limits` are those of the link, and `session` has the options for each connection. `report` is called from the program's task and must not block.
+/// the program's world. `limits` are those of the link, and `session` has the options for each
+/// connection. `report` is called from the program's task and must not block.
 ///
 /// # Panics
 /// Outside a tokio runtime.
@@ -115,26 +116,27 @@ pub(crate) fn spawn_session(
     };
     let gate = FreezeGate::default();
     let task = if session.link.http {
-        let (link, waiting) = (session.link, VecDeque::new());
-        let task = HttpTask { limits, host, link, addresses, commands, waiting };
+        let task = HttpTask {
+            limits,
+            host,
+            link: session.link,
+            addresses,
+            commands,
+            waiting: VecDeque::new(),
+        };
         tokio::spawn(gate.clone().run(task.run()))
     } else if kind == ClientKind::Session {
         let client = SessionClient::new(session);
-        tokio::spawn(
-            gate.clone().run(
-                Task { limits, host, client, addresses, commands, reads_retained_as: None }.run(),
-            ),
-        )
+        let task = Task { limits, host, client, addresses, commands, reads_retained_as: None };
+        tokio::spawn(gate.clone().run(task.run()))
     } else {
         let reads_retained_as =
             (kind == ClientKind::RumqttcAtRumqttd).then(|| session.options.client_id.clone());
         let mut client = Client::new(session.options, session.link);
         // rumqttd keeps no open handshake, and closes the connection at a PUBREL without one.
         client.releases_old_ids = kind == ClientKind::Rumqttc;
-        tokio::spawn(
-            gate.clone()
-                .run(Task { limits, host, client, reads_retained_as, addresses, commands }.run()),
-        )
+        let task = Task { limits, host, client, reads_retained_as, addresses, commands };
+        tokio::spawn(gate.clone().run(task.run()))
     };
     Handle { commands: command_sender, state, is_finished, gate, task }
 }
@@ -177,7 +179,8 @@ impl ProgramHost {
             }
             self.unfinished.retain(|_, message| message.qos > QoS::AtMostOnce);
         }
-        let (before, after) = (self.state.borrow().clone(), self.program.state());
+        let before = self.state.borrow().clone();
+        let after = self.program.state();
         let is_finished = self.program.is_finished();
         if self.is_finished.load(Ordering::Relaxed) != is_finished || *before != *after {
             let after = Arc::new(after.clone());
@@ -300,7 +303,9 @@ impl<C: Connection> Task<C> {
             self.client.dial(address);
             let mut next = self.connection(address).await;
             if let NextStep::Wait { was_stable } = next {
-                wait = if was_stable { self.limits.first_wait } else { wait };
+                if was_stable {
+                    wait = self.limits.first_wait;
+                }
                 next = self.pause(wait).await;
                 wait = (2 * wait).min(self.limits.longest_wait);
             }
@@ -352,8 +357,8 @@ impl<C: Connection> Task<C> {
                     online_since = Some(Instant::now());
                 }
                 let outputs = self.host.handle_event(event);
-                for output in outputs.iter().filter(|_| is_resumed) {
-                    if let Output::Subscribe(filters) = output {
+                for output in &outputs {
+                    if is_resumed && let Output::Subscribe(filters) = output {
                         resubscribed.extend(filters.iter().map(|(filter, _)| filter.clone()));
                     }
                 }
@@ -369,9 +374,10 @@ impl<C: Connection> Task<C> {
 
     /// Gives the program the retained messages that its broker does not send by itself.
     async fn restore(&mut self, address: SocketAddr, filters: Vec<Filter>) -> std::io::Result<()> {
-        let Some(client) = self.reads_retained_as.as_ref().filter(|_| !filters.is_empty()) else {
+        let Some(client) = &self.reads_retained_as else { return Ok(()) };
+        if filters.is_empty() {
             return Ok(());
-        };
+        }
         let answers = RetainedQuery::on_behalf_of(client, filters).ask(address).await?;
         for publish in answers.into_iter().flatten() {
             let outputs = self.host.input(Input::Message {
@@ -399,7 +405,7 @@ impl<C: Connection> Task<C> {
             let limit = stop.as_ref().map_or_else(Instant::now, |stop| stop.limit);
             let unanswered_since = outbox.unanswered_since();
             let answer_limit = unanswered_since.unwrap_or_else(Instant::now) + limits.answer;
-            let deadline = host.deadline().filter(|_| stop.is_none());
+            let deadline = if stop.is_none() { host.deadline() } else { None };
             let due = deadline.unwrap_or_else(Instant::now);
             tokio::select! {
                 event = &mut poll => return Ok(Some(event)),

@@ -63,7 +63,8 @@ impl Mosquitto {
         let (_sender, address) = watch::channel(vec![self.address]);
         let start = Instant::now();
         let setup = Setup::parse(kind, name, keys).expect("valid keys");
-        let (session, link) = (setup.facts.session.clone(), Link::default());
+        let session = setup.facts.session.clone();
+        let link = Link::default();
         let program = setup.start(seed, None);
         spawn(link.limits(), program, session, link, address, move || start.elapsed(), |_| {})
     }

@@ -93,7 +93,8 @@ impl Outbox {
                 Output::Subscribe(filters) => {
                     let filters: Vec<_> =
                         filters.iter().map(|(filter, _)| filter.as_str()).collect();
-                    (self.subscribed_filters, self.subscribing) = (filters.join(", "), true);
+                    self.subscribed_filters = filters.join(", ");
+                    self.subscribing = true;
                     self.unnumbered.push_back(None);
                 }
             }
@@ -159,7 +160,8 @@ impl Outbox {
 
     /// The connection ended. Outputs without a packet id are dropped.
     pub(super) fn disconnected(&mut self) {
-        (self.online, self.subscribing) = (false, false);
+        self.online = false;
+        self.subscribing = false;
         self.waiting.clear();
         self.unnumbered.clear();
         self.resent.clear();

@@ -66,7 +66,8 @@ impl Connection for SessionClient {
 
     fn dial(&mut self, address: SocketAddr) {
         while self.wire.packets.try_recv().is_ok() {}
-        (self.wire.address, self.wire.socket) = (address, None);
+        self.wire.address = address;
+        self.wire.socket = None;
         self.wire.connect = self.outbox.session.connect();
         self.outbox.watch_answer(false);
     }
@@ -121,7 +122,8 @@ impl Wire {
             Some(socket) => socket,
             none => {
                 self.keep_alive = Duration::from_secs(self.connect.keep_alive_s.into());
-                (self.ping_at, self.is_pinging) = (Instant::now() + self.keep_alive, false);
+                self.ping_at = Instant::now() + self.keep_alive;
+                self.is_pinging = false;
                 none.insert(QueryClient::open(self.address, self.connect.clone()).await?)
             }
         };
@@ -130,8 +132,9 @@ impl Wire {
                 packet = socket.receive() => match packet? {
                     Packet::PingResp => self.is_pinging = false,
                     Packet::ConnAck(answer) => {
-                        if let Some(seconds) = answer.properties.server_keep_alive_s().filter(|s| *s > 0) {
-                            self.keep_alive = Duration::from_secs(seconds.into()).min(self.keep_alive);
+                        if let Some(seconds @ 1..) = answer.properties.server_keep_alive_s() {
+                            let demanded = Duration::from_secs(seconds.into());
+                            self.keep_alive = demanded.min(self.keep_alive);
                             self.ping_at = Instant::now() + self.keep_alive;
                         }
                         return Ok(Packet::ConnAck(answer));
@@ -154,7 +157,7 @@ impl Wire {
 impl SessionOutbox {
     fn send(&self, packets: Vec<Packet>) {
         for packet in packets {
-            // The other end is in the same struct.
+            // Sending cannot fail: the receiver is in the same `SessionClient`.
             let _ = self.packets.send(packet);
         }
     }
@@ -162,9 +165,10 @@ impl SessionOutbox {
     /// Notes since when an answer is missing. `answered`: the broker has just given one.
     fn watch_answer(&mut self, answered: bool) {
         let is_owed = self.session.awaits_answer();
-        self.waiting_since = self.waiting_since.filter(|_| is_owed && !answered);
-        if is_owed {
-            self.waiting_since.get_or_insert_with(Instant::now);
+        if !is_owed {
+            self.waiting_since = None;
+        } else if answered || self.waiting_since.is_none() {
+            self.waiting_since = Some(Instant::now());
         }
     }
 }

@@ -104,7 +104,8 @@ impl Bench {
             Box::new(Probe { state: ProgramState::default(), deadline: None, inputs: sender });
         let session =
             ConnectOptions { client_id: ClientId::new("probe"), ..ConnectOptions::default() };
-        let (link, clock) = (Link::default(), move || start.elapsed());
+        let link = Link::default();
+        let clock = move || start.elapsed();
         let handle = spawn(limits, probe, session, link, seen, clock, report);
         Self { listener, addresses, handle, inputs, reports }
     }
@@ -294,7 +295,8 @@ async fn publications_are_resent_in_order() {
     let (mut bench, mut peer) = Bench::connected().await;
     let limit = u8::try_from(MAX_IN_FLIGHT).expect("it is small");
     // The packet ids restart at 1 in the middle.
-    let (first, last) = (limit / 2 + 1, limit / 2 + limit);
+    let first = limit / 2 + 1;
+    let last = limit / 2 + limit;
     (1..=last).for_each(|number| bench.toggle(number));
     let mut open = VecDeque::new();
     for number in 1..=last {

@@ -44,10 +44,10 @@ impl SensorLines {
         Self(entries.collect())
     }
 
-    /// A line with a mistake sets nothing. Null leaves a sensor as it is.
+    /// Parses a line of the script. A line with a mistake sets nothing. Null leaves a sensor as it is.
     pub(crate) fn read(&self, line: &str) -> Result<Request, String> {
-        let own = || self.0.iter().filter(|entry| entry.sensor.is_own());
-        let Some(first) = own().next() else {
+        let own_entries = || self.0.iter().filter(|entry| entry.sensor.is_own());
+        let Some(first) = own_entries().next() else {
             return Err("this program has no sensors of its own".to_owned());
         };
         if line.len() > MAX_BYTES {
@@ -62,7 +62,7 @@ impl SensorLines {
         for (key, wanted) in members {
             let Some(Entry { sensor, value, .. }) = self.0.iter().find(|entry| entry.key == key)
             else {
-                let keys = listed(own().map(|entry| &entry.key), MAX_LISTED);
+                let keys = listed(own_entries().map(|entry| &entry.key), MAX_LISTED);
                 return Err(format!(
                     "there is no sensor {:?}; this program has {keys}",
                     shortened(&key, MAX_QUOTED)
@@ -118,6 +118,7 @@ impl SensorLines {
         }
     }
 
+    /// The line with the current values of all sensors.
     pub(crate) fn write(&self) -> String {
         let member =
             |entry: &Entry| format!("{}: {}", Value::from(entry.key.as_str()), entry.value);

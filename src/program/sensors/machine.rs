@@ -93,11 +93,7 @@ struct Found {
 
 impl Found {
     /// What a topic said last about the sensor at `place`.
-    fn on(
-        (topic, state): (&SensorTopic, &TopicState),
-        place: usize,
-        origin: Origin,
-    ) -> Option<Self> {
+    fn on(topic: &SensorTopic, state: &TopicState, place: usize, origin: Origin) -> Option<Self> {
         let (value, kept) = state.known.get(&place)?.clone();
         Some(Self {
             value,
@@ -130,7 +126,7 @@ impl Sensors {
             values: vec![None; settings.sensors.len()],
             topics: vec![TopicState::default(); settings.topics.len()],
             fence: Fence::new(settings.client_id.as_str(), seed),
-            bridge_topic: bridge_topic.filter(|_| settings.hears_bridge),
+            bridge_topic: if settings.hears_bridge { bridge_topic } else { None },
             backlog: Backlog::Over,
             bridge: None,
             clicks: Clicks::default(),
@@ -161,7 +157,7 @@ impl Sensors {
     fn set(&mut self, place: usize, value: Value, origin: Origin, now: Duration) {
         let settings = Arc::clone(&self.settings);
         if let Some(shown) = self.shown(place) {
-            settings.sensors[place].show(shown, &value, (origin, now));
+            settings.sensors[place].show(shown, &value, origin, now);
         }
         self.values[place] = Some(value);
         self.publish_soon(|topic| topic.has(place));
@@ -200,8 +196,9 @@ impl Sensors {
             return None;
         }
         // A broker may have kept a value from before the user changed the values of the sensor.
-        let mut kept =
-            self.topics_of(place).filter_map(|topic| Found::on(topic, place, Origin::Restored));
+        let mut kept = self
+            .topics_of(place)
+            .filter_map(|(topic, state)| Found::on(topic, state, place, Origin::Restored));
         if let Some(restored) = kept.find(|found| self.settings.sensors[place].has(&found.value)) {
             return Some(restored);
         }
@@ -215,7 +212,9 @@ impl Sensors {
     /// The value of another board's sensor. Its first topic decides; the others only fill it while it is unknown.
     fn follow_remote(&self, place: usize, origin: Origin) -> Option<Found> {
         let topics = if self.values[place].is_some() { 1 } else { usize::MAX };
-        self.topics_of(place).take(topics).find_map(|topic| Found::on(topic, place, origin))
+        self.topics_of(place)
+            .take(topics)
+            .find_map(|(topic, state)| Found::on(topic, state, place, origin))
     }
 
     /// The topics that carry a sensor, in the order of the scenario.
@@ -245,16 +244,29 @@ impl Sensors {
         if self.bridge_topic.as_ref() == Some(topic) {
             return self.receive_bridge_state(now, topic, payload);
         }
-        let settings = Arc::clone(&self.settings);
-        match self.remote.command(topic, payload, &settings.sensors) {
-            None => {}
+        match self.remote.command(topic, payload, &self.settings.sensors) {
             Some(Ok(values)) => {
-                return values.iter().for_each(|(name, value)| self.change(now, name, Some(value)));
+                for (name, value) in &values {
+                    self.change(now, name, Some(value));
+                }
             }
-            Some(Err(reason)) => return self.state.ignore(now, topic.as_str(), reason),
+            Some(Err(reason)) => self.state.ignore(now, topic.as_str(), reason),
+            None => self.receive_values(now, topic, payload, kept),
         }
+    }
+
+    /// Handles a message with values of sensors, or records why it is ignored.
+    fn receive_values(
+        &mut self,
+        now: Duration,
+        topic: &Topic,
+        payload: &Bytes,
+        kept: Option<Kept>,
+    ) {
+        let settings = Arc::clone(&self.settings);
         // Several sensors may each read their own part of the message.
-        let (mut was_used, mut unread) = (false, Vec::new());
+        let mut was_used = false;
+        let mut unread = Vec::new();
         for (at, rules) in settings.topics.iter().enumerate() {
             if rules.topic != *topic || !rules.is_subscribed() {
                 continue;
@@ -315,10 +327,12 @@ impl Sensors {
         let is_back = self.fence.is_back;
         let topic = &mut self.topics[at];
         // Each of our messages comes back once. An older one that comes again is from somebody else.
-        let echo = topic.echoes.iter().position(|own| own == payload);
+        let echo = topic.echoes.iter().position(|sent| sent == payload);
         let is_last = topic.last_payload.as_ref() == Some(payload);
         topic.must_publish |= echo.is_none() && !is_last && is_back;
-        topic.echoes.drain(..echo.map_or(0, |echo| echo + 1));
+        if let Some(echo) = echo {
+            topic.echoes.drain(..=echo);
+        }
     }
 
     fn receive_bridge_state(&mut self, now: Duration, topic: &Topic, payload: &Bytes) {
@@ -345,12 +359,11 @@ impl Sensors {
         let found = sensors.position(|sensor| sensor.name == *name && sensor.is_own());
         let Some(place) = found else { return };
         let sensor = &self.settings.sensors[place];
-        let wanted = value.map(|value| sensor.value_for(value));
-        let value = match wanted {
-            Some(None) => return,
-            Some(Some(value)) => value,
-            None => next_value(sensor, self.values[place].as_ref(), &mut self.random),
+        let value = match value {
+            Some(wanted) => sensor.value_for(wanted),
+            None => Some(next_value(sensor, self.values[place].as_ref(), &mut self.random)),
         };
+        let Some(value) = value else { return };
         self.clicks.click(place);
         self.set(place, value, Origin::Clicked, now);
         self.state.updated = Some(now);
@@ -376,11 +389,12 @@ impl Sensors {
 
     /// The publications that are needed and allowed now.
     fn publications(&mut self) -> Vec<Output> {
-        let (settings, mut outputs) = (Arc::clone(&self.settings), Vec::new());
-        let (is_online, is_back) = (self.state.connection.is_online(), self.fence.is_back);
+        let settings = Arc::clone(&self.settings);
+        let is_online = self.state.connection.is_online();
+        let mut outputs = Vec::new();
         for (topic, state) in settings.topics.iter().zip(&mut self.topics) {
             let mut values = topic.keys.iter().filter_map(|(_, place)| self.values.get((*place)?));
-            let is_safe = is_back || values.clone().all(Option::is_some);
+            let is_safe = self.fence.is_back || values.clone().all(Option::is_some);
             let is_empty = values.all(Option::is_none);
             if !state.must_publish || !is_online || !is_safe || is_empty {
                 continue;
@@ -418,12 +432,13 @@ impl Sensors {
                 }
             }
         }
-        // It is needed even if the session still has the subscriptions, because only a SUBSCRIBE makes the broker send
+        // SUBSCRIBE is needed even if the session still has the subscriptions, because only a SUBSCRIBE makes the broker send
         // the retained messages [MQTT-3.8.4-3].
-        let own = self.settings.subscriptions().into_iter().chain(self.remote.subscriptions());
+        let of_sensors =
+            self.settings.subscriptions().into_iter().chain(self.remote.subscriptions());
         let others = self.bridge_topic.iter().chain([&self.fence.topic]);
         let others = others.map(|topic| (Filter::from(topic), QoS::ExactlyOnce));
-        Output::Subscribe(own.chain(others).collect())
+        Output::Subscribe(of_sensors.chain(others).collect())
     }
 
     /// Updates the note, which changes are not sent, and when sensors change by themselves.
@@ -457,7 +472,8 @@ impl Sensors {
         let unknown = |list: &[SensorState]| -> Vec<SensorState> {
             list.iter().filter(|sensor| sensor.state.is_none()).cloned().collect()
         };
-        let (own, remote) = (unknown(&self.state.own_sensors), unknown(&self.state.remote_sensors));
+        let own = unknown(&self.state.own_sensors);
+        let remote = unknown(&self.state.remote_sensors);
         if let Some(first) = own.first() {
             let waits = |(topic, state): &(&SensorTopic, &TopicState)| {
                 topic.has(first.place) && topic.from.is_some() && !state.was_heard
@@ -489,14 +505,15 @@ impl Sensors {
 
 impl Program for Sensors {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
-        let (mut output, mut online) = (None, None);
+        let mut output = None;
+        let mut online = None;
         match input {
             Input::Connected { session_present } => {
                 output = Some(self.connected(now, session_present));
-                online = self.remote.online.clone().map(|message| {
+                if let Some(message) = self.remote.online.clone() {
                     self.published += 1;
-                    Output::Publish(Token(self.published), message)
-                });
+                    online = Some(Output::Publish(Token(self.published), message));
+                }
             }
             Input::Disconnected { reason } => {
                 self.state.connection.set_offline(now, reason);
@@ -506,8 +523,8 @@ impl Program for Sensors {
                 if self.backlog == Backlog::Possible {
                     self.backlog = Backlog::Over;
                 }
-                let (topic, text) = (self.fence.topic.clone(), self.fence.text());
-                let fence = Message::new(topic, text, QoS::ExactlyOnce, false);
+                let topic = self.fence.topic.clone();
+                let fence = Message::new(topic, self.fence.text(), QoS::ExactlyOnce, false);
                 output = Some(Output::Publish(self.fence.token(), fence));
             }
             Input::Message { topic, payload, retain } => {
@@ -542,8 +559,10 @@ impl Program for Sensors {
 
 /// "sensors/all from board 2".
 fn source(topic: &SensorTopic) -> String {
-    let from = topic.from.iter().map(|from| format!(" from {from}")).collect::<String>();
-    format!("{}{from}", topic.topic)
+    match &topic.from {
+        Some(from) => format!("{} from {from}", topic.topic),
+        None => topic.topic.to_string(),
+    }
 }
 
 fn list<'a>(sensors: impl Iterator<Item = &'a SensorState>) -> String {

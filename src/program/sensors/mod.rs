@@ -99,7 +99,7 @@ pub static DISPLAY: Kind = Kind {
 #[derive(Debug, Clone, PartialEq)]
 pub struct SensorSettings {
     pub client_id: ClientId,
-    /// Its own and those of others, in the order of its window.
+    /// Its own sensors and those of others, in the order of its window. A sensor's index here is its *place*.
     pub sensors: Vec<Sensor>,
     /// What it publishes and subscribes to. The first topic with a sensor counts more than later ones.
     pub topics: Vec<SensorTopic>,
@@ -185,7 +185,7 @@ impl Sensor {
             Values::Range { least, most, step } => value
                 .as_f64()
                 .is_some_and(|number| (least - step / 2.0..=most + step / 2.0).contains(&number)),
-            Values::List(all) => all.iter().any(|own| plain_text(own) == plain_text(value)),
+            Values::List(all) => all.iter().any(|listed| plain_text(listed) == plain_text(value)),
         }
     }
 

@@ -71,7 +71,10 @@ impl Unread {
 impl fmt::Display for Unread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.reason)?;
-        self.advice.iter().try_for_each(|advice| write!(f, "; to show it, write {advice}"))
+        match &self.advice {
+            Some(advice) => write!(f, "; to show it, write {advice}"),
+            None => Ok(()),
+        }
     }
 }
 
@@ -90,7 +93,7 @@ pub(crate) fn parse(
         .collect()
 }
 
-/// The same for a payload that may be from a device. A sensor that has failed gets the value [`FAILED`].
+/// As [`parse`], for a payload that may be from a device. A sensor that has failed gets the value [`FAILED`].
 pub(super) fn parse_with_failures(
     payload: &[u8],
     topic: &SensorTopic,
@@ -105,9 +108,10 @@ pub(super) fn parse_with_failures(
     let mut found = Found::new();
     for (place, value) in values_and_nulls(payload, topic, is_strict)? {
         let sensor = place.map(|at| &sensors[at]);
-        if sensor.is_some_and(|sensor| {
+        let reports_failure = sensor.is_some_and(|sensor| {
             has_failed(sensor, &value) && (!value.is_null() || is_first_hand(sensor))
-        }) {
+        });
+        if reports_failure {
             found.push((place, FAILED.into()));
         } else if topic.is_plain || !value.is_null() {
             found.push((place, checked(value, sensor, topic, payload)?));
@@ -154,7 +158,9 @@ fn has_failed(sensor: &Sensor, value: &Value) -> bool {
 
 /// Puts each bare `nan` in quotes. JSON does not allow it, but `printf` and Python write it.
 fn quote_nan(json: &[u8]) -> Vec<u8> {
-    let (mut quoted, mut rest, mut is_in_text) = (Vec::new(), json, false);
+    let mut quoted = Vec::new();
+    let mut rest = json;
+    let mut is_in_text = false;
     while let Some(&first) = rest.first() {
         let unsigned = rest.strip_prefix(b"-").unwrap_or(rest);
         if let Some((word, after)) = unsigned.split_at_checked(3)
@@ -184,6 +190,7 @@ pub(super) fn values(
     Ok(found)
 }
 
+/// As [`values`], but it keeps the values that are null.
 fn values_and_nulls(payload: &[u8], topic: &SensorTopic, is_strict: bool) -> Result<Found, Unread> {
     if payload.is_empty() {
         return Err(Unread::new("it is empty: the retained message was deleted"));
@@ -201,6 +208,26 @@ fn values_and_nulls(payload: &[u8], topic: &SensorTopic, is_strict: bool) -> Res
         let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
         return Ok(vec![(*place, value)]);
     }
+    let object = json_object(payload, topic, is_strict)?;
+    let is_empty = object.is_empty();
+    let message = Value::Object(object);
+    let found: Found = topic
+        .keys
+        .iter()
+        .filter_map(|(key, place)| Some((*place, find(&message, key)?.clone())))
+        .collect();
+    if found.is_empty() && !is_empty {
+        return Err(lacks_keys(topic, &message));
+    }
+    Ok(found)
+}
+
+/// Parses a payload as a JSON object. It refuses a key of the topic that is repeated, and with `is_strict` any other key.
+fn json_object(
+    payload: &[u8],
+    topic: &SensorTopic,
+    is_strict: bool,
+) -> Result<Map<String, Value>, Unread> {
     let members = serde_json::from_slice(payload)
         .or_else(|error| serde_json::from_slice(&quote_nan(payload)).map_err(|_| error));
     let Members(members) = members.map_err(|error| {
@@ -227,14 +254,7 @@ fn values_and_nulls(payload: &[u8], topic: &SensorTopic, is_strict: bool) -> Res
         }
         object.insert(key, value);
     }
-    let (is_empty, all) = (object.is_empty(), Value::Object(object));
-    let found =
-        topic.keys.iter().filter_map(|(key, place)| Some((*place, find(&all, key)?.clone())));
-    let found: Found = found.collect();
-    if found.is_empty() && !is_empty {
-        return Err(lacks_keys(topic, &all));
-    }
-    Ok(found)
+    Ok(object)
 }
 
 /// The value with this key, or else at the end of this path of keys and indexes, which are joined by dots.
@@ -254,9 +274,10 @@ fn rest_of<'a>(path: &'a str, key: &str) -> Option<&'a str> {
 
 /// The members of an object, or the items of an array with their indexes.
 pub(crate) fn children(value: &Value) -> impl Iterator<Item = (String, &Value)> {
-    let members = value.as_object().into_iter().flatten().map(|(key, own)| (key.clone(), own));
+    let members =
+        value.as_object().into_iter().flatten().map(|(key, member)| (key.clone(), member));
     let items = value.as_array().into_iter().flatten().enumerate();
-    members.chain(items.map(|(index, own)| (index.to_string(), own)))
+    members.chain(items.map(|(index, item)| (index.to_string(), item)))
 }
 
 /// The paths to the first single values in a value.
@@ -278,7 +299,8 @@ fn key_line(path: &str) -> String {
 
 /// Names the keys that a message has, and the one that is most like a wanted one.
 fn lacks_keys(topic: &SensorTopic, message: &Value) -> Unread {
-    let (wanted, present) = (|| topic.keys.iter().map(|(key, _)| key), leaves(message));
+    let wanted = || topic.keys.iter().map(|(key, _)| key);
+    let present = leaves(message);
     let last = |path: &str| path.rsplit('.').next().unwrap_or_default().to_lowercase();
     let likeness = |path: &String| {
         let scores = wanted().map(|key| strsim::jaro_winkler(&last(key), &last(path)));
@@ -296,7 +318,7 @@ fn lacks_keys(topic: &SensorTopic, message: &Value) -> Unread {
     Unread { reason, advice: best.map(|path| key_line(path)), lacks_keys: true }
 }
 
-/// A value that the sensor can have, as its own type. It need not be one of those that it takes by itself.
+/// Converts a value to the type of a sensor's `values`. Only the type is checked, not the range or the list.
 pub(in crate::program) fn check(key: &str, values: &Values, value: Value) -> Result<Value, Unread> {
     let (read, wanted) = match values {
         Values::Switch => (switch(&value).map(Value::Bool), "true, false, ON, OFF, 1 or 0"),
@@ -384,7 +406,7 @@ mod tests {
         let found = parse(payload.as_bytes(), &settings.topics[0], &settings.sensors, false);
         found.map_or_else(
             |why| why.to_string(),
-            |all| all.iter().map(|own| own.1.to_string()).collect(),
+            |all| all.iter().map(|(_, value)| value.to_string()).collect(),
         )
     }
 
@@ -404,7 +426,8 @@ mod tests {
             tile.read(payload.as_bytes(), std::time::Duration::ZERO)
                 .map(|state| (state.state, state.words().to_owned()))
         };
-        let (number, nested) = ("range = [0, 40]", "range = [0, 40], key = 'a.b'");
+        let number = "range = [0, 40]";
+        let nested = "range = [0, 40], key = 'a.b'";
         for (keys, payload) in [
             (nested, r#"{"a": {"b": null}}"#),
             (nested, r#"{"a": null}"#),
@@ -445,7 +468,9 @@ mod tests {
 
     #[test]
     fn the_payloads_of_devices_are_read() {
-        let (switch, number, any) = ("unit = ''", "range = [0, 100]", "values = 'any'");
+        let switch = "unit = ''";
+        let number = "range = [0, 100]";
+        let any = "values = 'any'";
         for (kind, key, payload, expected) in [
             (number, "AM2301.Temperature", r#"{"Time":"x","AM2301":{"Temperature":22.5}}"#, "22.5"),
             (number, "a.b", r#"{"a": {"b": 1}, "a.b": 7}"#, "7"),

@@ -1,4 +1,5 @@
-//! Reads the keys of a board with sensors.
+//! Reads the keys of a board with sensors in `scenario.toml` (`sensors`, `topics` and so on) into its
+//! [`SensorSettings`]. Mistakes are collected in the [`Keys`], and a function returns `None` if it cannot go on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,39 +62,59 @@ pub fn describe_shown(programs: &mut [&mut Entries]) {
     describe_shown_on(&[], programs);
 }
 
-/// The same with the name of the board of each program. If several boards have such a sensor, `of` chooses.
+/// As [`describe_shown`], with the name of each program's board. If several boards have such a sensor, `of` chooses.
 pub(crate) fn describe_shown_on(boards: &[String], programs: &mut [&mut Entries]) {
     const SAME: &[&str] = &["key", "unit", "range", "step", "values", "ok"];
-    // The sensors of each name, and the index of the first one on each board.
-    let mut own: BTreeMap<String, (Vec<Table>, BTreeMap<String, usize>)> = BTreeMap::new();
-    for (at, sensor) in programs
-        .iter_mut()
-        .enumerate()
-        .flat_map(|(at, program)| tables(program).map(move |sensor| (at, sensor)))
-    {
-        if let (Some(name), None) = (sensor.get("name"), sensor.get("of")) {
-            let (all, by_board) = own.entry(name.to_string()).or_default();
+    let originals = own_sensors_by_name(boards, programs);
+    for sensor in programs.iter_mut().flat_map(|program| tables(program)) {
+        let is_described = ["range", "values", "topic"].iter().any(|key| sensor.contains_key(*key));
+        if is_described || !sensor.contains_key("of") {
+            continue;
+        }
+        let namesakes = sensor.get("name").and_then(|name| originals.get(&name.to_string()));
+        let board = sensor.get("of").and_then(toml::Value::as_str).unwrap_or_default();
+        let Some(known) = namesakes.and_then(|namesakes| namesakes.choose(board)) else { continue };
+        for (key, value) in known.iter().filter(|(key, _)| SAME.contains(&key.as_str())) {
+            sensor.entry(key.as_str()).or_insert_with(|| value.clone());
+        }
+    }
+}
+
+/// The sensors that have one name, as their own boards describe them.
+#[derive(Default)]
+struct Namesakes {
+    all: Vec<Table>,
+    /// The index in `all` of the first one on each board, by the board's name in lower case.
+    by_board: BTreeMap<String, usize>,
+}
+
+impl Namesakes {
+    /// The only sensor, or else the one on this board.
+    fn choose(&self, board: &str) -> Option<&Table> {
+        match &self.all[..] {
+            [only] => Some(only),
+            all => all.get(*self.by_board.get(&board.to_ascii_lowercase())?),
+        }
+    }
+}
+
+/// All sensors without the key `of`.
+fn own_sensors_by_name(
+    boards: &[String],
+    programs: &mut [&mut Entries],
+) -> BTreeMap<String, Namesakes> {
+    let mut by_name: BTreeMap<String, Namesakes> = BTreeMap::new();
+    for (at, program) in programs.iter_mut().enumerate() {
+        for sensor in tables(program) {
+            let (Some(name), None) = (sensor.get("name"), sensor.get("of")) else { continue };
+            let Namesakes { all, by_board } = by_name.entry(name.to_string()).or_default();
             if let Some(board) = boards.get(at) {
                 by_board.entry(board.to_ascii_lowercase()).or_insert(all.len());
             }
             all.push(sensor.clone());
         }
     }
-    for sensor in programs.iter_mut().flat_map(|program| tables(program)) {
-        let known = sensor.get("name").and_then(|name| own.get(&name.to_string()));
-        let of = sensor.get("of").and_then(toml::Value::as_str).unwrap_or_default();
-        let known = known.and_then(|(all, by_board)| match &all[..] {
-            [only] => Some(only),
-            _ => all.get(*by_board.get(&of.to_ascii_lowercase())?),
-        });
-        let is_described = ["range", "values", "topic"].iter().any(|key| sensor.contains_key(*key));
-        let Some(known) = known.filter(|_| sensor.contains_key("of") && !is_described) else {
-            continue;
-        };
-        for (key, value) in known.iter().filter(|(key, _)| SAME.contains(&key.as_str())) {
-            sensor.entry(key.as_str()).or_insert_with(|| value.clone());
-        }
-    }
+    by_name
 }
 
 /// The sensors of a program, as they are written.
@@ -141,7 +162,9 @@ fn facts(
     let published = settings.topics.iter().filter(|topic| topic.publish);
     facts.publishes = published.map(|topic| (topic.topic.clone(), topic.qos)).collect();
     facts.subscribes = settings.subscriptions();
-    facts.publishes.extend(remote.will.iter().map(|will| (will.topic.clone(), will.qos)));
+    if let Some(will) = &remote.will {
+        facts.publishes.push((will.topic.clone(), will.qos));
+    }
     facts.subscribes.extend(remote.subscriptions());
     let sensors = settings.sensors.iter();
     facts.sensors = sensors.map(|sensor| (sensor.name.clone(), sensor.is_own())).collect();
@@ -189,7 +212,7 @@ pub(in crate::program) fn window(keys: &mut Keys, sensors: &[Sensor]) -> Option<
     })
 }
 
-/// The topics of a program that does all by itself. They say what it publishes and subscribes to.
+/// Reads the topics of a user's own program, and adds to `facts` what it publishes and subscribes to.
 pub(in crate::program) fn declare_topics(
     keys: &mut Keys,
     sensors: &[Sensor],
@@ -217,21 +240,23 @@ fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remot
     }
     let sensors = sensors(keys)?;
     let raw = keys.take::<Vec<RawTopic>>("topics").unwrap_or_default();
-    let [topics, commands] = [false, true].map(|set| {
-        let raw = raw.iter().filter(|raw| raw.set == set);
-        let topics: Option<Vec<_>> =
-            raw.map(|raw| topics(keys, raw, &sensors, is_built_in)).collect();
-        Some(topics?.concat())
-    });
-    let topics = [keys.own_topics.clone(), topics?].concat();
-    let remote = Remote::read(keys, commands?, (&sensors, &topics))?;
+    let mut topics_with_set = |set: bool| {
+        let chosen = raw.iter().filter(|raw| raw.set == set);
+        let lists: Option<Vec<_>> =
+            chosen.map(|raw| topics(keys, raw, &sensors, is_built_in)).collect();
+        Some(lists?.concat())
+    };
+    let state_topics = topics_with_set(false);
+    let commands = topics_with_set(true);
+    let topics = [keys.own_topics.clone(), state_topics?].concat();
+    let remote = Remote::read(keys, commands?, &sensors, &topics)?;
     for (place, sensor) in sensors.iter().enumerate() {
         if !topics.iter().any(|topic| topic.has(place)) {
             let what = format!("the sensor `{}` is not in any of the `topics`", sensor.name);
-            let key = sensor
-                .of
-                .as_ref()
-                .map_or("publish = true".to_owned(), |of| format!("from = \"{of}\""));
+            let key = match &sensor.of {
+                Some(board) => format!("from = \"{board}\""),
+                None => "publish = true".to_owned(),
+            };
             keys.refuse("topics", what, Some(&format!("add a topic with `{key}`")));
         }
     }
@@ -249,13 +274,9 @@ fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remot
     Some((settings, remote))
 }
 
-fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
-    let every = raw.every.map(|every| keys.ok_or_mistake("sensors", parse_seconds("every", every)));
-    let every = match every {
-        Some(every) => Some(every?.max(Duration::from_millis(10))),
-        None => None,
-    };
-    let values = match (raw.range, raw.values) {
+/// The values that a sensor can have, from its keys `range`, `step` and `values`.
+fn possible_values(keys: &mut Keys, raw: &RawSensor) -> Option<Values> {
+    let values = match (raw.range, raw.values.clone()) {
         (None, None) => Values::Switch,
         (Some((least, most)), None) if least < most => {
             let step = raw.step.unwrap_or(1.0);
@@ -281,6 +302,19 @@ fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
             return None;
         }
     };
+    Some(values)
+}
+
+/// One entry of `sensors`. If it has a `topic`, that is added to [`Keys::own_topics`].
+fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
+    let every = match raw.every {
+        Some(seconds) => {
+            let every = keys.ok_or_mistake("sensors", parse_seconds("every", seconds))?;
+            Some(every.max(Duration::from_millis(10)))
+        }
+        None => None,
+    };
+    let values = possible_values(keys, &raw)?;
     let start = match &values {
         Values::Switch => Value::Bool(true),
         Values::Range { least, most, step } => super::values::rounded((least + most) / 2.0, *step),
@@ -300,15 +334,11 @@ fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
             always: false,
         });
     }
-    let sharing = keys.own_topics.split_last().filter(|(last, others)| {
-        last.has(place)
-            && others
-                .iter()
-                .any(|other| other.topic == last.topic && (other.publish || last.publish))
-    });
-    if let Some(what) =
-        sharing.map(|(last, _)| format!("two sensors have the topic `{}`", last.topic))
+    if let Some((last, others)) = keys.own_topics.split_last()
+        && last.has(place)
+        && others.iter().any(|other| other.topic == last.topic && (other.publish || last.publish))
     {
+        let what = format!("two sensors have the topic `{}`", last.topic);
         keys.refuse("sensors", what, Some("to publish both in one message, write it in `topics`"));
     }
     Some(Sensor {
@@ -324,15 +354,15 @@ fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
     })
 }
 
-/// The topic, or one for each sensor if it has `{sensor}`.
-fn topics(
+/// The keys in the messages of a topic, with the places of their sensors: see [`SensorTopic::keys`].
+fn payload_keys(
     keys: &mut Keys,
     raw: &RawTopic,
     sensors: &[Sensor],
     is_built_in: bool,
-) -> Option<Vec<SensorTopic>> {
+) -> Vec<(String, Option<usize>)> {
     let places = || sensors.iter().enumerate();
-    let found: Vec<(String, Option<usize>)> = if let Some(names) = &raw.sensors {
+    if let Some(names) = &raw.sensors {
         let mut found = Vec::new();
         for name in names {
             let known = places().find(|(_, sensor)| sensor.name == *name);
@@ -343,7 +373,10 @@ fn topics(
                 );
                 keys.refuse("topics", what, None);
             }
-            let key = known.map_or_else(|| format!("sensor_{name}"), |(_, one)| one.key.clone());
+            let key = match known {
+                Some((_, sensor)) => sensor.key.clone(),
+                None => format!("sensor_{name}"),
+            };
             found.push((key, known.map(|(place, _)| place)));
         }
         found
@@ -352,10 +385,21 @@ fn topics(
             Some(from) => sensor.of.as_deref() == Some(&**from),
             None => sensor.is_own() || !(raw.publish || raw.set),
         };
-        let has_own = |place| !raw.set && keys.own_topics.iter().any(|own| own.has(place));
-        let found = places().filter(|(place, sensor)| fits(sensor) && !has_own(*place));
+        let has_own_topic =
+            |place| !raw.set && keys.own_topics.iter().any(|topic| topic.has(place));
+        let found = places().filter(|(place, sensor)| fits(sensor) && !has_own_topic(*place));
         found.map(|(place, sensor)| (sensor.key.clone(), Some(place))).collect()
-    };
+    }
+}
+
+/// One entry of `topics`: a single topic, or one for each sensor if it has `{sensor}`.
+fn topics(
+    keys: &mut Keys,
+    raw: &RawTopic,
+    sensors: &[Sensor],
+    is_built_in: bool,
+) -> Option<Vec<SensorTopic>> {
+    let found = payload_keys(keys, raw, sensors, is_built_in);
     let is_plain = match raw.payload.as_deref() {
         None | Some("json") => false,
         Some("plain") => true,
@@ -417,7 +461,7 @@ impl SensorTopic {
         !self.publish || self.retain
     }
 
-    /// The QoS of its subscription.
+    /// The subscription for this topic, if the board needs one.
     pub(super) fn subscription(&self) -> Option<(Filter, QoS)> {
         self.is_subscribed().then(|| (Filter::from(&self.topic), self.qos))
     }

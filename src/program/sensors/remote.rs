@@ -37,10 +37,11 @@ impl Remote {
     pub(super) fn read(
         keys: &mut Keys,
         commands: Vec<SensorTopic>,
-        (sensors, topics): (&[Sensor], &[SensorTopic]),
+        sensors: &[Sensor],
+        topics: &[SensorTopic],
     ) -> Option<Self> {
         let check_topic = |keys: &mut Keys, key: &str, topic: &Topic| {
-            if topics.iter().any(|own| own.topic == *topic) {
+            if topics.iter().any(|used| used.topic == *topic) {
                 let what = format!("the topic `{topic}` is already used for the state of sensors");
                 keys.refuse(key, what, Some("choose another topic"));
             }
@@ -74,7 +75,7 @@ impl Remote {
     }
 
     pub(super) fn subscriptions(&self) -> impl Iterator<Item = (Filter, QoS)> {
-        self.commands.iter().map(|own| (Filter::from(&own.topic), own.qos))
+        self.commands.iter().map(|command| (Filter::from(&command.topic), command.qos))
     }
 
     /// The values that a message sets, or why it is ignored. None if its topic is no command.
@@ -84,7 +85,7 @@ impl Remote {
         payload: &[u8],
         sensors: &[Sensor],
     ) -> Option<Result<Vec<(SensorName, Value)>, String>> {
-        let command = self.commands.iter().find(|own| own.topic == *topic)?;
+        let command = self.commands.iter().find(|command| command.topic == *topic)?;
         let checked = |(place, value): (Option<usize>, Value)| {
             let sensor = sensors.get(place?)?;
             Some(match sensor.refuses(&value) {

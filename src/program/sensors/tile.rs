@@ -1,4 +1,5 @@
-//! Reads the messages of one tile as its program would, so that the lab can compare the tile with what was published.
+//! A tile shows one sensor of another board in a window. This file reads the messages of a tile as its program would,
+//! so that the lab can compare the tile with what was published.
 
 use std::time::Duration;
 
@@ -45,7 +46,7 @@ impl TileReader {
         let (_, value) =
             payload::parse_with_failures(payload, &self.topic, sensors, false).ok()?.pop()?;
         let mut state = self.sensor.unknown(0);
-        self.sensor.show(&mut state, &value, (Origin::Measured, at));
+        self.sensor.show(&mut state, &value, Origin::Measured, at);
         Some(state)
     }
 }

@@ -25,23 +25,30 @@ impl Sensor {
         &self,
         shown: &mut SensorState,
         value: &Value,
-        origin: (Origin, Duration),
+        origin: Origin,
+        at: Duration,
     ) {
         shown.state = Some(self.is_ok(value));
-        shown.text = (self.values != Values::Switch).then(|| {
-            let unit = if self.unit.is_empty() { "" } else { " " };
-            let text = visible(shortened(&plain_text(value), MAX_SHOWN));
-            Arc::from(format!("{text}{unit}{}", self.unit))
-        });
         if value == super::payload::FAILED && !self.is_own() {
-            (shown.state, shown.text) = (Some(false), Some("no value".into()));
+            shown.state = Some(false);
+            shown.text = Some("no value".into());
+        } else if self.values == Values::Switch {
+            shown.text = None;
+        } else {
+            let space = if self.unit.is_empty() { "" } else { " " };
+            let text = visible(shortened(&plain_text(value), MAX_SHOWN));
+            shown.text = Some(Arc::from(format!("{text}{space}{}", self.unit)));
         }
-        (shown.origin, shown.message) = (Some(origin), None);
+        shown.origin = Some((origin, at));
+        shown.message = None;
     }
 
     /// The values that it can have, in words, if `wanted` is none of them.
     pub(in crate::program) fn refuses(&self, wanted: &Value) -> Option<String> {
-        self.value_for(wanted).is_none().then(|| match &self.values {
+        if self.value_for(wanted).is_some() {
+            return None;
+        }
+        Some(match &self.values {
             Values::Switch => "\"OK\" or \"KO\"".to_owned(),
             Values::Range { least, most, .. } => format!("a number from {least} to {most}"),
             Values::List(values) => {
@@ -107,6 +114,7 @@ pub(in crate::program) fn next_value(
             values.get(at.map_or(0, |at| (at + 1) % values.len())).unwrap_or(value).clone()
         }
         Values::Range { least, most, step } => {
+            // A random step, which turns around at the ends of the range.
             let is_up = next_simple(random) >> 63 == 1;
             let now = value.as_f64().unwrap_or(*least);
             let up = if now + step > *most { false } else { now - step < *least || is_up };

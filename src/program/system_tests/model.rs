@@ -22,14 +22,21 @@ pub(super) enum Part {
     Bridge,
 }
 
+/// Messages with their topics, payloads and retain flags.
 type Queue = VecDeque<(Topic, Bytes, bool)>;
+
+#[derive(Default)]
+struct ModelSession {
+    filters: Vec<Filter>,
+    queue: Queue,
+}
 
 #[derive(Default)]
 pub(super) struct Broker {
     up: bool,
     retained: BTreeMap<Topic, Bytes>,
     /// By the slot of the client.
-    sessions: BTreeMap<usize, (Vec<Filter>, Queue)>,
+    sessions: BTreeMap<usize, ModelSession>,
     /// The messages that the bridge has to send to the other broker.
     bridge: Queue,
 }
@@ -115,7 +122,10 @@ impl World {
             Part::Display => self.kill_program(2),
             Part::Broker1 => self.kill_broker(0),
             Part::Broker2 => self.kill_broker(1),
-            Part::Bridge => (self.cable, self.bridge_online) = (false, false),
+            Part::Bridge => {
+                self.cable = false;
+                self.bridge_online = false;
+            }
         }
     }
 
@@ -142,14 +152,17 @@ impl World {
         for sensor in &program.state().own_sensors {
             self.pending.remove(&sensor.name);
         }
-        (self.slots[slot].online, self.slots[slot].outbox) = (false, VecDeque::new());
+        self.slots[slot].online = false;
+        self.slots[slot].outbox = VecDeque::new();
     }
 
     fn kill_broker(&mut self, broker: usize) {
-        (self.brokers[broker].up, self.bridge_online) = (false, false);
+        self.brokers[broker].up = false;
+        self.bridge_online = false;
         for slot in 0..self.slots.len() {
             if self.slots[slot].broker == broker && self.slots[slot].online {
-                (self.slots[slot].online, self.slots[slot].outbox) = (false, VecDeque::new());
+                self.slots[slot].online = false;
+                self.slots[slot].outbox = VecDeque::new();
                 self.input(slot, Input::Disconnected { reason: "killed".to_owned() });
             }
         }
@@ -164,9 +177,8 @@ impl World {
         self.log.push(format!("click {sensor}"));
         self.input(slot, Input::Toggle(sensor.clone()));
         let program = self.state(slot);
-        let state =
-            program.own_sensors.iter().find(|own| own.name == sensor).and_then(|own| own.state);
-        let state = state.expect("a click sets the state");
+        let clicked = program.own_sensors.iter().find(|shown| shown.name == sensor);
+        let state = clicked.and_then(|shown| shown.state).expect("a click sets the state");
         self.history.entry(sensor.clone()).or_default().push(state);
         self.pending.insert(sensor, state);
     }
@@ -252,7 +264,8 @@ impl World {
             if slot.online && !slot.outbox.is_empty() {
                 steps.push(Step::Send(number));
             }
-            if slot.online && broker.sessions.get(&number).is_some_and(|s| !s.1.is_empty()) {
+            let session = broker.sessions.get(&number);
+            if slot.online && session.is_some_and(|session| !session.queue.is_empty()) {
                 steps.push(Step::Deliver(number));
             }
         }
@@ -287,7 +300,7 @@ impl World {
             }
             Step::Deliver(slot) => {
                 let session = self.brokers[self.slots[slot].broker].sessions.get_mut(&slot);
-                let next = session.and_then(|session| session.1.pop_front());
+                let next = session.and_then(|session| session.queue.pop_front());
                 let (topic, payload, retain) = next.expect("the step is possible");
                 self.input(slot, Input::Message { topic, payload, retain });
             }
@@ -315,10 +328,10 @@ impl World {
             Output::Subscribe(filters) => {
                 let broker = &mut self.brokers[number];
                 let session = broker.sessions.get_mut(&slot).expect("it is connected");
-                session.0 = filters.into_iter().map(|(filter, _)| filter).collect();
+                session.filters = filters.into_iter().map(|(filter, _)| filter).collect();
                 for (topic, payload) in &broker.retained {
-                    if session.0.iter().any(|filter| filter.matches(topic)) {
-                        session.1.push_back((topic.clone(), payload.clone(), true));
+                    if session.filters.iter().any(|filter| filter.matches(topic)) {
+                        session.queue.push_back((topic.clone(), payload.clone(), true));
                     }
                 }
                 self.input(slot, Input::Subscribed);
@@ -340,7 +353,7 @@ impl World {
             self.check_publication(broker, topic, payload);
             self.brokers[broker].retained.insert(topic.clone(), payload.clone());
         }
-        for (filters, queue) in self.brokers[broker].sessions.values_mut() {
+        for ModelSession { filters, queue } in self.brokers[broker].sessions.values_mut() {
             if filters.iter().any(|filter| filter.matches(topic)) {
                 queue.push_back((topic.clone(), payload.clone(), false));
             }
