@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Host, NodeIndex, Role};
+use super::{Host, Node, NodeIndex, Role};
 use crate::broker::Address;
 use crate::conf::Engine;
 
@@ -20,9 +20,9 @@ impl Addresses {
     pub(super) fn of(hosts: &[Host]) -> Self {
         let mut all = Self::default();
         for (host, Host { nodes, .. }) in hosts.iter().enumerate() {
-            for (node, own) in nodes.iter().enumerate() {
+            for (node, Node { role, .. }) in nodes.iter().enumerate() {
                 let index = NodeIndex { host, node };
-                match &own.role {
+                match role {
                     Role::Broker(broker) => {
                         if let Engine::Remote(address) = &broker.engine {
                             all.remotes.entry(address.clone()).or_insert(index);
@@ -48,10 +48,16 @@ impl Addresses {
 
     /// The broker that has a listener at an address of this machine.
     pub(super) fn listener(&self, address: &Address) -> Option<NodeIndex> {
-        self.brokers.get(&address.port).copied().filter(|_| address.is_loopback())
+        if !address.is_loopback() {
+            return None;
+        }
+        self.brokers.get(&address.port).copied()
     }
 
     pub(super) fn balancer(&self, address: &Address) -> Option<NodeIndex> {
-        self.balancers.get(&address.port).copied().filter(|_| address.is_loopback())
+        if !address.is_loopback() {
+            return None;
+        }
+        self.balancers.get(&address.port).copied()
     }
 }

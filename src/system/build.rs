@@ -10,10 +10,10 @@ use super::{
 };
 use crate::broker::{Address, Settings, Standby, Transport};
 use crate::conf::mosquitto::line_numbers::BridgeLineNumbers;
-use crate::conf::mosquitto::{DEFAULT_PORT, Listener};
+use crate::conf::mosquitto::{Config, DEFAULT_PORT, Listener};
 use crate::conf::relay;
 use crate::conf::scenario::{self};
-use crate::conf::{ConfError, Engine, Mistake, MistakeKind, compatibility};
+use crate::conf::{ConfError, ConfText, Engine, Mistake, MistakeKind, compatibility};
 use crate::files::folder::CheckedScenario;
 use crate::program::Link;
 
@@ -24,50 +24,18 @@ impl System {
         let mut mistakes = Vec::new();
         let mut bridge_lines = Vec::new();
         let confs = scenario.confs.into_iter().zip(scenario.texts);
-        for (board, (mut conf, text)) in scenario.scenario.boards.iter().zip(confs) {
+        for (board, (conf, text)) in scenario.scenario.boards.iter().zip(confs) {
             bridge_lines.push(conf.lines.bridges.clone());
-            let broker = board.has_broker().then(|| {
-                let compatibility = compatibility::check_conf(&board.engine, &text);
-                let closed = (board.engine == Engine::Native).then(|| conf.fail_closed()).flatten();
-                let warnings =
-                    compatibility.warnings.iter().map(ToString::to_string).chain(closed).collect();
-                mistakes.extend(compatibility.mistakes);
-                let listen = match &board.conf {
-                    Some(_) => listen_addresses(&conf.listeners)?,
-                    // The address of a remote broker is its own: any port does in front of it.
-                    None => vec![(Ipv4Addr::LOCALHOST, 0).into()],
-                };
-                Ok::<_, String>(Node {
-                    name: NodeName::new(&board.name),
-                    role: Role::Broker(Box::new(Broker {
-                        listen,
-                        transports: transports(&board.engine, &conf.listeners),
-                        settings: Settings { trace: true, ..conf.settings },
-                        engine: board.engine.clone(),
-                        conf: text,
-                        warnings,
-                        bridges: Vec::new(),
-                    })),
-                })
-            });
-            let nodes = broker.transpose()?.into_iter().collect();
-            let (name, title) = (HostName::new(&board.name), board.title.clone());
+            let mut nodes = Vec::new();
+            if board.has_broker() {
+                nodes.push(broker_node(board, conf, text, &mut mistakes)?);
+            }
+            let name = HostName::new(&board.name);
+            let title = board.title.clone();
             hosts.push(Host { name, title, spare: board.spare, nodes });
         }
         let addresses = Addresses::of(&hosts);
-        for host in 0..hosts.len() {
-            let settings = hosts[host].broker().map(|broker| broker.settings.bridges.clone());
-            let bridges = settings.into_iter().flatten().map(|settings| Bridge {
-                name: BridgeName::new(&settings.name),
-                remote: settings.addresses.iter().find_map(|address| {
-                    Some(node(&hosts, addresses.broker(address)?).name.clone())
-                }),
-            });
-            let bridges = bridges.collect();
-            if let Some(Node { role: Role::Broker(broker), .. }) = hosts[host].nodes.first_mut() {
-                broker.bridges = bridges;
-            }
-        }
+        add_bridges(&mut hosts, &addresses);
         name_standby_cables(&mut hosts, &addresses)?;
         for (host, board) in scenario.scenario.boards.iter().enumerate() {
             if let Some(settings) = &board.balancer {
@@ -80,7 +48,8 @@ impl System {
         for (host, board) in scenario.scenario.boards.iter().enumerate() {
             for program in &board.programs {
                 let program_node = program_node(&hosts, &addresses, &hosts[host], program)?;
-                let (name, role) = (NodeName::new(&program.name), Role::Program(program_node));
+                let name = NodeName::new(&program.name);
+                let role = Role::Program(program_node);
                 hosts[host].nodes.push(Node { name, role });
             }
         }
@@ -119,6 +88,52 @@ impl System {
     }
 }
 
+/// The broker of a board, without its bridges. What its engine cannot do is added to `mistakes`.
+fn broker_node(
+    board: &scenario::Board,
+    mut conf: Config,
+    text: ConfText,
+    mistakes: &mut Vec<Mistake>,
+) -> Result<Node, String> {
+    let compatibility = compatibility::check_conf(&board.engine, &text);
+    let closed = if board.engine == Engine::Native { conf.fail_closed() } else { None };
+    let warnings = compatibility.warnings.iter().map(ToString::to_string).chain(closed).collect();
+    mistakes.extend(compatibility.mistakes);
+    let listen = match &board.conf {
+        Some(_) => listen_addresses(&conf.listeners)?,
+        // The address of a remote broker is its own: any port does in front of it.
+        None => vec![(Ipv4Addr::LOCALHOST, 0).into()],
+    };
+    let broker = Broker {
+        listen,
+        transports: transports(&board.engine, &conf.listeners),
+        settings: Settings { trace: true, ..conf.settings },
+        engine: board.engine.clone(),
+        conf: text,
+        warnings,
+        bridges: Vec::new(),
+    };
+    Ok(Node { name: NodeName::new(&board.name), role: Role::Broker(Box::new(broker)) })
+}
+
+/// Gives each broker its bridges, each with the broker of the system that it leads to.
+fn add_bridges(hosts: &mut [Host], addresses: &Addresses) {
+    for host in 0..hosts.len() {
+        let Some(broker) = hosts[host].broker() else { continue };
+        let bridges = broker.settings.bridges.iter().map(|settings| {
+            let remote = settings.addresses.iter().find_map(|address| addresses.broker(address));
+            Bridge {
+                name: BridgeName::new(&settings.name),
+                remote: remote.map(|index| node(hosts, index).name.clone()),
+            }
+        });
+        let bridges = bridges.collect();
+        if let Some(Node { role: Role::Broker(broker), .. }) = hosts[host].nodes.first_mut() {
+            broker.bridges = bridges;
+        }
+    }
+}
+
 /// Gives both machines of a broker with a standby the name of the cable between them.
 ///
 /// # Errors
@@ -126,7 +141,7 @@ impl System {
 fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), String> {
     for index in 0..hosts.len() {
         let host = &hosts[index];
-        let Some(options) = host.broker().and_then(|own| own.settings.standby.clone()) else {
+        let Some(options) = host.broker().and_then(|broker| broker.settings.standby.clone()) else {
             continue;
         };
         let other = addresses.listener(&options.other).filter(|other| other.host != index);
@@ -135,12 +150,13 @@ fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), 
             Some((other, broker)) => {
                 let fits = broker.settings.standby.as_ref().is_some_and(|back| {
                     back.is_standby != options.is_standby
-                        && host.broker().is_some_and(|own| own.listens_at(&back.other))
+                        && host.broker().is_some_and(|broker| broker.listens_at(&back.other))
                 });
                 if !fits {
                     return Err(format!(
-                        "{} and {} do not fit together: one config file needs `standby HOST:PORT` with the \
-                         address of the other broker, and the other one `standby_of HOST:PORT`",
+                        "{} and {} do not fit together: one config file needs `standby \
+                         HOST:PORT` with the address of the other broker, and the other one \
+                         `standby_of HOST:PORT`",
                         host.name, other.name
                     ));
                 }
@@ -196,13 +212,14 @@ fn program_node(
     let http = is_at(Broker::is_http);
     if http && (!program.setup.kind.http || second.is_some()) {
         return Err(format!(
-            "program {}: only a counter with one address can use a listener for HTTP: choose another \
-             `address`",
+            "program {}: only a counter with one address can use a listener for HTTP: choose \
+             another `address`",
             program.name
         ));
     }
     let link = Link { http, ..program.link.clone() };
-    let (mut setup, spare) = (program.setup.clone(), program.spare);
+    let mut setup = program.setup.clone();
+    let spare = program.spare;
     setup.sends_text = setup.command().is_some() && is_at(Broker::is_text);
     Ok(Program { setup, target, second_target: second, spare, link })
 }
@@ -300,8 +317,10 @@ fn listen_addresses(listeners: &[Listener]) -> Result<Vec<SocketAddr>, String> {
 
 /// What the lab does for clients from outside. Mosquitto does TLS and WebSocket itself.
 fn transports(engine: &Engine, listeners: &[Listener]) -> Vec<Transport> {
-    let listeners = listeners.iter().filter(|_| *engine != Engine::Mosquitto);
-    listeners.map(|listener| listener.transport.clone()).collect()
+    if *engine == Engine::Mosquitto {
+        return Vec::new();
+    }
+    listeners.iter().map(|listener| listener.transport.clone()).collect()
 }
 
 /// The first address of a listener.

@@ -127,7 +127,8 @@ pub(crate) fn to_command(action: &StepAction) -> Command {
             Command::Publish { program: NodeName::new(program), count: *count }
         }
         StepAction::Message { program, message } => {
-            let (program, message) = (NodeName::new(program), message.clone());
+            let program = NodeName::new(program);
+            let message = message.clone();
             Command::Message { program, message }
         }
         StepAction::Stop(target) => target_command(target, Action::Stop),
@@ -176,8 +177,8 @@ pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, 
             StepAction::Toggle { program: program.to_string(), sensor: sensor.clone() }
         }
         Command::Set { program, sensor, value } => {
-            let (ok, to) =
-                (value.as_bool(), Some(value.clone()).filter(|value| !value.is_boolean()));
+            let ok = value.as_bool();
+            let to = if value.is_boolean() { None } else { Some(value.clone()) };
             StepAction::Set { program: program.to_string(), sensor: sensor.clone(), ok, to }
         }
         Command::Publish { program, count } => {
@@ -188,14 +189,12 @@ pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, 
         }
         Command::Node { node, action } => {
             let role = system.node_index(node).map(|index| &system.node(index).role)?;
-            node_or_bridge_step(
-                *action,
-                match role {
-                    Role::Broker(_) => StepTarget::Broker(node.to_string()),
-                    Role::Program(_) => StepTarget::Program(node.to_string()),
-                    Role::Balancer(_) => StepTarget::Balancer(node.to_string()),
-                },
-            )
+            let target = match role {
+                Role::Broker(_) => StepTarget::Broker(node.to_string()),
+                Role::Program(_) => StepTarget::Program(node.to_string()),
+                Role::Balancer(_) => StepTarget::Balancer(node.to_string()),
+            };
+            node_or_bridge_step(*action, target)
         }
         Command::Bridge { bridge, action } => {
             node_or_bridge_step(*action, StepTarget::Bridge(bridge.to_string()))

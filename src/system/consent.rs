@@ -25,13 +25,13 @@ impl Node {
         match &self.role {
             Role::Program(program) => Some(Code::Command(program.setup.command()?.words.clone())),
             Role::Broker(broker) if broker.engine == Engine::Mosquitto => {
-                // As the file that mosquitto gets.
+                // The text is read in the same way as for the file that mosquitto gets.
                 let document = Document::without_marks(&broker.conf.text);
                 let lines = document
                     .entries()
                     .filter(|entry| entry.option.is_some_and(ConfOption::loads_code));
                 let lines: Vec<_> = lines.map(|entry| entry.line.text.to_owned()).collect();
-                (!lines.is_empty()).then_some(Code::Libraries(lines))
+                if lines.is_empty() { None } else { Some(Code::Libraries(lines)) }
             }
             Role::Broker(_) | Role::Balancer(_) => None,
         }

@@ -1,4 +1,5 @@
-//! Which broker or balancer a line of the console names. Nothing outside the system can be reached.
+//! Finds the broker or balancer that a line of the console names with `-h` and `-p`. The console
+//! cannot reach anything outside the system.
 
 use super::{NodeIndex, Role, System};
 use crate::conf::mosquitto::DEFAULT_PORT;
@@ -30,36 +31,38 @@ impl System {
         line: &Line,
         real_port: impl Fn(NodeIndex) -> Option<u16>,
     ) -> Result<NodeIndex, String> {
-        let configured = |index: NodeIndex| match &self.node(index).role {
+        let configured_ports = |index: NodeIndex| match &self.node(index).role {
             Role::Broker(broker) => broker.listen.iter().map(std::net::SocketAddr::port).collect(),
             Role::Balancer(balancer) => vec![balancer.listen.port()],
             Role::Program(_) => Vec::new(),
         };
-        let port = |index| real_port(index).or(configured(index).first().copied());
-        let all = || self.indexes().filter_map(|index| Some((index, port(index)?)));
+        let port = |index| real_port(index).or(configured_ports(index).first().copied());
+        let servers = || self.indexes().filter_map(|index| Some((index, port(index)?)));
         let choices = || {
             let each =
-                all().map(|(at, port)| format!("-p {port} for {}", self.hosts[at.host].title));
+                servers().map(|(at, port)| format!("-p {port} for {}", self.hosts[at.host].title));
             listed(each, 5)
         };
         let wanted = line.port.unwrap_or(DEFAULT_PORT);
-        let is_local = |host: &&str| LOCAL_HOSTS.iter().any(|own| own.eq_ignore_ascii_case(host));
+        let is_local =
+            |host: &&str| LOCAL_HOSTS.iter().any(|local| local.eq_ignore_ascii_case(host));
         let Some(name) = line.host.as_deref().filter(|host| !is_local(host)) else {
-            let found = all().find(|(_, port)| *port == wanted);
-            let found = found.or_else(|| all().find(|(at, _)| configured(*at).contains(&wanted)));
+            let found = servers().find(|(_, port)| *port == wanted);
+            let found =
+                found.or_else(|| servers().find(|(at, _)| configured_ports(*at).contains(&wanted)));
             return found.map(|(index, _)| index).ok_or_else(|| {
                 format!("Connection refused: no broker has port {wanted}. Write {}.", choices())
             });
         };
-        let found = all().find(|(index, _)| {
+        let found = servers().find(|(index, _)| {
             let host = &self.hosts[index.host];
-            [host.name.as_str(), &host.title].iter().any(|own| own.eq_ignore_ascii_case(name))
+            [host.name.as_str(), &host.title].iter().any(|board| board.eq_ignore_ascii_case(name))
         });
         match found {
             // On a machine of its own, each broker would have the default port.
             Some((index, port))
                 if [DEFAULT_PORT, port].contains(&wanted)
-                    || configured(index).contains(&wanted) =>
+                    || configured_ports(index).contains(&wanted) =>
             {
                 Ok(index)
             }
@@ -67,7 +70,8 @@ impl System {
                 Err(format!("Connection refused: `{name}` has port {port}, and not {wanted}."))
             }
             None => Err(format!(
-                "The console reaches only the lab's brokers, and not `{name}`. Leave out -h, and write {}.",
+                "The console reaches only the lab's brokers, and not `{name}`. Leave out -h, \
+                 and write {}.",
                 choices()
             )),
         }

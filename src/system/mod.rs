@@ -220,7 +220,10 @@ impl System {
     pub fn known_login(&self, host: &HostName) -> Option<(&str, &str)> {
         let broker = self.hosts.iter().find(|other| other.name == *host)?.broker()?;
         let access = &broker.settings.access.common;
-        let users = access.users.as_ref().filter(|_| !access.allow_anonymous)?;
+        if access.allow_anonymous {
+            return None;
+        }
+        let users = access.users.as_ref()?;
         let bridges = self.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
         let links = self.programs().map(|(.., program)| &program.link);
         let logins = bridges.filter_map(|bridge| {
@@ -285,9 +288,10 @@ impl System {
 
     /// The same system with those console clients of `old` that `stays` accepts, if it has their brokers.
     pub(crate) fn with_console_of(mut self, old: &Self, stays: impl Fn(NodeIndex) -> bool) -> Self {
-        for (index, name, program) in
-            old.programs().filter(|(index, ..)| old.node(*index).is_of_console())
-        {
+        for (index, name, program) in old.programs() {
+            if !old.node(index).is_of_console() {
+                continue;
+            }
             let Target::Node(target) = &program.target else { continue };
             if let Ok(target) = self.node_index(target)
                 && stays(index)
@@ -371,7 +375,9 @@ impl System {
     #[must_use]
     pub fn has_button(&self, program: &NodeName, sensor: &SensorName) -> bool {
         match self.find(program).map(|node| &node.role) {
-            Some(Role::Program(program)) => program.setup.facts.buttons().any(|own| own == sensor),
+            Some(Role::Program(program)) => {
+                program.setup.facts.buttons().any(|button| button == sensor)
+            }
             Some(Role::Broker(_) | Role::Balancer(_)) | None => false,
         }
     }
@@ -386,13 +392,13 @@ impl System {
     /// read the text of the conf, so a changed comment there makes no difference.
     #[must_use]
     pub fn has_same(&self, node: &Node) -> bool {
-        let Some(own) = self.find(&node.name) else { return false };
-        match (&own.role, &node.role) {
-            (Role::Broker(own), Role::Broker(broker)) if own.engine == Engine::Native => {
-                **own == Broker { conf: own.conf.clone(), ..Broker::clone(broker) }
-                    && own.conf.origins.has_same_text(&broker.conf.origins)
+        let Some(known) = self.find(&node.name) else { return false };
+        match (&known.role, &node.role) {
+            (Role::Broker(known), Role::Broker(broker)) if known.engine == Engine::Native => {
+                **known == Broker { conf: known.conf.clone(), ..Broker::clone(broker) }
+                    && known.conf.origins.has_same_text(&broker.conf.origins)
             }
-            _ => own == node,
+            _ => known == node,
         }
     }
 
@@ -431,13 +437,16 @@ impl System {
         let mut peers = Vec::new();
         for (_, host, broker) in self.brokers() {
             for (bridge, settings) in broker.bridges.iter().zip(&broker.settings.bridges) {
-                if let Some(remote) = bridge.remote.as_ref().filter(|_| settings.peer) {
+                if settings.peer
+                    && let Some(remote) = &bridge.remote
+                {
                     peers.push((host.name.as_str(), remote.as_str(), &bridge.name));
                 }
             }
         }
         let (from, to, _) = peers.iter().find(|(.., bridge)| *bridge == name)?;
-        let (.., opposite) = peers.iter().find(|(own, remote, _)| (own, remote) == (to, from))?;
+        let (.., opposite) =
+            peers.iter().find(|(local, remote, _)| (local, remote) == (to, from))?;
         Some(opposite)
     }
 
@@ -472,7 +481,9 @@ impl Broker {
     #[must_use]
     pub fn is_http(&self, port: u16) -> bool {
         let mut listeners = self.listen.iter().zip(&self.transports);
-        listeners.any(|(listen, own)| listen.port() == port && own.protocol == Protocol::Http)
+        listeners.any(|(listen, transport)| {
+            listen.port() == port && transport.protocol == Protocol::Http
+        })
     }
 
     /// Whether its listener at this port is for lines of text.

@@ -29,14 +29,14 @@ impl System {
         Self::build(system_name, scenario)?.only_program(name, address)
     }
 
-    fn only_program(&self, name: &NodeName, address: Option<Address>) -> Result<Self, String> {
+    fn only_program(&self, name: &NodeName, mut address: Option<Address>) -> Result<Self, String> {
         let built_in = || self.programs().filter(|(.., program)| program.setup.is_built_in());
-        let Some((index, _, program)) = built_in().find(|(_, own, _)| *own == name) else {
+        let Some((index, _, program)) = built_in().find(|(_, other, _)| *other == name) else {
             let names = || built_in().map(|(_, name, _)| name.as_str());
             let help = match nearest(name.as_str(), names()) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None if names().next().is_none() => "it has none".to_owned(),
-                None => format!("it has {}", listed(names().map(|own| format!("`{own}`")), 10)),
+                None => format!("it has {}", listed(names().map(|known| format!("`{known}`")), 10)),
             };
             return Err(format!("this system has no built-in program `{}`: {help}", visible(name)));
         };
@@ -48,16 +48,20 @@ impl System {
                 *target = Target::Outside(local(balancer.listen.port()));
             }
         }
-        if let (Target::Outside(target), Some(address)) = (&mut program.target, &address) {
-            target.clone_from(address);
+        // `address` replaces the first target: here if that is outside, and below if it is a broker.
+        if let Target::Outside(target) = &mut program.target
+            && let Some(address) = address.take()
+        {
+            *target = address;
         }
         let mut hosts = Vec::new();
         for (at, host) in self.hosts.iter().enumerate() {
-            let is_target =
-                |node: &&Node| program.targets().any(|own| *own == Target::Node(node.name.clone()));
+            let is_target = |node: &&Node| {
+                program.targets().any(|target| *target == Target::Node(node.name.clone()))
+            };
             let broker = host.nodes.iter().filter(is_target).find_map(|node| {
                 let is_first = program.target == Target::Node(node.name.clone());
-                without_ports(node, address.as_ref().filter(|_| is_first))
+                without_ports(node, if is_first { address.as_ref() } else { None })
             });
             let mut nodes = Vec::from_iter(broker);
             if at == index.host {
@@ -68,7 +72,8 @@ impl System {
                 hosts.push(Host { spare: false, nodes, ..host.clone() });
             }
         }
-        let (name, title) = (format!("{}-{name}", self.name), self.title.clone());
+        let name = format!("{}-{name}", self.name);
+        let title = self.title.clone();
         Ok(Self { name, title, hosts, ..Self::default() })
     }
 }
@@ -84,7 +89,8 @@ fn without_ports(node: &Node, address: Option<&Address>) -> Option<Node> {
     if let Some(address) = address {
         broker.engine = Engine::Remote(address.clone());
     }
-    (broker.listen, broker.transports) = (vec![(Ipv4Addr::LOCALHOST, 0).into()], Vec::new());
+    broker.listen = vec![(Ipv4Addr::LOCALHOST, 0).into()];
+    broker.transports = Vec::new();
     broker.bridges.iter_mut().for_each(|bridge| bridge.remote = None);
     broker.warnings.clear();
     Some(Node { name: node.name.clone(), role: Role::Broker(Box::new(broker)) })
@@ -109,7 +115,8 @@ mod tests {
             ("redundant-tree", "shop", &[]),
         ] {
             let alone = only(system, program).expect(program);
-            let engines: Vec<_> = alone.brokers().map(|(.., own)| own.engine.clone()).collect();
+            let engines: Vec<_> =
+                alone.brokers().map(|(.., broker)| broker.engine.clone()).collect();
             let expected: Vec<_> = ports.iter().map(|port| Engine::Remote(local(*port))).collect();
             assert_eq!((engines, alone.indexes().count()), (expected, ports.len() + 1));
         }
