@@ -80,7 +80,10 @@ impl App {
 
     /// The run as a string for `twinboard replay`; none when the user did not change it.
     pub(crate) fn changed_run(&self) -> Option<String> {
-        self.is_changed.then(|| self.timeline.spec().to_compact_string().ok()).flatten()
+        if !self.is_changed {
+            return None;
+        }
+        self.timeline.spec().to_compact_string().ok()
     }
 
     /// Plays the run for this much real time, unless it is paused.
@@ -95,7 +98,10 @@ impl App {
     pub(crate) fn saved(&mut self, result: io::Result<PathBuf>) {
         let path = match result {
             Ok(path) => path,
-            Err(why) => return self.status = format!("the run could not be saved: {why}"),
+            Err(why) => {
+                self.status = format!("the run could not be saved: {why}");
+                return;
+            }
         };
         let path = path.display();
         match self.timeline.spec().to_compact_string() {
@@ -249,7 +255,8 @@ impl App {
         let found = sensors.find(|(_, sensor)| sensor.name.number() == Some(number));
         match found {
             Some((program, sensor)) => {
-                let (program, sensor) = (program.name.clone(), sensor.name.clone());
+                let program = program.name.clone();
+                let sensor = sensor.name.clone();
                 self.apply_command(&Command::Toggle { program, sensor });
             }
             None => self.status = format!("no program has a sensor {number}"),
@@ -302,13 +309,14 @@ impl App {
     /// A sentence that says from which time the two runs differ.
     fn difference(&self) -> String {
         let Some(other) = &self.other else { return String::new() };
-        let (one, two) = (self.timeline.known_entries(), other.known_entries());
-        let same = one.iter().zip(two).take_while(|(one, two)| one == two).count();
+        let ours = self.timeline.known_entries();
+        let theirs = other.known_entries();
+        let same = ours.iter().zip(theirs).take_while(|(our, their)| our == their).count();
         // An entry that only one run has is a difference only if the other run is known beyond its
         // time.
         let at = |entries: &[TimelineEntry]| entries.get(same).map(|first| first.entry.at);
         let known = self.timeline.known().at.min(other.known().at);
-        match at(one).into_iter().chain(at(two)).min().filter(|at| *at <= known) {
+        match at(ours).into_iter().chain(at(theirs)).min().filter(|at| *at <= known) {
             Some(at) => format!("the two runs differ from {:.6} s on", at.as_secs_f64()),
             None => "the two runs are equal as far as both were played".to_owned(),
         }
@@ -337,7 +345,8 @@ impl App {
     }
 
     fn reset_columns(&mut self) {
-        (self.columns, self.entries_seen) = (Columns::default(), 0);
+        self.columns = Columns::default();
+        self.entries_seen = 0;
     }
 }
 

@@ -109,7 +109,7 @@ impl App {
         // A broker's detailed events about single messages have no row.
         let row = |TimelineEntry { entry, .. }: &TimelineEntry| {
             let has_row = !entry.event.is_detail() || matches!(entry.event, Event::Packet(_));
-            Row::of(columns, entry, Duration::ZERO).filter(|_| has_row)
+            if has_row { Row::of(columns, entry, Duration::ZERO) } else { None }
         };
         let later: Vec<_> = later.iter().filter_map(row).take(rows / 4).collect();
         let room = rows - later.len();
@@ -123,7 +123,8 @@ impl App {
     fn draw_footer(&self, frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot) {
         let rows = [Constraint::Length(1); 5];
         let [bar, position, verdict, status, keys] = Layout::vertical(rows).areas(area);
-        let (now, known) = (self.timeline.moment(), self.timeline.known());
+        let now = self.timeline.moment();
+        let known = self.timeline.known();
         let ratio = if known.at.is_zero() { 1.0 } else { now.at.div_duration_f64(known.at) };
         let time = format!("{:.6} s of {:.6} s", now.at.as_secs_f64(), known.at.as_secs_f64());
         let style = Style::new().fg(Color::Blue).bg(Color::Black);
@@ -198,19 +199,21 @@ fn board(snapshot: &Snapshot, board: &HostView) -> Vec<Line<'static>> {
     let power = if board.power { Span::raw("") } else { Span::styled("  no power", KO) };
     let mut lines = vec![Line::from(vec![Span::styled(board.title.clone(), BOLD), power])];
     let is_remote = snapshot.system.remote_address(board.name.as_str()).is_some();
-    lines.extend(board.broker().map(|view| broker(view, is_remote, board.disk_trouble())));
+    if let Some(view) = board.broker() {
+        lines.push(broker(view, is_remote, board.disk_trouble()));
+    }
     if let Some(fault) = board.disk {
         lines.push(Line::styled(format!("   disk: {fault}"), KO));
     }
     for bridge in board.broker().iter().flat_map(|broker| &broker.bridges) {
-        let (text, style) = match &bridge.state {
+        let state = match &bridge.state {
             BridgeState::Connected { .. } => ("connected", OK),
             BridgeState::Connecting if is_remote => ("not known", WARN),
             BridgeState::Connecting => ("connecting", WARN),
             BridgeState::Waiting { .. } => ("reconnecting", WARN),
             BridgeState::Stopped => ("stopped", KO),
         };
-        lines.push(part(&bridge.name, (text, style), String::new()));
+        lines.push(part(&bridge.name, state, String::new()));
     }
     lines.extend(board.programs().flat_map(program));
     lines.extend(board.balancers().map(balancer));
@@ -218,8 +221,11 @@ fn board(snapshot: &Snapshot, board: &HostView) -> Vec<Line<'static>> {
     lines
 }
 
+/// The state of a part in a word or two, and the style of these words.
+type StateText = (&'static str, Style);
+
 /// The name and the state of a part of a board, and more about it.
-fn part(name: &dyn Display, (state, style): (&'static str, Style), more: String) -> Line<'static> {
+fn part(name: &dyn Display, (state, style): StateText, more: String) -> Line<'static> {
     let name = Span::raw(format!(" {name} "));
     Line::from(vec![name, Span::styled(state, style), Span::styled(more, DIMMED)])
 }
@@ -240,7 +246,7 @@ fn balancer(balancer: &BalancerView) -> Line<'static> {
     part(&balancer.name, part_state(&balancer.run), targets.collect())
 }
 
-fn part_state(run: &RunState) -> (&'static str, Style) {
+fn part_state(run: &RunState) -> StateText {
     match run {
         RunState::Running => ("runs", OK),
         RunState::Frozen => ("frozen", WARN),
@@ -264,7 +270,8 @@ fn program(program: &ProgramView) -> Vec<Line<'static>> {
             Some(false) => ("KO", KO),
             None => ("??", DIMMED),
         };
-        let (name, unsent) = (&sensor.name, if sensor.unsent { "*" } else { " " });
+        let name = &sensor.name;
+        let unsent = if sensor.unsent { "*" } else { " " };
         let text = match &sensor.text {
             Some(value) => format!(" {name} {value}{unsent}"),
             None if name.number().is_some() => format!(" {name}{word}{unsent}"),
@@ -276,12 +283,13 @@ fn program(program: &ProgramView) -> Vec<Line<'static>> {
         lines.push(Line::from(sensors));
     }
     let shown = &program.state.shown;
-    lines.extend(shown.summary().map(|(text, level)| {
-        Line::styled(format!("   {text}"), if level == Level::Bad { KO } else { OK })
-    }));
-    lines.extend(shown.messages.front().map(|message| {
-        Line::styled(format!("   {} = {}", message.topic, message.payload), DIMMED)
-    }));
+    if let Some((text, level)) = shown.summary() {
+        let style = if level == Level::Bad { KO } else { OK };
+        lines.push(Line::styled(format!("   {text}"), style));
+    }
+    if let Some(message) = shown.messages.front() {
+        lines.push(Line::styled(format!("   {} = {}", message.topic, message.payload), DIMMED));
+    }
     lines
 }
 
