@@ -1,5 +1,5 @@
-//! A balancer's decisions: which broker gets the next client, and which broker loses its connections.
-//! Reads no sockets and no clock.
+//! The decisions of a load balancer in front of several brokers: which broker gets the next client, and which broker
+//! loses its connections after failed health checks. It reads no sockets and no clock.
 //!
 //! ```text
 //! check of a broker ---> Selection::checked ---> Change (a sentence; whether its connections end)
@@ -50,7 +50,7 @@ impl Health {
 /// A broker is well again, or not any more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// What happens now, after the name of the broker.
+    /// What happens now, as the rest of a sentence that begins with the name of the broker.
     pub text: &'static str,
     /// Whether its connections must be ended.
     pub ends_connections: bool,
@@ -59,7 +59,7 @@ pub struct Change {
 /// The brokers behind a balancer, by their indexes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Selection {
-    /// Whether each broker is the first in turn. If not, the first one that is well gets all clients.
+    /// Whether the brokers take turns. If not, the first healthy one gets all clients.
     round_robin: bool,
     turn: usize,
     health: Vec<Health>,
@@ -84,11 +84,17 @@ impl Selection {
         let health = self.health.get_mut(broker)?;
         let was_well = health.is_well();
         match &check {
-            Check::Passed { .. } => (health.failures, health.unreachable) = (0, 0),
-            Check::NoAnswer(_) => (health.failures, health.unreachable) = (health.failures + 1, 0),
+            Check::Passed { .. } => {
+                health.failures = 0;
+                health.unreachable = 0;
+            }
+            Check::NoAnswer(_) => {
+                health.failures += 1;
+                health.unreachable = 0;
+            }
             Check::Unreachable(_) => {
-                (health.failures, health.unreachable) =
-                    (health.failures + 1, health.unreachable + 1);
+                health.failures += 1;
+                health.unreachable += 1;
             }
         }
         health.last = Some((at, check));

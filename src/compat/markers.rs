@@ -24,7 +24,7 @@ pub(crate) fn refused_by_2_1(why: &str) -> String {
     format!("{}{why}", STOPS_MOSQUITTO[0])
 }
 
-/// The same for a broker that is known to be mosquitto 2.0.
+/// As [`refused_by_2_1`], for a broker that is known to be mosquitto 2.0.
 pub(crate) fn refused_by_2_0(why: &str) -> String {
     format!("{}{why}", STOPS_MOSQUITTO[1])
 }

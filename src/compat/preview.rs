@@ -66,11 +66,21 @@ impl Preview {
         let rules = &broker.settings.bridges[number].rules;
         let loss = |failure: Failure| {
             let outcome = failure.outcome(system)?;
-            let (lost, doubled) =
-                (outcome.lost as u64, u64::from(outcome.in_flight == Some(InFlight::Duplicated)));
-            let lowest = rules.iter().map(BridgeRule::qos).min().filter(|_| lost + doubled > 0);
-            let (failure, qos) = (failure.to_string(), lowest.into_iter().collect());
-            Some(Loss { failure, published: QUEUED as u64, lost, doubled, qos })
+            let lost = outcome.lost as u64;
+            let doubled = u64::from(outcome.in_flight == Some(InFlight::Duplicated));
+            let mut qos = BTreeSet::new();
+            if lost + doubled > 0
+                && let Some(lowest) = rules.iter().map(BridgeRule::qos).min()
+            {
+                qos.insert(lowest);
+            }
+            Some(Loss {
+                failure: failure.to_string(),
+                published: QUEUED as u64,
+                lost,
+                doubled,
+                qos,
+            })
         };
         let losses = [Failure::Cut(bridge.to_string())].into_iter().chain(kills).map(loss);
         let losses = losses.collect::<Option<_>>().ok_or(format!("{bridge} forwards nothing"))?;

@@ -66,8 +66,10 @@ mod tests {
     fn steps_become_commands_and_consent_does_not() {
         let (to_world, at_world) = bounded(4);
         let step = Request::Step(PrivateStep::Console("mosquitto_sub -t a".to_owned()));
-        let (decline, quit) = (Request::Live(LiveRequest::Decline), Request::from(Command::Quit));
-        let ((requests, received), (commands, sent)) = (bounded(4), bounded(4));
+        let decline = Request::Live(LiveRequest::Decline);
+        let quit = Request::from(Command::Quit);
+        let (requests, received) = bounded(4);
+        let (commands, sent) = bounded(4);
         for request in [&step, &decline, &quit] {
             requests.send(request.clone()).expect("it has room");
         }

@@ -34,25 +34,28 @@ impl Search {
             _ => &[word],
         };
         let is_path = Path::new(word).components().count() > 1;
-        let own = [std::path::absolute(folder)?];
+        let working_folder = std::path::absolute(folder)?;
+        let mut folders = Vec::new();
         // The shells of Windows also look in the working folder.
-        let folders = own
-            .iter()
-            .filter(|_| is_path || self.is_windows)
-            .chain(self.folders.iter().filter(|_| !is_path));
+        if is_path || self.is_windows {
+            folders.push(&working_folder);
+        }
+        if !is_path {
+            folders.extend(&self.folders);
+        }
         let mut found = Vec::new();
         for name in names {
-            let files = folders.clone().filter_map(|folder| self.file(folder, name));
+            let files = folders.iter().filter_map(|folder| self.file(folder, name));
             found.extend(files.map(|file| (*name, file)));
         }
-        // Windows has files there that only open its store if Python is not installed.
+        // The folder `WindowsApps` comes last: it has files that only open its store if Python is not installed.
         found.sort_by_key(|(_, file)| file.iter().any(|part| part == "WindowsApps"));
         let hint = match found.into_iter().next() {
             Some((_, file)) if self.is_windows => return Ok(file),
             Some((name, _)) => return Ok(name.into()),
             None if self.is_from_finder && !is_path => {
-                "; an app that is started from the Finder does not have the PATH of your shell, so write the program's \
-                 whole path, or start Twinboard in a terminal"
+                "; an app that is started from the Finder does not have the PATH of your shell, \
+                 so write the program's whole path, or start Twinboard in a terminal"
             }
             None if !self.is_windows => return Ok(word.into()),
             None if word.trim().contains(' ') => "; write each word of the command by itself",
@@ -65,12 +68,12 @@ impl Search {
         // Beside `npm.cmd` lies a script `npm`, which Windows cannot start.
         const ENDINGS: [&str; 4] = [".exe", ".com", ".cmd", ".bat"];
         let is_complete =
-            !self.is_windows || ENDINGS.iter().any(|own| name.to_lowercase().ends_with(own));
+            !self.is_windows || ENDINGS.iter().any(|ending| name.to_lowercase().ends_with(ending));
         let endings = if is_complete { &[""][..] } else { &ENDINGS };
         let files = endings.iter().map(|ending| folder.join(format!("{name}{ending}")));
         files
             .map(|file| file.components().collect::<PathBuf>())
-            .find(|file| file.symlink_metadata().is_ok_and(|own| !own.is_dir()))
+            .find(|file| file.symlink_metadata().is_ok_and(|metadata| !metadata.is_dir()))
     }
 }
 

@@ -130,7 +130,8 @@ pub fn free_ports(count: usize) -> Result<Vec<u16>, EngineError> {
     if ports.len() == count {
         return Ok(ports);
     }
-    Err(io_error(format!("cannot find {count} free ports on 127.0.0.1"))(
-        std::io::ErrorKind::AddrInUse.into(),
-    ))
+    Err(EngineError::Io {
+        action: format!("cannot find {count} free ports on 127.0.0.1"),
+        source: std::io::ErrorKind::AddrInUse.into(),
+    })
 }

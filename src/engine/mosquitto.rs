@@ -77,14 +77,14 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
     let replacements =
         Replacements { ports: &ports, bridges: options.bridges, folder: &state, root: is_root() };
     let conf = state.join("mosquitto.conf");
-    let (mut document, mut files) = (Document::new(&options.conf.text), Contents::new());
+    let mut document = Document::new(&options.conf.text);
+    let mut files = Contents::new();
+    // Mosquitto reads only files, so a password or ACL file that is not saved yet gets a copy here.
     document.edit(|entry| {
-        let text = options
-            .conf
-            .origins
-            .unsaved
-            .get(entry.text())
-            .filter(|_| matches!(entry.name(), "password_file" | "acl_file"))?;
+        if !matches!(entry.name(), "password_file" | "acl_file") {
+            return None;
+        }
+        let text = options.conf.origins.unsaved.get(entry.text())?;
         let file = state.join(format!("{}.{}", entry.name(), files.len()));
         files.insert(file.clone(), text.clone());
         Some(vec![entry.with_value(&file.display().to_string())])
@@ -147,8 +147,8 @@ mod tests {
             .into_iter()
             .chain(std::env::var_os("TWINBOARD_MOSQUITTO").map(PathBuf::from))
         {
-            let (root, ports) =
-                (tempfile::tempdir().expect("a folder"), free_ports(2).expect("ports"));
+            let root = tempfile::tempdir().expect("a folder");
+            let ports = free_ports(2).expect("ports");
             let mut folder = Folder::builtin(builtin::EMPTY).expect("a scenario");
             for (board, port) in ["a", "b"].into_iter().zip(&ports) {
                 folder
@@ -157,8 +157,9 @@ mod tests {
                     .expect("a board");
             }
             let mut security = Security::default();
-            (security.has_passwords, security.tls, security.folder) =
-                (true, Tls::New, "{board}".to_owned());
+            security.has_passwords = true;
+            security.tls = Tls::New;
+            security.folder = "{board}".to_owned();
             folder
                 .add_bridge("a", "b", None)
                 .and_then(|_| folder.secure(security))

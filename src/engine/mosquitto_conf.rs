@@ -39,25 +39,26 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     let mut document =
         Document::without_marks(&text.lines().flat_map(|line| [line, "\n"]).collect::<String>());
     let folder = replacements.folder.display();
-    let (has_port, has_address) = (document.has("port"), document.has("bind_address"));
+    let has_port = document.has("port");
+    let has_address = document.has("bind_address");
     // Some options above the first listener would open port 1883 to the network.
-    let begins = |entry: &Entry<'_>| matches!(entry.name(), "listener" | "port" | "bind_address");
-    let first_listener = document.entries().find(begins).filter(|_| !has_port && !has_address);
+    let begins_listener =
+        |entry: &Entry<'_>| matches!(entry.name(), "listener" | "port" | "bind_address");
+    let first_listener =
+        if has_port || has_address { None } else { document.entries().find(begins_listener) };
     let first_listener = first_listener.map_or(0, |entry| entry.line.number);
     let per_listener = document.all("per_listener_settings").any(|entry| entry.is_on());
     let is_early = |entry: &Entry<'_>| {
-        let is_of_listener = entry.option.is_some_and(|option| match option.section {
-            Section::NamedListener | Section::Listener | Section::AnyListener => true,
-            Section::Security | Section::Plugin => per_listener,
-            Section::Broker | Section::Bridge => false,
-        });
-        is_of_listener && entry.line.number < first_listener
+        is_listener_option(entry, per_listener) && entry.line.number < first_listener
     };
-    let (mut ports, mut bridges) = (replacements.ports.iter(), replacements.bridges.iter());
+    let mut ports = replacements.ports.iter();
+    let mut bridges = replacements.bridges.iter();
     let mut next_port = || ports.next().copied().unwrap_or_default();
     let mut top = format!(
         "# Twinboard: derived from the board's conf; each change has a comment.\n\
-         # Twinboard: the lab keeps the state and reads the log.\npersistence_location {folder}/\nlog_dest stderr\n"
+         # Twinboard: the lab keeps the state and reads the log.\n\
+         persistence_location {folder}/\n\
+         log_dest stderr\n"
     );
     if replacements.root {
         top.push_str("# Twinboard: root starts mosquitto and owns the folder.\nuser root\n");
@@ -71,7 +72,8 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
             top.push_str("allow_anonymous true\n");
         }
     }
-    let (mut addresses, mut is_socket) = (Vec::new(), false);
+    let mut addresses = Vec::new();
+    let mut is_socket = false;
     document.edit(|entry| {
         let line = entry.line;
         if entry.name() == "listener" {
@@ -113,7 +115,7 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
             | "http_dir"
             | "bind_interface"
             | "socket_domain" => Vec::new(),
-            own if is_own_option(own) => Vec::new(),
+            name if is_own_option(name) => Vec::new(),
             _ => return None,
         };
         let change = if lines.is_empty() { "without" } else { "in place of" };
@@ -122,6 +124,16 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     });
     document.insert(0, top.lines());
     document.to_string()
+}
+
+/// Whether an option applies to one listener. `per_listener` is the value of
+/// `per_listener_settings`.
+fn is_listener_option(entry: &Entry<'_>, per_listener: bool) -> bool {
+    entry.option.is_some_and(|option| match option.section {
+        Section::NamedListener | Section::Listener | Section::AnyListener => true,
+        Section::Security | Section::Plugin => per_listener,
+        Section::Broker | Section::Bridge => false,
+    })
 }
 
 #[cfg(test)]

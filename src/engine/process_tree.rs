@@ -23,7 +23,8 @@ use super::die_with_parent;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// After the program has ended, its children have this time to end properly.
 const CHILDREN_TIME: Duration = Duration::from_secs(1);
-/// The same during a stop, in which the lab has signalled them already, and kills them before this time is over.
+/// Takes the place of [`CHILDREN_TIME`] during a stop. The lab has signalled the children already,
+/// and kills them before this time is over.
 const STOP_TIME: Duration = Duration::from_secs(15);
 /// Shells report the end by a signal as this exit status plus the number of the signal.
 const SIGNALLED: i32 = 128;
@@ -52,19 +53,11 @@ pub(crate) fn supervise(
     rustix::process::set_child_subreaper(Some(getpid()))?;
     let child =
         die_with_parent::command(&std::env::current_exe()?, program.as_ref(), arguments).spawn()?;
-    let (main, mut status, mut deadline) = (Pid::from_child(&child), None, None);
+    let main = Pid::from_child(&child);
+    let mut status = None;
+    let mut deadline = None;
     loop {
-        let has_children = loop {
-            match wait(WaitOptions::NOHANG) {
-                Ok(Some((pid, ended))) if pid == main => {
-                    status = ended
-                        .exit_status()
-                        .or(ended.terminating_signal().map(|number| SIGNALLED + number));
-                }
-                Ok(Some(_)) => {}
-                result => break result.is_ok(),
-            }
-        };
+        let has_children = reap_children(main, &mut status);
         if !has_children {
             return Ok(status.unwrap_or(SIGNALLED));
         }
@@ -83,6 +76,21 @@ pub(crate) fn supervise(
             deadline = Some(Instant::now() + if is_stopping { STOP_TIME } else { CHILDREN_TIME });
         }
         sleep(POLL_INTERVAL);
+    }
+}
+
+/// Collects the children that have ended. If `main` is one of them, `status` gets its exit status.
+/// Returns whether any child is left.
+fn reap_children(main: Pid, status: &mut Option<i32>) -> bool {
+    loop {
+        match wait(WaitOptions::NOHANG) {
+            Ok(Some((pid, ended))) if pid == main => {
+                let by_signal = ended.terminating_signal().map(|number| SIGNALLED + number);
+                *status = ended.exit_status().or(by_signal);
+            }
+            Ok(Some(_)) => {}
+            result => return result.is_ok(),
+        }
     }
 }
 
@@ -123,7 +131,8 @@ fn send(supervisor: Pid, signal: Signal) {
     /// A process may start another one while they are listed, so they are listed again.
     const ROUNDS: usize = 5;
     let mut done = Vec::new();
-    for _ in 0..if signal == Signal::TERM { 1 } else { ROUNDS } {
+    let rounds = if signal == Signal::TERM { 1 } else { ROUNDS };
+    for _ in 0..rounds {
         let mut new = descendants(supervisor);
         new.retain(|pid| !done.contains(pid));
         if new.is_empty() {
@@ -156,10 +165,13 @@ fn descendants(root: Pid) -> Vec<Pid> {
         let stat = String::from_utf8_lossy(&stat);
         Some((number(stat.rsplit_once(')')?.1.split_whitespace().nth(1)?)?, pid))
     });
-    let (mut all, mut found): (Vec<_>, _) = (all.collect(), vec![root]);
+    let mut all: Vec<_> = all.collect();
+    let mut found = vec![root];
     let mut next = 0;
     while let Some(&parent) = found.get(next) {
-        found.extend(all.extract_if(.., |(own, _)| *own == parent).map(|(_, pid)| pid));
+        found.extend(
+            all.extract_if(.., |(its_parent, _)| *its_parent == parent).map(|(_, pid)| pid),
+        );
         next += 1;
     }
     found.split_off(1)

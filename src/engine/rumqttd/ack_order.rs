@@ -1,5 +1,6 @@
-//! rumqttd closes a connection whose acknowledgements come in another order than its packets. So whoever keeps a packet from
-//! its receiver, and answers it instead, must wait for the receiver's earlier answers.
+//! Keeps acknowledgements in the order of their packets, because rumqttd closes a connection
+//! otherwise. Whoever keeps a packet from its receiver, and answers it instead, must wait for the
+//! receiver's earlier answers.
 
 use std::collections::VecDeque;
 

@@ -32,10 +32,18 @@ pub(super) struct WithBridgeFlag {
 }
 
 impl WithBridgeFlag {
+    /// The user properties that carry the publishing bridge and the retain flag through the router.
     fn marks(&self, retain: bool) -> Vec<(String, String)> {
-        let bridge = self.client.iter().filter(|_| self.has_flag);
-        let bridge = bridge.map(|id| (FROM_BRIDGE.to_owned(), id.clone()));
-        bridge.chain(retain.then(|| (RETAIN.to_owned(), String::new()))).collect()
+        let mut marks = Vec::new();
+        if self.has_flag
+            && let Some(client) = &self.client
+        {
+            marks.push((FROM_BRIDGE.to_owned(), client.clone()));
+        }
+        if retain {
+            marks.push((RETAIN.to_owned(), String::new()));
+        }
+        marks
     }
 }
 
@@ -57,7 +65,9 @@ impl Protocol for WithBridgeFlag {
         if let Some(answer) = self.acks.get_mut().next_due() {
             return Ok(answer);
         }
-        self.has_flag |= self.client.is_none() && take_flag(stream);
+        if self.client.is_none() {
+            self.has_flag |= take_flag(stream);
+        }
         let mut packet = V4.read_mut(stream, max_size)?;
         match &mut packet {
             Packet::Connect(connect, _, will, properties, _) => {
@@ -102,7 +112,8 @@ impl Protocol for WithBridgeFlag {
         if let Ok(packet::Packet::Publish(packet::Publish { packet_id: Some(id), .. })) =
             codec::decode(&bytes, ProtocolLevel::V311)
         {
-            let (mut acks, pkid) = (self.acks.borrow_mut(), id.get());
+            let mut acks = self.acks.borrow_mut();
+            let pkid = id.get();
             if is_echo {
                 // The router takes PUBACK for any QoS.
                 acks.answer_instead(

@@ -95,7 +95,8 @@ impl<P: Protocol> Protocol for Guarded<P> {
         if self.has_disconnected {
             return Err(Error::InvalidProtocol);
         }
-        if matches!(&packet, Packet::ConnAck(answer, _) if answer.code == ConnectReturnCode::Success)
+        if let Packet::ConnAck(answer, _) = &packet
+            && answer.code == ConnectReturnCode::Success
         {
             self.protocol.write(packet, &mut self.connack.borrow_mut())?;
             self.ping.set(Ping::Due);
