@@ -310,7 +310,8 @@ impl Broker {
             let text = format!("a topic is not valid behind `mount_point`: {why}");
             return self.close_with_reason(conn, Reason::TopicNameInvalid, &text);
         }
-        let (peer, blocked) = (connection.peer, connection.blocked.is_some());
+        let peer = connection.peer;
+        let blocked = connection.blocked.is_some();
         let subscriber = self.blocked_by(conn, &packet);
         if subscriber.is_some() || blocked && is_handled_in_order(&packet) {
             self.block(conn, packet, subscriber);

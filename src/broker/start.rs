@@ -29,6 +29,10 @@ use crate::random::Random;
 /// How long the clients that were connected before a restart are expected back.
 const CLIENTS_RETURN_WITHIN: Duration = Duration::from_mins(1);
 
+fn stored_message(stored: &StoredState, id: MessageId) -> NumberedMessage {
+    NumberedMessage { id, message: Arc::clone(&stored.messages[&id]) }
+}
+
 impl Broker {
     /// A broker that continues from `stored`, which is empty without persistence. `seed` is for the
     /// jitter of bridges and for assigned client ids. Its bridges connect at the first input, for
@@ -41,7 +45,8 @@ impl Broker {
             next_message: MessageId::first(stored.role.start_count).0,
             sys: Sys::new(now),
             clients_return_until: now + CLIENTS_RETURN_WITHIN,
-            has_peers: settings.cluster.is_some() || settings.bridges.iter().any(|own| own.peer),
+            has_peers: settings.cluster.is_some()
+                || settings.bridges.iter().any(|bridge| bridge.peer),
             random: Random(seed),
             settings,
             ..Self::default()
@@ -65,10 +70,19 @@ impl Broker {
     }
 
     fn restore(&mut self, stored: &StoredState) {
-        let numbered =
-            |id: MessageId| NumberedMessage { id, message: Arc::clone(&stored.messages[&id]) };
+        self.restore_retained(stored);
+        self.restore_sessions(stored);
+        self.plan_forgetting_deletions();
+        self.set_retained_timer();
+        if self.settings.trace {
+            self.retained.table.from_disk = self.count_restored(stored);
+        }
+    }
+
+    fn restore_retained(&mut self, stored: &StoredState) {
         for retained in stored.retained.values() {
-            let (numbered, origin) = (numbered(retained.id), retained.origin.clone());
+            let numbered = stored_message(stored, retained.id);
+            let origin = retained.origin.clone();
             self.journal.restore_ref(&numbered);
             self.note_version(&numbered.message.properties);
             if self.settings.trace {
@@ -77,6 +91,10 @@ impl Broker {
             }
             self.retained.restore(RetainedMessage { numbered, origin });
         }
+    }
+
+    fn restore_sessions(&mut self, stored: &StoredState) {
+        let numbered = |id: MessageId| stored_message(stored, id);
         let mut held = super::sessions::late_qos2::by_digest(stored);
         for (client, session) in &stored.sessions {
             let bridge = self.bridge_of(client);
@@ -112,11 +130,6 @@ impl Broker {
                 self.resume_session(key);
             }
         }
-        self.plan_forgetting_deletions();
-        self.set_retained_timer();
-        if self.settings.trace {
-            self.retained.table.from_disk = self.count_restored(stored);
-        }
     }
 
     fn count_restored(&self, stored: &StoredState) -> FromDisk {
@@ -139,7 +152,7 @@ impl Broker {
         let now = self.now;
         let session = &mut self.sessions[key];
         if self.settings.limits.has(Difference::RareSaves) {
-            // It does not save wills.
+            // Mosquitto does not save wills.
             session.set_will(None, &mut self.journal);
         }
         if session.ends_at.is_none() {
@@ -192,7 +205,8 @@ impl Broker {
     /// Makes the bridge with the settings of that number, which is the next one.
     pub(super) fn make_bridge(&mut self, number: BridgeNumber) {
         let bridge = self.bridge_settings(number);
-        let (client, persistent) = (bridge.local_clientid.clone(), !bridge.local_cleansession);
+        let client = bridge.local_clientid.clone();
+        let persistent = !bridge.local_cleansession;
         let session = self.sessions.find(&client).unwrap_or_else(|| {
             if persistent {
                 let client = client.clone();
@@ -203,7 +217,7 @@ impl Broker {
         self.bridges.push(Bridge::new(session));
         self.subscribe_out_rules(number);
         self.note_changed_rules(number);
-        // Else `dial` does it, after the retained messages.
+        // In a broker like mosquitto, `dial` notifies, after the retained messages.
         if !self.settings.limits.has(Difference::RetainedAgain) {
             self.notify_locally(number, false);
         }

@@ -62,9 +62,12 @@ impl Acl {
         client: &ClientId,
         user: Option<&str>,
     ) -> bool {
-        let own = user.map_or(Some(&self.anonymous), |user| self.users.get(user));
-        let own = own.into_iter().flatten().filter(|rule| rule.filter.matches(topic));
-        if let Some(answer) = decide(action, own) {
+        let own_rules = match user {
+            Some(user) => self.users.get(user),
+            None => Some(&self.anonymous),
+        };
+        let matching = own_rules.into_iter().flatten().filter(|rule| rule.filter.matches(topic));
+        if let Some(answer) = decide(action, matching) {
             return answer;
         }
         // As in mosquitto, such names get nothing from patterns.
@@ -144,7 +147,8 @@ mod tests {
             ],
         };
         let check = |client: &str, user: Option<&str>, topic: &str, expected: &str| {
-            let (name, client) = (topic, ClientId::new(client));
+            let name = topic;
+            let client = ClientId::new(client);
             let topic = Topic::parse(topic).expect("a topic");
             let may = |action| acl.allows(action, &topic, &client, user);
             let found = match (may(Action::Read), may(Action::Write)) {

@@ -15,8 +15,8 @@ impl Broker {
     #[cfg(feature = "live")]
     pub(crate) fn certify(&mut self, conn: ConnId, user: &str) {
         if let Some(connection) = self.connections.get_mut(&conn) {
-            (connection.certified_user, connection.is_password_correct) =
-                (Some(user.into()), Some(true));
+            connection.certified_user = Some(user.into());
+            connection.is_password_correct = Some(true);
         }
     }
 
@@ -36,7 +36,8 @@ impl Broker {
     /// Disconnects the clients that the new rules do not accept, as mosquitto does.
     pub(in crate::broker) fn disconnect_refused(&mut self, old: &AccessRules) {
         let rules = Arc::clone(&self.settings.access);
-        let uncertified = self.connections.iter().filter(|(_, own)| own.certified_user.is_none());
+        let uncertified =
+            self.connections.iter().filter(|(_, connection)| connection.certified_user.is_none());
         let refused = uncertified.map(|(conn, _)| *conn).filter(|conn| {
             let session = self.session_of(*conn).map(|key| &self.sessions[key]);
             let login = session.and_then(|session| session.login.as_ref());

@@ -52,7 +52,8 @@ impl PasswordHash {
         };
         // Only the older hashes end with `=`.
         let decode = |text: &str| STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok();
-        let (salt, hash) = (decode(salt)?, decode(hash)?);
+        let salt = decode(salt)?;
+        let hash = decode(hash)?;
         (hash.len() == HASH_BYTES).then_some(Self { method, salt, hash })
     }
 
@@ -74,6 +75,7 @@ impl PasswordHash {
         format!("$7${ITERATIONS}${}${}", STANDARD.encode(salt), STANDARD.encode(hash))
     }
 
+    /// Whether this is the hash of `password`.
     pub fn is_of(&self, password: &[u8]) -> bool {
         let mut hash = [0; HASH_BYTES];
         match &self.method {
@@ -100,8 +102,13 @@ impl PasswordHash {
 fn argon2_parameters(text: &str) -> Option<Params> {
     let mut parts = text.split(',');
     let mut number = |name| parts.next()?.strip_prefix(name)?.parse::<u32>().ok();
-    let (memory, rounds, lanes) = (number("m=")?, number("t=")?, number("p=")?);
-    Params::new(memory, rounds, lanes, Some(HASH_BYTES)).ok().filter(|_| memory <= MAX_MEMORY_KIB)
+    let memory = number("m=")?;
+    let rounds = number("t=")?;
+    let lanes = number("p=")?;
+    if memory > MAX_MEMORY_KIB {
+        return None;
+    }
+    Params::new(memory, rounds, lanes, Some(HASH_BYTES)).ok()
 }
 
 #[cfg(test)]

@@ -170,7 +170,7 @@ impl Service {
             };
             all().map(open).collect()
         });
-        OPEN.iter().find(|own| own.id == self.id).expect("each service has a file")
+        OPEN.iter().find(|open| open.id == self.id).expect("each service has a file")
     }
 
     pub fn accepts(&self, level: ProtocolLevel) -> bool {
@@ -182,7 +182,7 @@ impl Service {
         filters(&self.publish, client)
     }
 
-    /// The same for subscriptions.
+    /// What a client with this id may subscribe to; empty if there is no limit.
     pub fn subscribe(&self, client: &str) -> Vec<Filter> {
         filters(&self.subscribe, client)
     }
@@ -200,7 +200,7 @@ impl Service {
             return Some((Reaction::Closes, "max_slashes"));
         }
         if topic.is_dollar()
-            && self.topics.iter().any(|own| fits(own, topic.as_str()))
+            && self.topics.iter().any(|pattern| fits(pattern, topic.as_str()))
             && self.publish.is_empty()
         {
             return None;
@@ -209,10 +209,15 @@ impl Service {
         if accepted.iter().any(|filter| filter.matches(topic)) {
             return None;
         }
-        let other = self.other_topics.filter(|_| !accepted.is_empty());
-        let dollar = self.dollar_topics.filter(|_| topic.is_dollar());
-        let of_dollar = dollar.map(|reaction| (reaction, "dollar_topics"));
-        of_dollar.or(other.map(|reaction| (reaction, "other_topics")))
+        if topic.is_dollar()
+            && let Some(reaction) = self.dollar_topics
+        {
+            return Some((reaction, "dollar_topics"));
+        }
+        if accepted.is_empty() {
+            return None;
+        }
+        Some((self.other_topics?, "other_topics"))
     }
 
     /// The levels of the service's own topics, which begin with `$`, do not count.
@@ -222,18 +227,20 @@ impl Service {
     }
 
     pub(crate) fn wants_json(&self, topic: &Topic) -> bool {
-        self.json.iter().any(|own| own == topic.as_str())
+        self.json.iter().any(|json_topic| json_topic == topic.as_str())
     }
 
     /// Why a bridge with these TLS options cannot connect at this port.
     pub fn transport_problem(&self, port: u16, tls: Option<&BridgeTls>) -> Option<&'static str> {
         let has_certificate = tls.is_some_and(|tls| tls.certificate.is_some());
         let lacks_certificate = self.login == Some(Login::Certificate) && !has_certificate;
-        let certificate = lacks_certificate.then_some("it knows its clients by certificates");
-        self.port_problem(port, tls.is_some()).or(certificate)
+        match self.port_problem(port, tls.is_some()) {
+            None if lacks_certificate => Some("it knows its clients by certificates"),
+            problem => problem,
+        }
     }
 
-    /// The same for a bridge, which may have the service's other login.
+    /// As [`Self::transport_problem`], for a bridge, which may have the service's other login.
     pub(crate) fn bridge_problem(
         &self,
         port: u16,
@@ -244,8 +251,10 @@ impl Service {
             return self.port_problem(port, tls.is_some());
         }
         let lacks_both = self.accepts_certificates() && !has_user;
-        self.transport_problem(port, tls)
-            .or(lacks_both.then_some("it needs a user name or a certificate"))
+        match self.transport_problem(port, tls) {
+            None if lacks_both => Some("it needs a user name or a certificate"),
+            problem => problem,
+        }
     }
 
     pub(crate) fn has_other_login(&self, tls: Option<&BridgeTls>, has_user: bool) -> bool {
@@ -263,17 +272,18 @@ impl Service {
 
     /// Why no client can connect at this port with TLS, or without it.
     pub fn port_problem(&self, port: u16, has_tls: bool) -> Option<&'static str> {
-        let (with, without) = (self.tls_ports.contains(&port), self.plain_ports.contains(&port));
+        let takes_tls = self.tls_ports.contains(&port);
+        let takes_plain = self.plain_ports.contains(&port);
         match has_tls {
             _ if self.tls_ports.is_empty() && self.plain_ports.is_empty() => None,
-            _ if !with && !without => Some("it does not listen on this port"),
-            false if !without => Some("it expects TLS on this port"),
-            true if !with => Some("it expects no TLS on this port"),
+            _ if !takes_tls && !takes_plain => Some("it does not listen on this port"),
+            false if !takes_plain => Some("it expects TLS on this port"),
+            true if !takes_tls => Some("it expects no TLS on this port"),
             _ => None,
         }
     }
 
-    /// The end of a sentence about what this key says.
+    /// A remark to append to a sentence about this key, if its value is known from reports only; otherwise empty.
     pub fn certainty(&self, key: &str) -> &'static str {
         if self.unsure.iter().any(|unsure| unsure == key) {
             " (this is not certain: it is known from reports)"
@@ -316,8 +326,9 @@ pub fn all() -> impl Iterator<Item = &'static Service> {
 }
 
 static SERVICES: LazyLock<Vec<Service>> = LazyLock::new(|| {
-    let files =
-        FOLDER.files().filter(|file| file.path().extension().is_some_and(|it| it == "toml"));
+    let files = FOLDER
+        .files()
+        .filter(|file| file.path().extension().is_some_and(|ending| ending == "toml"));
     let read = files.map(|file| {
         let text = file.contents_utf8().unwrap_or_default();
         let service: Service = toml::from_str(text).expect("the files of services are tested");

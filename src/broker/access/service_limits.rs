@@ -28,7 +28,9 @@ impl Broker {
             let text = Refusal::ServiceLevel.to_string();
             return Some((Reaction::Refuses, Reason::UnsupportedProtocolVersion, text));
         }
-        if let Some(reaction) = service.bridge_bit.filter(|_| connect.bridge) {
+        if let Some(reaction) = service.bridge_bit
+            && connect.bridge
+        {
             let text = Refusal::ServiceBridgeBit.to_string();
             return Some((reaction, Reason::UnsupportedProtocolVersion, text));
         }
@@ -52,7 +54,8 @@ impl Broker {
         closes(&format!("{} `{topic}`", Refusal::ServiceWillTopic))
     }
 
-    /// What the service does with a message that it does not accept. Else the message gets what the service leaves of it.
+    /// Returns what the service does with a message that it does not accept, and why. A message that it accepts is
+    /// changed as the service would change it: its retain flag, and the dots in its topic.
     pub(in crate::broker) fn limit_to_service(
         &mut self,
         conn: ConnId,
@@ -100,7 +103,10 @@ impl Broker {
 
     /// The highest QoS that the service passes on, and so grants to any client.
     pub(in crate::broker) fn service_qos(&self) -> QoS {
-        self.settings.service.as_deref().map_or(QoS::ExactlyOnce, |own| own.service.max_qos())
+        self.settings
+            .service
+            .as_deref()
+            .map_or(QoS::ExactlyOnce, |stand_in| stand_in.service.max_qos())
     }
 
     /// Whether the service refuses a subscription.
@@ -114,8 +120,8 @@ impl Broker {
         let session = &self.sessions[key];
         let accepted = service.subscribe(session.client.as_str());
         let asked = TopicSet::of(filter);
-        let is_accepted =
-            accepted.is_empty() || accepted.iter().any(|own| TopicSet::of(own).is_superset(&asked));
+        let is_accepted = accepted.is_empty()
+            || accepted.iter().any(|allowed| TopicSet::of(allowed).is_superset(&asked));
         let is_ignored =
             qos > service.max_qos() && service.above_max_qos == Some(Reaction::Ignores);
         let has_room = session.subscriptions.contains_key(filter)
@@ -146,7 +152,8 @@ impl Broker {
         let Some(connection) = self.connections.get_mut(&conn) else { return 0 };
         let (since, count) = &mut connection.messages_in_second;
         if *since != second {
-            (*since, *count) = (second, 0);
+            *since = second;
+            *count = 0;
         }
         *count += 1;
         *count

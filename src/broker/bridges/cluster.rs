@@ -70,11 +70,11 @@ impl Cluster {
 
     /// The nodes that an earlier run of this broker had sessions with.
     fn known_nodes(&self, stored: &StoredState) -> Vec<String> {
-        let own = format!("local.{}", bridge_name(&self.node, ""));
+        let prefix = format!("local.{}", bridge_name(&self.node, ""));
         let bridges =
             stored.sessions.iter().filter(|(_, session)| session.kind == SessionKind::Bridge);
         bridges
-            .filter_map(|(client, _)| Some(client.as_str().strip_prefix(&own)?.to_owned()))
+            .filter_map(|(client, _)| Some(client.as_str().strip_prefix(&prefix)?.to_owned()))
             .collect()
     }
 }
@@ -105,8 +105,12 @@ pub struct Joining {
     pub(super) known_at: Option<Duration>,
 }
 
-/// Filters to subscribe to, and filters to unsubscribe from, at all other nodes.
-pub(super) type Changes = (Vec<Filter>, Vec<Filter>);
+/// What must change in this node's subscriptions at all other nodes.
+#[derive(Default)]
+pub(super) struct Changes {
+    pub(super) subscribe: Vec<Filter>,
+    pub(super) unsubscribe: Vec<Filter>,
+}
 
 impl Default for Interest {
     fn default() -> Self {
@@ -123,6 +127,7 @@ impl Default for Interest {
 }
 
 impl Interest {
+    /// Counts a new subscriber of a filter.
     pub(super) fn add(&mut self, filter: &Filter) -> Changes {
         let count = self.subscribers.entry(filter.clone()).or_default();
         *count += 1;
@@ -137,12 +142,16 @@ impl Interest {
             if self.single > MAX_FILTERS {
                 self.wants_all = true;
                 let others = self.single().filter(|other| **other != self.all && *other != filter);
-                return (vec![self.all.clone()], others.cloned().collect());
+                return Changes {
+                    subscribe: vec![self.all.clone()],
+                    unsubscribe: others.cloned().collect(),
+                };
             }
         }
-        (vec![filter.clone()], Vec::new())
+        Changes { subscribe: vec![filter.clone()], unsubscribe: Vec::new() }
     }
 
+    /// Counts `count` subscribers of a filter less.
     pub(super) fn remove(&mut self, filter: &Filter, count: usize) -> Changes {
         let Some(subscribers) = self.subscribers.get_mut(filter) else { return Changes::default() };
         *subscribers = subscribers.saturating_sub(count);
@@ -160,26 +169,31 @@ impl Interest {
                 self.wants_all = false;
                 let is_wanted = self.subscribers.contains_key(&self.all);
                 let stale = if is_wanted { Vec::new() } else { vec![self.all.clone()] };
-                return (self.single().cloned().collect(), stale);
+                return Changes { subscribe: self.single().cloned().collect(), unsubscribe: stale };
             }
         }
-        (Vec::new(), vec![filter.clone()])
+        Changes { subscribe: Vec::new(), unsubscribe: vec![filter.clone()] }
     }
 
+    /// The filters that are not shared subscriptions.
     pub(super) fn single(&self) -> impl Iterator<Item = &Filter> {
         self.subscribers.keys().filter(|filter| filter.group().is_none())
     }
 
     /// All that this node subscribes to at another one.
     pub(super) fn wanted(&self) -> Vec<Filter> {
-        let wanted = self.subscribers.keys();
-        let wanted = wanted.filter(|filter| !self.wants_all || filter.group().is_some());
-        let all = self.wants_all.then_some(&self.all);
-        wanted.chain(all).chain([&self.retained, &self.connected]).cloned().collect()
+        let filters = self.subscribers.keys();
+        let mut wanted: Vec<_> =
+            filters.filter(|filter| !self.wants_all || filter.group().is_some()).cloned().collect();
+        if self.wants_all {
+            wanted.push(self.all.clone());
+        }
+        wanted.extend([self.retained.clone(), self.connected.clone()]);
+        wanted
     }
 }
 
-/// Whether a node subscribes with it to the notices that clients have connected.
+/// Whether this is the filter with which a node subscribes to the notices that clients have connected.
 pub(in crate::broker) fn is_for_notices(filter: &Filter) -> bool {
     filter.as_str() == CONNECTED
 }

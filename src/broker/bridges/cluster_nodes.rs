@@ -73,13 +73,15 @@ impl Broker {
     /// Whether this node and each other one that answers have subscribed at each other.
     fn has_joined(&self) -> bool {
         let Some(cluster) = &self.settings.cluster else { return true };
-        let own = bridge_name(&cluster.node, "");
+        let prefix = bridge_name(&cluster.node, "");
         self.settings.bridges.iter().zip(&self.bridges).all(|(settings, bridge)| {
-            let Some(other) = settings.name.strip_prefix(&own) else { return true };
+            let Some(other) = settings.name.strip_prefix(&prefix) else { return true };
             let has_subscribed = || {
                 let client = ClientId::new(&bridge_name(other, &cluster.node));
                 let session = self.sessions.find(&client).map(|key| &self.sessions[key]);
-                session.is_some_and(|own| own.conn.is_some() && !own.subscriptions.is_empty())
+                session.is_some_and(|session| {
+                    session.conn.is_some() && !session.subscriptions.is_empty()
+                })
             };
             match bridge.link {
                 Link::Stopped | Link::Waiting { .. } => true,
@@ -89,7 +91,7 @@ impl Broker {
         })
     }
 
-    /// Another node is known. All of them are at this time, unless one more is found.
+    /// Notes that another node was found. Unless one more is found, all nodes count as known from `at` on.
     pub(super) fn node_known(&mut self, at: Duration) {
         if let Some(joining) = &mut self.joining {
             joining.known_at = joining.known_at.max(Some(at));
@@ -99,9 +101,10 @@ impl Broker {
 
     /// A node of the cluster is there, or has another address than before.
     pub(in crate::broker) fn node_found(&mut self, node: &str, address: Address) {
-        let Some(cluster) = self.settings.cluster.as_ref().filter(|own| own.node != node) else {
+        let Some(cluster) = &self.settings.cluster else { return };
+        if cluster.node == node {
             return;
-        };
+        }
         let new = cluster.bridge_to(node, address);
         let settings = Arc::make_mut(&mut self.settings);
         let known = settings.bridges.iter_mut().position(|known| known.name == new.name);
@@ -126,8 +129,8 @@ impl Broker {
     /// The session of another node has ended: the node has left, or was away for too long.
     pub(in crate::broker) fn node_left(&mut self, client: &ClientId) {
         let Some(cluster) = &self.settings.cluster else { return };
-        let own = bridge_name("", &cluster.node);
-        let Some(node) = client.as_str().strip_suffix(&own) else { return };
+        let suffix = bridge_name("", &cluster.node);
+        let Some(node) = client.as_str().strip_suffix(&suffix) else { return };
         let name = bridge_name(&cluster.node, node);
         let bridge = self.settings.bridges.iter().position(|bridge| bridge.name == name);
         let Some(bridge) = bridge.map(BridgeNumber) else { return };
@@ -145,8 +148,8 @@ impl Broker {
     /// Ends the session of a node whose process has ended, if it had no store: nothing must be kept for it.
     pub(super) fn forget_dead_node(&mut self, bridge: BridgeNumber) {
         let Some(cluster) = &self.settings.cluster else { return };
-        let own = bridge_name(&cluster.node, "");
-        let Some(node) = self.bridge_settings(bridge).name.strip_prefix(&own) else { return };
+        let prefix = bridge_name(&cluster.node, "");
+        let Some(node) = self.bridge_settings(bridge).name.strip_prefix(&prefix) else { return };
         let client = ClientId::new(&bridge_name(node, &cluster.node));
         if let Some(key) = self.sessions.find(&client)
             && self.sessions[key].conn.is_none()
@@ -163,8 +166,11 @@ impl Broker {
         let leaves = self.settings.cluster.is_some()
             && !self.settings.persistence
             && self.flow.shutting_down;
-        let expiry = leaves.then_some(Property::SessionExpiryInterval(0));
-        Notice { properties: Properties::of(expiry.as_slice()), ..Notice::default() }
+        if !leaves {
+            return Notice::default();
+        }
+        let properties = Properties::of(&[Property::SessionExpiryInterval(0)]);
+        Notice { properties, ..Notice::default() }
     }
 
     /// How long the session of a bridge outlives its connection.
@@ -176,7 +182,7 @@ impl Broker {
     pub(in crate::broker) fn subscriber_added(&mut self, filter: &Filter, session: SessionKey) {
         if self.is_of_interest(filter, session) {
             let changes = self.interest.add(filter);
-            self.ask_nodes(changes);
+            self.ask_nodes(&changes);
         }
     }
 
@@ -190,7 +196,7 @@ impl Broker {
     ) {
         if self.is_of_interest(filter, session) {
             let changes = self.interest.remove(filter, count);
-            self.ask_nodes(changes);
+            self.ask_nodes(&changes);
         }
     }
 
@@ -201,13 +207,13 @@ impl Broker {
             && !filter.levels().next().is_some_and(|first| first.starts_with('$'))
     }
 
-    fn ask_nodes(&mut self, (wanted, stale): Changes) {
+    fn ask_nodes(&mut self, changes: &Changes) {
         for index in 0..self.bridges.len() {
             if let Link::Up { conn, .. } = self.bridges[index].link
                 && self.settings.bridges[index].peer
             {
-                self.subscribe_at_node(BridgeNumber(index), conn, wanted.clone());
-                self.unsubscribe_remote(BridgeNumber(index), conn, stale.clone());
+                self.subscribe_at_node(BridgeNumber(index), conn, changes.subscribe.clone());
+                self.unsubscribe_remote(BridgeNumber(index), conn, changes.unsubscribe.clone());
             }
         }
     }
@@ -398,10 +404,11 @@ impl Broker {
         let subscribers = self.subscribers.get_mut(self.interest.connected.levels());
         let mut subscribers = subscribers.into_iter().flat_map(|found| found.single());
         let Some(node) = subscribers.find(|found| found.session == node).copied() else { return };
-        let is_client =
-            |own: &&Session| own.conn.is_some() && own.bridge.is_none() && !own.outgoing.for_peer;
+        let is_client = |session: &&Session| {
+            session.conn.is_some() && session.bridge.is_none() && !session.outgoing.for_peer
+        };
         let clients = self.sessions.iter().filter(is_client);
-        let clients = clients.map(|own| connected(&own.client, own.connected_at));
+        let clients = clients.map(|session| connected(&session.client, session.connected_at));
         for message in clients.collect::<Vec<_>>() {
             let numbered = self.assign_id(message);
             self.emit_published(&numbered, None);

@@ -30,8 +30,10 @@ const CONNACK_TIMEOUT: Duration = Duration::from_secs(10);
 const MOSQUITTO_CONNACK_TIMEOUT: Duration = Duration::from_secs(32);
 /// How often the first address is dialled while another one is in use.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// When mosquitto dials the first address again, and how long it waits for a refusal.
-const MOSQUITTO_PROBE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(1));
+/// After this time at another address, mosquitto dials the first one again.
+const MOSQUITTO_PROBE_AFTER: Duration = Duration::from_secs(5);
+/// How long mosquitto then waits for a refusal.
+const MOSQUITTO_PROBE_WAIT: Duration = Duration::from_secs(1);
 /// How often a bridge with `start_type lazy` counts the messages that wait for it.
 const LAZY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -90,9 +92,9 @@ impl Broker {
         }
         let settings = self.bridge_settings(bridge);
         let address = settings.addresses[self.bridges[bridge.0].address_index].clone();
-        let (name, to) = (settings.name.clone(), address.to_string());
+        let name = settings.name.clone();
         let level = self.bridge_level(bridge);
-        self.emit_event(Event::BridgeDials { bridge: name, address: to });
+        self.emit_event(Event::BridgeDials { bridge: name, address: address.to_string() });
         self.outputs.push(Output::Dial { bridge, address, level });
     }
 
@@ -141,12 +143,14 @@ impl Broker {
         let key = self.bridges[bridge.0].session;
         // Nothing is left of an earlier session, so this node would not know what comes from it.
         let is_new = self.is_bridge_to_node(key) && self.sessions[key].subscriptions.is_empty();
-        let will = notifies.then(|| {
+        let will = if notifies {
             let message = self.notification(bridge, false, QoS::AtLeastOnce);
             let is_retained =
                 settings.outgoing_retain && self.bridges[bridge.0].accepts_retained_will;
-            Message { retain: message.retain && is_retained, ..message }
-        });
+            Some(Message { retain: message.retain && is_retained, ..message })
+        } else {
+            None
+        };
         Connect {
             level,
             // MQTT 5 has subscription options instead of the bridge bit.
@@ -165,10 +169,10 @@ impl Broker {
     fn connect_properties(&self, bridge: BridgeNumber) -> Properties {
         let limits = &self.settings.limits;
         let settings = self.bridge_settings(bridge);
-        let mut all = Vec::from_iter(
-            (settings.max_topic_alias > 0 && !limits.has(Difference::NoAliases))
-                .then_some(Property::TopicAliasMaximum(settings.max_topic_alias)),
-        );
+        let mut all = Vec::new();
+        if settings.max_topic_alias > 0 && !limits.has(Difference::NoAliases) {
+            all.push(Property::TopicAliasMaximum(settings.max_topic_alias));
+        }
         let keeps_session = settings.peer || self.is_bridge_to_node(self.bridges[bridge.0].session);
         let expiry_s =
             if keeps_session { self.bridge_expiry_s() } else { settings.session_expiry_s };
@@ -227,8 +231,10 @@ impl Broker {
         reason: &str,
     ) {
         let settings = self.bridge_settings(bridge);
-        let (restart, addresses) = (settings.restart, settings.addresses.len());
-        let (once, round_robin) = (settings.start == StartType::Once, settings.round_robin);
+        let restart = settings.restart;
+        let addresses = settings.addresses.len();
+        let once = settings.start == StartType::Once;
+        let round_robin = settings.round_robin;
         let name = settings.name.clone();
         self.emit_event(Event::BridgeDown { bridge: name, reason: reason.to_owned() });
         let random = self.random.next_u64();
@@ -245,15 +251,15 @@ impl Broker {
             Some(_) if !round_robin && !takes_turns => 0,
             _ => (state.address_index + 1) % addresses,
         };
-        // The bridge waits only after it has tried every address.
         let retries_at_once = std::mem::take(&mut state.retries_at_once);
-        let wait =
-            if lasted.is_none() && (state.address_index != 0 && !takes_turns || retries_at_once) {
-                Duration::ZERO
-            } else {
-                state.last_wait = restart.wait(state.last_wait, random);
-                state.last_wait
-            };
+        // The bridge waits only after it has tried every address.
+        let has_untried_address = state.address_index != 0 && !takes_turns;
+        let wait = if lasted.is_none() && (has_untried_address || retries_at_once) {
+            Duration::ZERO
+        } else {
+            state.last_wait = restart.wait(state.last_wait, random);
+            state.last_wait
+        };
         state.link = Link::Waiting { reason: reason.to_owned() };
         self.set_link_timer(bridge, Some(self.now + wait));
     }
@@ -279,6 +285,8 @@ impl Broker {
         }
     }
 
+    /// Whether this is a bridge with `start_type lazy` for which too few messages wait.
+    ///
     /// Mosquitto 2.1.2 has an `idle_timeout` for these bridges, too, but none ever reaches it: PINGREQ counts as
     /// activity.
     fn waits_for_messages(&self, bridge: BridgeNumber) -> bool {
@@ -316,19 +324,22 @@ impl Broker {
         self.probe_first_address(bridge);
     }
 
-    /// See [`Difference::HastyReturn`]. [mosquitto 2.1.2, `src/bridge.c`]
+    /// Sets when a bridge like mosquitto's tests its first address: see [`Difference::HastyReturn`].
+    /// [mosquitto 2.1.2, `src/bridge.c`]
     pub(super) fn plan_probe(&mut self, bridge: BridgeNumber) {
         let returns = self.settings.limits.has(Difference::HastyReturn)
             && !self.bridge_settings(bridge).round_robin;
         self.end_probe(bridge);
         let state = &mut self.bridges[bridge.0];
-        let at = (returns && state.address_index != 0).then(|| self.now + MOSQUITTO_PROBE.0);
+        let will_probe = returns && state.address_index != 0;
+        let at = if will_probe { Some(self.now + MOSQUITTO_PROBE_AFTER) } else { None };
         self.timers.reset(&mut state.probe_at, at, Timer::Probe(bridge));
     }
 
     pub(in crate::broker) fn probe_timer_due(&mut self, bridge: BridgeNumber) {
         self.end_probe(bridge);
-        let (settings, state) = (&self.settings.bridges[bridge.0], &mut self.bridges[bridge.0]);
+        let settings = &self.settings.bridges[bridge.0];
+        let state = &mut self.bridges[bridge.0];
         let Link::Up { conn, ref mut probing, .. } = state.link else { return };
         if std::mem::replace(probing, true) {
             // The first address is the next one.
@@ -338,7 +349,7 @@ impl Broker {
         }
         self.timers.reset(
             &mut state.probe_at,
-            Some(self.now + MOSQUITTO_PROBE.1),
+            Some(self.now + MOSQUITTO_PROBE_WAIT),
             Timer::Probe(bridge),
         );
         self.outputs.push(Output::Dial {
@@ -348,21 +359,22 @@ impl Broker {
         });
     }
 
-    /// A cable of the lab refuses a connection by closing it.
+    /// Takes the end of a connection that tested an address for a refusal: a cable of the lab refuses by closing.
     pub(in crate::broker) fn probe_closed(&mut self, conn: ConnId) {
-        if let Some(at) = self
-            .bridges
-            .iter_mut()
-            .position(|bridge| bridge.probe.take_if(|own| *own == conn).is_some())
-            && matches!(self.bridges[at].link, Link::Up { .. })
-        {
+        let Some(at) = self.bridges.iter().position(|bridge| bridge.probe == Some(conn)) else {
+            return;
+        };
+        self.bridges[at].probe = None;
+        if matches!(self.bridges[at].link, Link::Up { .. }) {
             self.dial_failed(BridgeNumber(at), ConnectFailure::Refused.text());
         }
     }
 
     fn end_probe(&mut self, bridge: BridgeNumber) {
-        let close = |conn| Output::Close { conn, reason: "it only tested the address".to_owned() };
-        self.outputs.extend(self.bridges[bridge.0].probe.take().map(close));
+        if let Some(conn) = self.bridges[bridge.0].probe.take() {
+            let reason = "it only tested the address".to_owned();
+            self.outputs.push(Output::Close { conn, reason });
+        }
     }
 
     fn probe_first_address(&mut self, bridge: BridgeNumber) {

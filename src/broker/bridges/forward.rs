@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::bridge::{Bridge, Link};
 use crate::broker::Broker;
-use crate::broker::event::{Cause, DropReason, Event, IncomingPacket};
+use crate::broker::event::{Cause, DropReason, IncomingPacket};
 use crate::broker::ids::{BridgeNumber, ConnId, SessionKey};
 use crate::broker::monitoring::status::{BridgeState, BridgeStatus};
 use crate::broker::routing::route::Publisher;
@@ -18,8 +18,13 @@ use crate::defect::Defect;
 use crate::mqtt::packet::{ProtocolLevel, Publish};
 use crate::mqtt::{Direction, Message, QoS, Reason, Topic};
 
-/// The topic and the QoS that a message of the remote broker has here, and its packet for the trace.
-type LocalForm = (Topic, QoS, Option<Box<IncomingPacket>>);
+/// What a message of the remote broker becomes in this broker.
+pub(in crate::broker) struct LocalForm {
+    topic: Topic,
+    qos: QoS,
+    /// The packet that it came in, for the trace.
+    packet: Option<Box<IncomingPacket>>,
+}
 
 impl Broker {
     pub(in crate::broker) fn bridge_settings(&self, bridge: BridgeNumber) -> &BridgeSettings {
@@ -95,25 +100,17 @@ impl Broker {
             return;
         }
         let key = self.bridges[bridge.0].session;
-        if let Some(answer) = self
-            .size_refusal(&publish.payload)
-            .filter(|_| self.settings.limits.has(Difference::Packets))
+        if self.settings.limits.has(Difference::Packets)
+            && let Some(answer) = self.size_refusal(&publish.payload)
         {
-            let (client, topic) = (self.sessions[key].client.clone(), publish.topic.clone());
-            self.emit_event(Event::Dropped {
-                message: None,
-                client,
-                topic,
-                qos: publish.qos,
-                reason: DropReason::TooLarge,
-            });
+            self.emit_not_accepted(key, &publish, DropReason::TooLarge);
             return self.accept_publish(conn, key, &publish, &publish.topic, |_| answer);
         }
         if self.hold(conn, key, &publish) {
             return;
         }
         let local = self.local_form(bridge, conn, &publish);
-        let topic = local.as_ref().map_or(&publish.topic, |(topic, ..)| topic).clone();
+        let topic = local.as_ref().map_or(&publish.topic, |local| &local.topic).clone();
         self.accept_publish(conn, key, &publish, &topic, |broker| {
             broker.publish_from_link(bridge, &publish, local);
             // Also without a rule for it: otherwise the remote broker would send it for ever.
@@ -121,7 +118,8 @@ impl Broker {
         });
     }
 
-    /// None if no rule matches: then the subscription is one of earlier rules.
+    /// Applies the incoming rules to a message. Returns `None` if no rule matches: then it came by a subscription that
+    /// is left over from earlier rules.
     pub(in crate::broker) fn local_form(
         &self,
         bridge: BridgeNumber,
@@ -136,11 +134,8 @@ impl Broker {
         } else {
             publish.qos.min(rule?.qos())
         };
-        Some((
-            rules.rename(Direction::In, &publish.topic)?,
-            qos,
-            self.incoming_packet(conn, publish, rule),
-        ))
+        let topic = rules.rename(Direction::In, &publish.topic)?;
+        Some(LocalForm { topic, qos, packet: self.incoming_packet(conn, publish, rule) })
     }
 
     /// Passes on an accepted message of the remote broker.
@@ -155,7 +150,7 @@ impl Broker {
         if is_node && self.client_announced(publish) {
             return;
         }
-        let Some((topic, qos, packet)) = local else { return };
+        let Some(LocalForm { topic, qos, packet }) = local else { return };
         self.bridges[bridge.0].received += 1;
         let origin = Publisher { packet, ..Publisher::of(key, self.sessions[key].client.clone()) };
         let message = self.new_message(publish, topic, qos);
@@ -257,7 +252,8 @@ impl Broker {
         session.set_missed_retained(false, &mut self.journal);
         self.retained.expire(self.now, &mut self.journal);
         let session = &self.sessions[key];
-        let (client, subscriptions) = (session.client.clone(), session.subscriptions.clone());
+        let client = session.client.clone();
+        let subscriptions = session.subscriptions.clone();
         let pending = session.outgoing.newest_by_topic();
         let for_peer = session.outgoing.for_peer;
         for (filter, subscription) in subscriptions

@@ -62,7 +62,7 @@ pub fn is_peer(connect: &Properties) -> bool {
     connect.iter().any(|property| property == PEER_PROPERTY)
 }
 
-/// Whether it is that of a node without a store.
+/// Whether the CONNECT with these properties is that of a node without a store.
 pub fn has_no_store(connect: &Properties) -> bool {
     connect.iter().any(|property| property == NO_STORE_PROPERTY)
 }

@@ -68,7 +68,8 @@ impl Broker {
     ) {
         let version = Version::of(&message.properties);
         if let Some(version) = &version {
-            (message.retain, message.qos) = (true, message.qos.min(version.qos));
+            message.retain = true;
+            message.qos = message.qos.min(version.qos);
         }
         if !message.retain || !self.settings.limits.retain_available {
             self.publish_message(message, Some(origin));
@@ -79,12 +80,10 @@ impl Broker {
             return self.publish_newest(message, origin);
         };
         // The payloads decide if two brokers have the same name.
-        let known_version = (Version::of(&known.message.properties), &known.message.payload);
-        let is_older = (version, &message.payload) < known_version;
-        if (message.payload.clone(), Version::of(&message.properties))
-            == (known.message.payload.clone(), known_version.0)
-            || is_older && is_repeat
-        {
+        let known_rank = (Version::of(&known.message.properties), &known.message.payload);
+        let rank = (version, &message.payload);
+        let is_older = rank < known_rank;
+        if rank == known_rank || is_older && is_repeat {
             return self.emit_outdated(origin, &message, None);
         }
         if !is_older {
@@ -138,7 +137,8 @@ impl Broker {
         newest: Option<crate::broker::MessageId>,
     ) {
         if self.settings.trace {
-            let (client, topic) = (origin.client.clone(), message.topic.clone());
+            let client = origin.client.clone();
+            let topic = message.topic.clone();
             self.emit_event(Event::Outdated { client, topic, newest });
         }
     }
@@ -179,7 +179,7 @@ impl Broker {
         from: Option<&Publisher>,
         to: SessionKey,
     ) -> bool {
-        // With this order the messages do not come back.
+        // The planted defect forwards only to peers with a greater name, so that the messages do not come back.
         let passes_on = defect::is_planted(Defect::PassesOnToPeers)
             && self.sessions[to].client > self.peer_name();
         from.is_some_and(|from| self.is_bridge_to_peer(from.session))

@@ -82,7 +82,8 @@ impl Broker {
         rules.map(|(_, rule)| (rule.remote_filter().clone(), rule.qos().min(max_qos))).collect()
     }
 
-    /// As mosquitto, which does not know what it has subscribed to: see [`Difference::OldSubscriptions`].
+    /// Sends one SUBSCRIBE or UNSUBSCRIBE for each rule, as mosquitto does, which does not know what it has subscribed
+    /// to: see [`Difference::OldSubscriptions`].
     pub(super) fn subscribe_each_rule(&mut self, bridge: BridgeNumber, conn: ConnId) {
         let settings = Arc::clone(&self.settings);
         let settings = &settings.bridges[bridge.0];
@@ -100,7 +101,8 @@ impl Broker {
     }
 
     fn send_subscribe(&mut self, bridge: BridgeNumber, conn: ConnId, missing: Vec<(Filter, QoS)>) {
-        let (key, is_peer) = (self.bridges[bridge.0].session, self.bridge_settings(bridge).peer);
+        let key = self.bridges[bridge.0].session;
+        let is_peer = self.bridge_settings(bridge).peer;
         if !missing.is_empty() {
             let id = self.sessions[key].outgoing.new_packet_id();
             let granted = |qos| Subscription { qos, ..Subscription::default() };

@@ -65,25 +65,26 @@ impl Broker {
     /// The limits of the listener at which a connection came in.
     pub(in crate::broker) fn limits_of(&self, conn: ConnId) -> &Limits {
         let port = self.connections.get(&conn).and_then(|connection| connection.port);
-        let own = port.and_then(|port| self.settings.limits_by_port.get(&port));
-        own.unwrap_or(&self.settings.limits)
+        let of_listener = port.and_then(|port| self.settings.limits_by_port.get(&port));
+        of_listener.unwrap_or(&self.settings.limits)
     }
 
-    /// [MQTT-3.1.0-1]
+    /// Handles the first packet of a connection, which must be CONNECT. [MQTT-3.1.0-1]
     pub(in crate::broker) fn first_packet(&mut self, conn: ConnId, packet: Packet) {
         let Packet::Connect(mut connect) = packet else {
             return self.close(conn, "the first packet is not CONNECT");
         };
         if let Some(connection) = self.connections.get_mut(&conn) {
             if let Some(user) = &connection.certified_user {
-                (connect.username, connect.password) = (Some(user.to_string()), None);
+                connect.username = Some(user.to_string());
+                connect.password = None;
             }
             connection.level = connect.level;
             connection.omits_reasons =
                 self.settings.limits.has(Difference::Packets) && !is_for_http(&connect);
         }
         if let Some((reaction, reason, text)) = self.service_refusal(&connect) {
-            let answer = Some(reason).filter(|_| reaction == Reaction::Refuses);
+            let answer = if reaction == Reaction::Refuses { Some(reason) } else { None };
             return self.refuse_connect(conn, &connect, answer, &text);
         }
         match self.check_connect(conn, &connect) {
@@ -160,6 +161,15 @@ impl Broker {
         if needs_store && self.journal.commit_error().is_some() {
             return Err((Reason::ServerUnavailable, Refusal::StoreFails));
         }
+        self.choose_client_id(conn, connect)
+    }
+
+    /// The client id from CONNECT, the user name or a new id, as the settings demand; or why the client cannot have it.
+    fn choose_client_id(
+        &mut self,
+        conn: ConnId,
+        connect: &Connect,
+    ) -> Result<ClientId, (Reason, Refusal)> {
         let client_id = if self.limits_of(conn).username_as_client_id {
             let user =
                 connect.username.as_deref().ok_or((Reason::NotAuthorized, Refusal::NoUserName))?;
@@ -178,14 +188,12 @@ impl Broker {
             if !allowed || !clean || connect.level == ProtocolLevel::V31 {
                 let is_vague = connect.level == ProtocolLevel::V5
                     && self.settings.limits.has(Difference::Packets);
-                return Err((
-                    if is_vague {
-                        Reason::UnspecifiedError
-                    } else {
-                        Reason::ClientIdentifierNotValid
-                    },
-                    Refusal::EmptyClientId,
-                ));
+                let reason = if is_vague {
+                    Reason::UnspecifiedError
+                } else {
+                    Reason::ClientIdentifierNotValid
+                };
+                return Err((reason, Refusal::EmptyClientId));
             }
             self.check_client_limit(false)?;
             let prefix = self.client_prefix(conn, connect);
@@ -208,7 +216,7 @@ impl Broker {
         Ok(())
     }
 
-    /// [MQTT-3.1.3-6]
+    /// A random client id that no session has. [MQTT-3.1.3-6]
     fn new_client_id(&mut self, prefix: &str) -> ClientId {
         loop {
             let mut digits = format!("{:016x}", self.random.next_u64());
@@ -226,7 +234,7 @@ impl Broker {
         }
     }
 
-    /// [MQTT-3.1.4-3]
+    /// Closes the connection that has this client id so far. [MQTT-3.1.4-3]
     fn close_previous_connection(&mut self, client: &ClientId, clean: bool) {
         let Some(key) = self.sessions.find(client) else { return };
         let session = &mut self.sessions[key];
@@ -241,6 +249,7 @@ impl Broker {
         }
     }
 
+    /// Accepts a checked CONNECT: opens the session, answers with CONNACK, and sends what waits for the client.
     fn connect(&mut self, conn: ConnId, client: &ClientId, connect: &Connect) {
         let expiry = self.limit_expiry(expiry_of(connect));
         let records_before = self.journal.waiting();
@@ -362,7 +371,9 @@ impl Broker {
         let limits = self.limits_of(conn);
         let health = self.health(connect);
         let mut all = Vec::new();
-        all.extend(health.as_ref().map(|health| Property::UserProperty(HEALTH, health)));
+        if let Some(health) = &health {
+            all.push(Property::UserProperty(HEALTH, health));
+        }
         if connect.client_id.as_str().is_empty() {
             all.push(Property::AssignedClientIdentifier(client.as_str())); // [MQTT-3.2.2-16]
         }

@@ -35,6 +35,14 @@ pub(crate) enum PeerKind {
 /// A packet and its trace event, which is boxed because tracing is usually off.
 pub(crate) type TracedPacket = (Packet, Option<Box<Event>>);
 
+/// The QoS 0 messages that a broker like mosquitto has sent since a connection stalled.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Backlog {
+    bytes_in_socket: usize,
+    /// The messages that did not fit into the socket.
+    messages_behind: usize,
+}
+
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Connection {
     pub peer: PeerKind,
@@ -80,8 +88,8 @@ pub(crate) struct Connection {
     pub paused: bool,
     /// How many packets were sent since the connection stalled. With too many, it is not read.
     pub sent_while_stalled: usize,
-    /// See [`Self::add_to_backlog`]: bytes in the socket, and messages behind it.
-    pub backlog: (usize, usize),
+    /// See [`Self::add_to_backlog`].
+    pub backlog: Backlog,
     /// Whether the connection is closed, and only its blocked packets are left.
     pub closed: bool,
     /// The Receive Maximum in CONNACK. Later changes of the limit do not apply here.
@@ -114,7 +122,7 @@ impl Connection {
     /// Whether mosquitto has room for a message of QoS 0 on a stalled connection: in the socket, or among the `most`
     /// packets behind it. 0 means no limit.
     pub(crate) fn add_to_backlog(&mut self, size_bytes: usize, most: usize) -> bool {
-        let (bytes, messages) = &mut self.backlog;
+        let Backlog { bytes_in_socket: bytes, messages_behind: messages } = &mut self.backlog;
         if *bytes < SOCKET_BYTES {
             *bytes += size_bytes;
         } else {

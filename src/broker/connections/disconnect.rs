@@ -116,7 +116,7 @@ impl Broker {
         self.connection_closed(conn, text);
     }
 
-    /// [MQTT 5.0, section 4.13.1]
+    /// Stops the bridges, closes all connections, and saves the state. [MQTT 5.0, section 4.13.1]
     pub(in crate::broker) fn shut_down(&mut self) {
         self.unblock_all();
         if self.settings.limits.has(Difference::WillsAtStop) {

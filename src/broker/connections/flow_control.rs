@@ -28,7 +28,7 @@ use crate::broker::event::Event;
 use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::io::Output;
 use crate::broker::timers::Timer;
-use crate::mqtt::{ClientId, Direction, Packet, QoS, Reason};
+use crate::mqtt::{ClientId, Direction, Packet, QoS, Reason, Topic};
 
 /// How long a congested subscriber may make no progress.
 const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -81,28 +81,30 @@ impl Broker {
                         (self.bridges[bridge.0].session, topic)
                     }
                 };
-                let (congested, sessions) = (&self.flow.congested, &self.sessions);
-                let mut found = None;
-                self.subscribers.matching(&topic, |subscribers| {
-                    let mut single = subscribers.single().iter();
-                    let single = single.find(|subscriber| {
-                        let echo = subscriber.options.no_local && subscriber.session == publisher;
-                        !echo && congested.contains_key(&subscriber.session)
-                    });
-                    let group = subscribers.groups().find_map(|members| {
-                        let is_congested = |key| congested.contains_key(&key);
-                        let free =
-                            |key: SessionKey| sessions[key].conn.is_some() && !is_congested(key);
-                        let mut keys = members.iter().map(|member| member.session);
-                        let full = keys.clone().find(|key| is_congested(*key));
-                        full.filter(|_| !keys.any(free))
-                    });
-                    found = found.or(single.map(|subscriber| subscriber.session)).or(group);
-                });
-                found
+                self.congested_subscriber(&topic, publisher)
             }
             _ => None,
         }
+    }
+
+    /// The first congested subscriber of a topic. A shared subscription counts only if no connected member is free.
+    fn congested_subscriber(&mut self, topic: &Topic, publisher: SessionKey) -> Option<SessionKey> {
+        let is_congested = |key: SessionKey| self.flow.congested.contains_key(&key);
+        let is_free = |key: SessionKey| self.sessions[key].conn.is_some() && !is_congested(key);
+        let mut found = None;
+        self.subscribers.matching(topic, |subscribers| {
+            let single = subscribers.single().iter().find(|subscriber| {
+                let echo = subscriber.options.no_local && subscriber.session == publisher;
+                !echo && is_congested(subscriber.session)
+            });
+            let group = subscribers.groups().find_map(|members| {
+                let mut keys = members.iter().map(|member| member.session);
+                let congested = keys.clone().find(|key| is_congested(*key))?;
+                if keys.any(is_free) { None } else { Some(congested) }
+            });
+            found = found.or(single.map(|subscriber| subscriber.session)).or(group);
+        });
+        found
     }
 
     /// The client's session, if its last connection still has blocked packets.
@@ -141,7 +143,9 @@ impl Broker {
     /// Handles blocked packets, each publisher in turn, at most about `TURN_BYTES`.
     pub(in crate::broker) fn unblock(&mut self) {
         self.flow.ready = false;
-        let (mut bytes, mut waiting) = (0, 0);
+        let mut bytes = 0;
+        // The connections that have had their turn since the last packet was handled.
+        let mut waiting = 0;
         while waiting < self.flow.blocked.len() {
             if bytes >= TURN_BYTES {
                 self.flow.ready = true;
@@ -153,7 +157,9 @@ impl Broker {
             let mut size = None;
             for _ in 0..most {
                 let Some(more) = self.unblock_one(conn) else { break };
-                if *size.insert(size.unwrap_or(0) + more) + bytes >= TURN_BYTES {
+                let so_far = size.unwrap_or(0) + more;
+                size = Some(so_far);
+                if bytes + so_far >= TURN_BYTES {
                     break;
                 }
             }
@@ -163,7 +169,8 @@ impl Broker {
                 waiting += 1;
             }
             if let Some(size) = size {
-                (bytes, waiting) = (bytes + size, 0);
+                bytes += size;
+                waiting = 0;
             }
         }
     }
@@ -219,6 +226,7 @@ impl Broker {
         let session = &self.sessions[key];
         let was_congested = self.flow.congested.contains_key(&key);
         let writable = session.conn.map(|conn| self.is_writable(conn));
+        // Congestion begins at half of the queue's limit, and ends below a quarter.
         let is_full = session.outgoing.is_filled_to(limits, if was_congested { 4 } else { 2 });
         let is_congested = writable == Some(false) || writable == Some(true) && is_full;
         if !was_congested && !is_congested && !session.slow {
@@ -333,7 +341,8 @@ impl Broker {
         if let Some(connection) = self.connections.get_mut(&conn)
             && connection.paused != paused
         {
-            (connection.paused, connection.last_received) = (paused, now);
+            connection.paused = paused;
+            connection.last_received = now;
             self.outputs.push(if paused {
                 Output::Pause { conn }
             } else {

@@ -15,10 +15,11 @@ use crate::mqtt::{BridgeRule, ClientId, Direction, Packet, Property, QoS, Reason
 /// bridges. When a message of QoS 0 is refused, it is disconnected, because it must know.
 pub const PROPERTY: Property = Property::UserProperty("twinboard-http", "true");
 
-/// The user property in the CONNACK of a client that checks the health of the broker. Each line of its text is about something that is not as it should be.
+/// The user property in the CONNACK of a client that checks the health of the broker. Each line of its text names one
+/// problem.
 pub const HEALTH: &str = "twinboard-health";
 
-/// The client ids of such clients begin with this.
+/// The client ids of the clients of HTTP requests begin with this.
 pub(super) const CLIENT_PREFIX: &str = "http-";
 
 /// How long an HTTP request waits for the broker's answer.

@@ -65,12 +65,13 @@ impl Broker {
         Reason::Success
     }
 
-    /// What [`HEALTH`] says, if the client asks for nothing else. Then it has a client id.
+    /// The text of [`HEALTH`](super::http::HEALTH), with one line for each problem; `None` unless this CONNECT is a
+    /// health check. Of the clients of HTTP requests, only a health check brings a client id.
     pub(super) fn health(&self, connect: &Connect) -> Option<String> {
         if !is_for_http(connect) || connect.client_id.as_str().is_empty() {
             return None;
         }
-        let values: BTreeMap<_, _> = self.partners().into_iter().collect();
+        let values: BTreeMap<_, _> = self.additional_values().into_iter().collect();
         let count =
             |name: &str| values.get(name).map_or(0, |value| value.parse().unwrap_or(0_usize));
         let mut text = String::new();

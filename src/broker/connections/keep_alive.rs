@@ -20,7 +20,7 @@ impl Broker {
         }
     }
 
-    /// [MQTT-3.1.2-22; 3.1.1: MQTT-3.1.2-24]
+    /// Closes a connection that has been silent for too long, or sets its timer again. [MQTT-3.1.2-22; 3.1.1: MQTT-3.1.2-24]
     pub(in crate::broker) fn check_inactivity(&mut self, conn: ConnId) {
         let Some(connection) = self.connections.get(&conn) else { return };
         let Some(timeout) = connection.inactivity_timeout else { return };

@@ -1,6 +1,6 @@
 //! Packets on their way out. One that depends on a commit is held back until that commit is durable.
 
-use super::connection::TracedPacket;
+use super::connection::{Backlog, TracedPacket};
 use super::mount_point;
 use crate::broker::Broker;
 use crate::broker::event::Event;
@@ -37,7 +37,7 @@ impl Broker {
         }
         let latest = self.journal.latest();
         let waits = after_commit && !defect::is_planted(Defect::AcksBeforeCommit);
-        let commit = (waits && !self.journal.is_durable(latest)).then_some(latest);
+        let commit = if waits && !self.journal.is_durable(latest) { Some(latest) } else { None };
         let awaits_others = connection.awaits_others(&packet);
         connection.last_sent = self.now;
         let stalled = connection.stalled;
@@ -109,8 +109,9 @@ impl Broker {
 
     pub(in crate::broker) fn set_stalled(&mut self, conn: ConnId, stalled: bool) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
-        (connection.stalled, connection.sent_while_stalled) = (stalled, 0);
-        connection.backlog = (0, 0);
+        connection.stalled = stalled;
+        connection.sent_while_stalled = 0;
+        connection.backlog = Backlog::default();
         if !stalled && let Some(key) = self.session_of(conn) {
             self.flow.note_progress(key, self.now);
             self.send_waiting(key);

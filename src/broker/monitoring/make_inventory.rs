@@ -47,7 +47,8 @@ impl Room {
         let mut listed = Listed::default();
         for (text, item) in all {
             if self.items > 0 && text.len() <= self.text_bytes {
-                (self.items, self.text_bytes) = (self.items - 1, self.text_bytes - text.len());
+                self.items -= 1;
+                self.text_bytes -= text.len();
                 listed.items.push(convert(item));
             } else {
                 listed.left_out += 1;
@@ -65,12 +66,15 @@ impl Broker {
         sessions.sort_by_key(|session| {
             (!session.outgoing.is_link(), session.outgoing.len(), &session.client)
         });
-        let mut rooms = (Room::new(MAX_SUBSCRIPTIONS), Room::new(MAX_QUEUED));
+        let mut for_filters = Room::new(MAX_SUBSCRIPTIONS);
+        let mut for_queue = Room::new(MAX_QUEUED);
         let sessions = sessions.into_iter().map(|session| (session.client.as_str(), session));
         let sessions = Room::new(MAX_SESSIONS)
-            .list(sessions, |session| self.list_session(session, &mut rooms));
-        let retained =
-            self.retained.some_numbered(MAX_RETAINED).map(|one| (one.message.topic.as_str(), one));
+            .list(sessions, |session| self.list_session(session, &mut for_filters, &mut for_queue));
+        let retained = self
+            .retained
+            .some_numbered(MAX_RETAINED)
+            .map(|numbered| (numbered.message.topic.as_str(), numbered));
         let mut retained = Room::new(MAX_RETAINED).list(retained, MessageDigest::of);
         retained.items.sort_by_key(|message| message.number);
         retained.left_out = self.retained.count().saturating_sub(retained.items.len());
@@ -80,7 +84,8 @@ impl Broker {
     fn list_session(
         &self,
         session: &Session,
-        (for_filters, for_queue): &mut (Room, Room),
+        for_filters: &mut Room,
+        for_queue: &mut Room,
     ) -> SessionInventory {
         let mut subscriptions = Listed::default();
         if session.bridge.is_none() {
@@ -122,8 +127,8 @@ mod tests {
     fn a_large_state_is_listed_up_to_the_limits_and_without_payloads() {
         let mut stored = StoredState::default();
         for number in 0..6_000 {
-            let (id, topic) =
-                (MessageId(number), Topic::parse(&format!("t/{number}")).expect("a topic"));
+            let id = MessageId(number);
+            let topic = Topic::parse(&format!("t/{number}")).expect("a topic");
             stored.messages.insert(
                 id,
                 Arc::new(Message::new(topic.clone(), "secret", QoS::AtLeastOnce, true)),

@@ -17,7 +17,6 @@ use std::fmt::Display;
 use super::counters::Counters;
 use crate::broker::Broker;
 use crate::broker::bridges::bridge::Link;
-use crate::broker::sessions::session::Session;
 use crate::broker::settings::differences::Difference;
 use crate::broker::timers::Timer;
 use crate::mqtt::{Message, QoS, Topic};
@@ -33,7 +32,7 @@ impl Broker {
     pub(in crate::broker) fn update_statistics(&mut self) {
         let mut values = self.values();
         if !self.settings.limits.has(Difference::Packets) {
-            values.extend(self.partners());
+            values.extend(self.additional_values());
         }
         values.extend(self.sys.loads(self.now, &self.counters));
         for (topic, value) in values {
@@ -80,12 +79,10 @@ impl Broker {
         values.map(|(topic, value)| (topic.to_owned(), value.to_string())).into()
     }
 
-    /// How much waits, and what the broker knows of others. Not in mosquitto.
-    pub(in crate::broker) fn partners(&self) -> Vec<(String, String)> {
-        let waiting = |sessions: &mut dyn Iterator<Item = &Session>| -> usize {
-            sessions.map(|session| session.outgoing.len()).sum()
-        };
-        let of_clients = waiting(&mut self.sessions.iter().filter(|own| own.bridge.is_none()));
+    /// The values that mosquitto lacks: the lengths of the queues, and the state of the cluster and of the standby.
+    pub(in crate::broker) fn additional_values(&self) -> Vec<(String, String)> {
+        let clients = self.sessions.iter().filter(|session| session.bridge.is_none());
+        let of_clients: usize = clients.map(|session| session.outgoing.len()).sum();
         let mut values = vec![("clients/queued".to_owned(), of_clients.to_string())];
         for (settings, bridge) in self.settings.bridges.iter().zip(&self.bridges) {
             let queued = self.sessions[bridge.session].outgoing.len();

@@ -13,8 +13,10 @@ use crate::mqtt::{ClientId, Message, QoS, Topic};
 pub(crate) const MAX_TOPICS: usize = 20_000;
 /// How many bytes of a payload are kept.
 pub(crate) const MAX_PAYLOAD: usize = 512;
-/// How many payloads of a topic are kept for a chart, and how long each may be.
-const HISTORY: (usize, usize) = (24, 80);
+/// How many payloads of a topic are kept for a chart.
+const MAX_HISTORY: usize = 24;
+/// The longest payload that is kept for a chart, in bytes.
+const MAX_HISTORY_PAYLOAD: usize = 80;
 
 /// What Twinboard's own windows show of a broker's topics, without those that begin with `$`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -108,12 +110,14 @@ impl TopicTable {
         if topic.is_dollar() {
             return;
         }
-        let short = (last.payload.len() <= HISTORY.1).then(|| last.payload.clone());
+        let short = (last.payload.len() <= MAX_HISTORY_PAYLOAD).then(|| last.payload.clone());
         if let Some(state) = self.topics.get_mut(topic) {
-            if state.history.len() == HISTORY.0 {
+            if state.history.len() == MAX_HISTORY {
                 state.history.pop_front();
             }
-            state.history.extend(short);
+            if let Some(payload) = short {
+                state.history.push_back(payload);
+            }
             state.last = last;
         } else if !self.is_full() {
             let state = TopicState { last, retained: None, history: short.into_iter().collect() };
@@ -124,7 +128,8 @@ impl TopicTable {
     /// Makes the last message of a topic its retained one. A message without payload deletes that.
     pub(crate) fn retain_last(&mut self, topic: &Topic) {
         if let Some(state) = self.topics.get_mut(topic) {
-            state.retained = (!state.last.payload.is_empty()).then(|| state.last.clone());
+            state.retained =
+                if state.last.payload.is_empty() { None } else { Some(state.last.clone()) };
         }
     }
 
@@ -160,7 +165,7 @@ mod tests {
         assert!(!copy.is_copy_of(&table));
         let [old, new] = [&copy, &table].map(|table| table.get(&topics[0]).expect("a topic"));
         assert_eq!((&old.last.payload[..], &new.last.payload[..]), (&b"first"[..], &b"99"[..]));
-        assert_eq!(new.history.len(), HISTORY.0);
+        assert_eq!(new.history.len(), MAX_HISTORY);
     }
 
     #[test]

@@ -17,12 +17,14 @@ impl Broker {
         publish: &Publish,
         rule: Option<&BridgeRule>,
     ) -> Option<Box<IncomingPacket>> {
-        let packet_id = publish.packet_id;
-        let incoming = || IncomingPacket { conn, packet_id, rule: rule.map(BridgeRule::to_string) };
-        self.settings.trace.then(|| Box::new(incoming()))
+        if !self.settings.trace {
+            return None;
+        }
+        let rule = rule.map(BridgeRule::to_string);
+        Some(Box::new(IncomingPacket { conn, packet_id: publish.packet_id, rule }))
     }
 
-    /// To be called before a topic alias replaces the topic.
+    /// The event for a PUBLISH that is sent. To be called before a topic alias replaces the topic.
     #[cold]
     pub(in crate::broker) fn sent_event(
         &self,
@@ -33,7 +35,8 @@ impl Broker {
         let Packet::Publish(publish) = packet else { return None };
         let client = self.sessions[self.session_of(conn)?].client.clone();
         let Publish { packet_id, qos, retain, dup, .. } = *publish;
-        let (TraceInfo { message, cause }, topic) = (info, publish.topic.clone());
+        let TraceInfo { message, cause } = info;
+        let topic = publish.topic.clone();
         Some(Box::new(Event::Sent {
             message,
             client,
@@ -61,13 +64,17 @@ impl Broker {
             let settings = self.bridge_settings(bridge);
             let rule = match rule {
                 Some(rule) => settings.rules[rule].to_string(),
-                None => {
-                    http::bridge_rule(&settings.name).map_or_else(String::new, |it| it.to_string())
-                }
+                None => http::bridge_rule(&settings.name)
+                    .map_or_else(String::new, |rule| rule.to_string()),
             };
             let topic = becomes.message.topic.clone();
-            let (message, becomes) = (numbered.id, becomes.id);
-            self.emit_event(Event::TakenOut { message, becomes, client, rule, topic });
+            self.emit_event(Event::TakenOut {
+                message: numbered.id,
+                becomes: becomes.id,
+                client,
+                rule,
+                topic,
+            });
         }
     }
 
@@ -90,9 +97,13 @@ impl Broker {
     pub(in crate::broker) fn report_missed(&mut self, key: SessionKey, numbered: &NumberedMessage) {
         let topic = &numbered.message.topic;
         if self.settings.trace && !topic.is_dollar() {
-            let (message, client) = (Some(numbered.id), self.sessions[key].client.clone());
-            let (topic, qos, reason) = (topic.clone(), QoS::AtMostOnce, DropReason::Away);
-            self.emit_event(Event::Dropped { message, client, topic, qos, reason });
+            self.emit_event(Event::Dropped {
+                message: Some(numbered.id),
+                client: self.sessions[key].client.clone(),
+                topic: topic.clone(),
+                qos: QoS::AtMostOnce,
+                reason: DropReason::Away,
+            });
         }
     }
 }

@@ -45,8 +45,11 @@ impl Broker {
                     retained.filter(|retained| self.is_qos0_delivery(key, retained, options))
                 {
                     room = room.saturating_sub(numbered.message.size_bytes());
-                    let (qos, cause) = (QoS::AtMostOnce, Cause::Subscribed);
-                    let options = DeliveryOptions::retained(qos, cause, options.identifier);
+                    let options = DeliveryOptions::retained(
+                        QoS::AtMostOnce,
+                        Cause::Subscribed,
+                        options.identifier,
+                    );
                     self.deliver(key, &numbered, options);
                 }
             } else if let Some((filter, options)) = pending.filters.pop_first() {

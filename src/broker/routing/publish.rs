@@ -43,8 +43,9 @@ impl Broker {
                 self.handle_ack(conn, key, &packet);
             }
             Packet::Connect(_) => {
+                // [MQTT-3.1.0-2]
                 self.close_with_reason(conn, Reason::ProtocolError, "a second CONNECT");
-            } // [MQTT-3.1.0-2]
+            }
             Packet::Auth(_) => {
                 // [MQTT-4.12.0-7]
                 let text = "AUTH, although CONNECT named no authentication method";
@@ -83,9 +84,7 @@ impl Broker {
         }
         let beyond_service = self.limit_to_service(conn, key, &mut publish);
         if let Some((Reaction::Closes | Reaction::Refuses, text)) = beyond_service {
-            let (client, reason) = (self.sessions[key].client.clone(), DropReason::Service);
-            let Publish { topic, qos, .. } = publish;
-            self.emit_event(Event::Dropped { message: None, client, topic, qos, reason });
+            self.emit_not_accepted(key, &publish, DropReason::Service);
             return self.close_with_reason(conn, Reason::NotAuthorized, &text);
         }
         let refused = if let Some(reason) = self.size_refusal(&publish.payload) {
@@ -94,13 +93,13 @@ impl Broker {
             Some((DropReason::ReservedTopic, Reason::NotAuthorized))
         } else if !self.is_allowed(key, Action::Write, &publish.topic) {
             Some((DropReason::NotAllowed, Reason::NotAuthorized))
+        } else if beyond_service.is_some() {
+            Some((DropReason::Service, Reason::Success))
         } else {
-            beyond_service.as_ref().map(|_| (DropReason::Service, Reason::Success))
+            None
         };
         if let Some((reason, ack_reason)) = refused {
-            let client = self.sessions[key].client.clone();
-            let (topic, qos) = (publish.topic.clone(), publish.qos);
-            self.emit_event(Event::Dropped { message: None, client, topic, qos, reason });
+            self.emit_not_accepted(key, &publish, reason);
             if let Some((Reaction::Ignores, _)) = beyond_service {
                 return;
             }
@@ -114,16 +113,30 @@ impl Broker {
         });
     }
 
+    /// Reports a PUBLISH that the broker does not accept from the client of a session.
+    pub(in crate::broker) fn emit_not_accepted(
+        &mut self,
+        key: SessionKey,
+        publish: &Publish,
+        reason: DropReason,
+    ) {
+        let client = self.sessions[key].client.clone();
+        let topic = publish.topic.clone();
+        self.emit_event(Event::Dropped { message: None, client, topic, qos: publish.qos, reason });
+    }
+
     /// The reason code for a payload above `message_size_limit`.
     pub(in crate::broker) fn size_refusal(&self, payload: &[u8]) -> Option<Reason> {
         let limits = &self.settings.limits;
+        if limits.message_size_limit == 0 || payload.len() <= limits.message_size_limit {
+            return None;
+        }
         // MQTT has no code for this. Not `QuotaExceeded`: a bridge would send the message again.
-        let reason = if limits.has(Difference::Packets) {
-            Reason::PacketTooLarge
+        if limits.has(Difference::Packets) {
+            Some(Reason::PacketTooLarge)
         } else {
-            Reason::ImplementationSpecificError
-        };
-        (1..payload.len()).contains(&limits.message_size_limit).then_some(reason)
+            Some(Reason::ImplementationSpecificError)
+        }
     }
 
     /// Passes on an accepted message, and returns the reason code for its acknowledgement.
@@ -258,12 +271,14 @@ impl Broker {
         let is_repeat = publish.qos == QoS::ExactlyOnce
             && publish.packet_id.is_some_and(|id| self.sessions[key].has_received(id, publish));
         let clears = publish.retain && publish.payload.is_empty() && self.retained.contains(topic);
-        (!is_repeat && !clears).then_some(reason)
+        if is_repeat || clears { None } else { Some(reason) }
     }
 
     /// Whether the queue of a bridge or a peer that needs the message is full.
     fn is_for_full_link(&mut self, publisher: SessionKey, topic: &Topic) -> bool {
-        let (mut found, sessions, limits) = (false, &self.sessions, &self.settings.limits);
+        let sessions = &self.sessions;
+        let limits = &self.settings.limits;
+        let mut found = false;
         let from_broker = sessions[publisher].outgoing.is_link();
         self.subscribers.matching(topic, |subscribers| {
             found |= subscribers.single().iter().any(|Subscriber { session, options, .. }| {
@@ -288,17 +303,16 @@ impl Broker {
         // A message from a peer must not be refused for ever: the peer sends it again when the
         // bridge connects again.
         let has_answer = self.is_v5(conn) && !self.is_bridge_to_peer(key);
-        let Some(id) = publish.packet_id.filter(|_| has_answer) else {
-            return self.close_with_reason(conn, Reason::QuotaExceeded, &text);
+        let id = match publish.packet_id {
+            Some(id) if has_answer => id,
+            _ => return self.close_with_reason(conn, Reason::QuotaExceeded, &text),
         };
         let is_qos2 = publish.qos == QoS::ExactlyOnce;
         if is_qos2 && self.sessions[key].has_received(id, publish) {
             // A repeat of an accepted message. The answer waits until that message is durable.
             return self.send(conn, Packet::PubRec(id.into()), true);
         }
-        let client = self.sessions[key].client.clone();
-        let (topic, qos) = (publish.topic.clone(), publish.qos);
-        self.emit_event(Event::Dropped { message: None, client, topic, qos, reason });
+        self.emit_not_accepted(key, publish, reason);
         let connection = &self.connections[&conn];
         let properties = connection.reason_string(&text);
         let ack = Ack { id, reason: Reason::QuotaExceeded, properties };
@@ -375,7 +389,7 @@ impl Broker {
                     let limits = &self.settings.limits;
                     let mut sessions = self.sessions.iter();
                     self.has_full_link =
-                        sessions.any(|own| own.outgoing.is_full_link(limits, false));
+                        sessions.any(|session| session.outgoing.is_full_link(limits, false));
                 }
             }
             (AckResult::MoreExpected | AckResult::Unknown, _) => {}
@@ -413,8 +427,10 @@ impl Broker {
 
     /// When a message expires that is published now.
     pub(in crate::broker) fn expiry_time(&self, seconds: Option<u32>) -> Option<Duration> {
-        let seconds = seconds
-            .filter(|seconds| *seconds > 0 || !self.settings.limits.has(Difference::ExpiryZero))?;
+        let seconds = seconds?;
+        if seconds == 0 && self.settings.limits.has(Difference::ExpiryZero) {
+            return None;
+        }
         Some(self.now + Duration::from_secs(seconds.into()))
     }
 }

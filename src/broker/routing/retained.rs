@@ -101,7 +101,8 @@ impl Retained {
             journal.add_ref(&retained.numbered, durable);
         }
         if durable {
-            let (id, origin) = (retained.numbered.id, retained.origin.clone());
+            let id = retained.numbered.id;
+            let origin = retained.origin.clone();
             journal.record(Record::Retain { topic: topic.clone(), id, origin });
         }
         self.table.retain_last(&topic);
@@ -119,7 +120,9 @@ impl Retained {
             self.expiring.remove(&expiry);
         }
         self.expiring.extend(expiry);
-        if let Some(previous) = previous.filter(|_| is_ref_counted(&topic)) {
+        if let Some(previous) = previous
+            && is_ref_counted(&topic)
+        {
             journal.remove_ref(&previous.numbered, durable);
         }
     }
@@ -157,14 +160,14 @@ impl Retained {
     /// At most `most` messages outside `$SYS`, sorted by topic.
     pub(crate) fn some(&self, most: usize) -> Vec<Arc<Message>> {
         let mut messages: Vec<_> =
-            self.some_numbered(most).map(|one| Arc::clone(&one.message)).collect();
+            self.some_numbered(most).map(|numbered| Arc::clone(&numbered.message)).collect();
         messages.sort_by(|one, other| one.topic.cmp(&other.topic));
         messages
     }
 
-    /// The same in any order, with their numbers.
+    /// As [`Self::some`], in any order, with their numbers.
     pub(crate) fn some_numbered(&self, most: usize) -> impl Iterator<Item = &NumberedMessage> {
-        self.tree.some(most).into_iter().map(|one| &one.numbered)
+        self.tree.some(most).into_iter().map(|retained| &retained.numbered)
     }
 
     /// The messages whose topics `filter` matches.
@@ -229,7 +232,8 @@ impl PendingRetained {
     /// looks up its topics later.
     pub(crate) fn add(&mut self, filter: &Filter, options: Subscription, topics: VecDeque<Topic>) {
         if self.is_empty() {
-            (self.topics, self.options) = (topics, options);
+            self.topics = topics;
+            self.options = options;
         } else if !topics.is_empty() {
             self.filters.insert(filter.clone(), options);
         }

@@ -57,7 +57,7 @@ impl Broker {
         if self.settings.trace {
             let message = &numbered.message;
             let client = origin.map(|publisher| publisher.client.clone());
-            let (topic, qos, retain) = (message.topic.clone(), message.qos, message.retain);
+            let topic = message.topic.clone();
             let size_bytes = message.payload.len();
             self.retained
                 .table
@@ -67,8 +67,8 @@ impl Broker {
                 packet: origin.and_then(|publisher| publisher.packet.clone()),
                 client,
                 topic,
-                qos,
-                retain,
+                qos: message.qos,
+                retain: message.retain,
                 size_bytes,
             });
         }
@@ -190,7 +190,8 @@ impl Broker {
     ) -> Recipients {
         let message = &numbered.message;
         let is_from_node = origin.is_some_and(|origin| self.is_bridge_to_node(origin.session));
-        let (mut found, mut groups) = (Recipients::new(), Vec::new());
+        let mut found = Recipients::new();
+        let mut groups = Vec::new();
         self.subscribers.matching(&message.topic, |subscribers| {
             found.extend_from_slice(subscribers.single());
             // A node says which groups a message is for.
@@ -218,15 +219,17 @@ fn merge_copies(
     gets_all: impl Fn(&Subscriber) -> bool,
 ) -> Vec<(Subscriber, Vec<u32>)> {
     found.sort_by_key(|copy| {
-        (copy.session, (!keeps_order).then_some(std::cmp::Reverse(copy.options.qos)))
+        let highest_qos_first =
+            if keeps_order { None } else { Some(std::cmp::Reverse(copy.options.qos)) };
+        (copy.session, highest_qos_first)
     });
     let mut copies: Vec<(Subscriber, Vec<u32>)> = Vec::new();
     for subscriber in found {
         let ids = subscriber.options.identifier;
         let is_copy = |last: &Subscriber| last.session == subscriber.session && !gets_all(last);
-        match copies.last_mut().filter(|(last, _)| is_copy(last)) {
-            Some((_, merged_ids)) => merged_ids.extend(ids),
-            None => copies.push((subscriber, ids.into_iter().collect())),
+        match copies.last_mut() {
+            Some((last, merged_ids)) if is_copy(last) => merged_ids.extend(ids),
+            _ => copies.push((subscriber, ids.into_iter().collect())),
         }
     }
     copies

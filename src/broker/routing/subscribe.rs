@@ -50,8 +50,8 @@ impl Broker {
             if refusal.is_none() {
                 self.sessions[key].outgoing.for_bridge |= subscription.is_of_bridge();
                 self.add_subscription(filter, key, subscription);
-                let (client, filter) = (self.sessions[key].client.clone(), filter.clone());
-                self.emit_event(Event::Subscribed { client, filter, qos });
+                let client = self.sessions[key].client.clone();
+                self.emit_event(Event::Subscribed { client, filter: filter.clone(), qos });
             }
             if refusal.is_none()
                 && sends_retained(filter, *options, is_new)
@@ -81,6 +81,7 @@ impl Broker {
         self.resume_pending_retained(conn);
     }
 
+    /// The reason code with which a subscription is refused; `None` if it is granted.
     fn refusal(
         &self,
         filter: &Filter,

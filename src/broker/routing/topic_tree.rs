@@ -19,7 +19,7 @@ const MAX_FREE_NODES: usize = 1000;
 /// Values by path. Wildcards are stored like other levels; only the two searches interpret them.
 #[derive(Debug, Clone)]
 pub(crate) struct Tree<V> {
-    nodes: Vec<Node<V>>,
+    nodes: Vec<TreeNode<V>>,
     free: Vec<usize>,
     /// All nodes except the root, by parent and level. Never iterated: siblings are linked in the
     /// order in which they were added.
@@ -29,7 +29,7 @@ pub(crate) struct Tree<V> {
 
 /// One level of a path. In links, the root means "none": it is never a child or a sibling.
 #[derive(Debug, Clone)]
-struct Node<V> {
+struct TreeNode<V> {
     parent: usize,
     level: Box<str>,
     last_child: usize,
@@ -43,7 +43,7 @@ struct Node<V> {
 impl<V> Default for Tree<V> {
     fn default() -> Self {
         Self {
-            nodes: vec![Node::new(ROOT, "", ROOT)],
+            nodes: vec![TreeNode::new(ROOT, "", ROOT)],
             free: Vec::new(),
             by_level: HashTable::new(),
             hasher: DefaultHashBuilder::default(),
@@ -51,7 +51,7 @@ impl<V> Default for Tree<V> {
     }
 }
 
-impl<V> Node<V> {
+impl<V> TreeNode<V> {
     fn new(parent: usize, level: &str, previous_sibling: usize) -> Self {
         Self {
             parent,
@@ -114,7 +114,7 @@ impl<V> Tree<V> {
         let mut nodes = Vec::new();
         let old_nodes = std::mem::take(&mut self.nodes).into_iter().zip(&new_indices);
         for (node, _) in old_nodes.filter(|(_, new)| new.is_some()) {
-            nodes.push(Node {
+            nodes.push(TreeNode {
                 parent: new_index(node.parent),
                 last_child: new_index(node.last_child),
                 next_sibling: new_index(node.next_sibling),
@@ -127,7 +127,8 @@ impl<V> Tree<V> {
         for index in ROOT + 1..nodes.len() {
             self.by_level.insert_unique(hash(&index), index, hash);
         }
-        (self.nodes, self.free) = (nodes, Vec::new());
+        self.nodes = nodes;
+        self.free = Vec::new();
     }
 
     /// The values of all filters that match `topic`: at each level first those with its name, then `+`, then `#`, as in
@@ -152,7 +153,9 @@ impl<V> Tree<V> {
                 }
                 continue;
             };
-            stack.extend(all.map(|all| (all, None)));
+            if let Some(all) = all {
+                stack.push((all, None));
+            }
             let (level, rest) = match rest.split_once('/') {
                 Some((level, rest)) => (level, Some(rest)),
                 None => (rest, None),
@@ -186,7 +189,8 @@ impl<V> Tree<V> {
 
     /// At most `most` of the values that `#` matches. It visits few nodes more than it returns.
     pub(crate) fn some(&self, most: usize) -> Vec<&V> {
-        let (mut found, mut stack) = (Vec::new(), vec![ROOT]);
+        let mut found = Vec::new();
+        let mut stack = vec![ROOT];
         while found.len() < most
             && let Some(index) = stack.pop()
         {
@@ -237,7 +241,7 @@ impl<V> Tree<V> {
 
     fn add_child(&mut self, parent: usize, level: &str) -> usize {
         let previous = self.nodes[parent].last_child;
-        let node = Node::new(parent, level, previous);
+        let node = TreeNode::new(parent, level, previous);
         let index = if let Some(index) = self.free.pop() {
             self.nodes[index] = node;
             index
@@ -261,7 +265,7 @@ impl<V> Tree<V> {
     /// Removes a node without children. Returns its parent.
     fn remove_leaf(&mut self, index: usize) -> usize {
         let level = std::mem::take(&mut self.nodes[index].level);
-        let Node { parent, next_sibling, previous_sibling, .. } = self.nodes[index];
+        let TreeNode { parent, next_sibling, previous_sibling, .. } = self.nodes[index];
         let hash = self.hasher.hash_one((parent, &*level));
         if let Ok(entry) = self.by_level.find_entry(hash, |node| *node == index) {
             entry.remove();
@@ -299,17 +303,22 @@ mod tests {
         #[test]
         fn searches_agree_with_filter_matches(
             topics in proptest::collection::vec(proptest::collection::vec(0_usize..4, 1..4), 1..20),
-            filters in proptest::collection::vec((proptest::collection::vec(0_usize..5, 1..4), any::<bool>()), 1..20),
+            filters in proptest::collection::vec(
+                (proptest::collection::vec(0_usize..5, 1..4), any::<bool>()),
+                1..20,
+            ),
             gone in proptest::collection::vec(any::<bool>(), 20),
         ) {
-            let mut topics: Vec<_> = topics.iter().filter_map(|t| Topic::parse(&path(t)).ok()).collect();
+            let mut topics: Vec<_> =
+                topics.iter().filter_map(|levels| Topic::parse(&path(levels)).ok()).collect();
             let mut filters: Vec<_> = filters
                 .iter()
                 .map(|(levels, rest)| path(levels) + if *rest { "/#" } else { "" })
                 .chain(["#".to_owned()])
                 .filter_map(|f| Filter::parse(&f).ok())
                 .collect();
-            let (mut names, mut wanted) = (Tree::default(), Tree::default());
+            let mut names = Tree::default();
+            let mut wanted = Tree::default();
             for topic in &topics {
                 *names.entry(topic.levels()) = Some(topic.clone());
             }
@@ -322,11 +331,13 @@ mod tests {
             for (filter, _) in filters.iter().zip(&gone).filter(|(_, gone)| **gone) {
                 wanted.remove(filter.levels());
             }
-            let removed: Vec<_> = topics.iter().zip(&gone).filter(|(_, g)| **g).map(|(t, _)| t.clone()).collect();
+            let removed = topics.iter().zip(&gone).filter(|(_, gone)| **gone);
+            let removed: Vec<_> = removed.map(|(topic, _)| topic.clone()).collect();
             topics.retain(|t| !removed.contains(t));
             topics.sort();
             topics.dedup();
-            let removed: Vec<_> = filters.iter().zip(&gone).filter(|(_, g)| **g).map(|(f, _)| f.clone()).collect();
+            let removed = filters.iter().zip(&gone).filter(|(_, gone)| **gone);
+            let removed: Vec<_> = removed.map(|(filter, _)| filter.clone()).collect();
             filters.retain(|f| !removed.contains(f));
             filters.sort();
             filters.dedup();
@@ -334,14 +345,16 @@ mod tests {
                 let mut found = Vec::new();
                 wanted.matching(topic, |f: &mut Filter| found.push(f.clone()));
                 found.sort();
-                let expected: Vec<_> = filters.iter().filter(|f| f.matches(topic)).cloned().collect();
+                let expected: Vec<_> =
+                    filters.iter().filter(|filter| filter.matches(topic)).cloned().collect();
                 prop_assert_eq!(found, expected, "filters for {}", topic);
             }
             for filter in &filters {
                 let mut found = Vec::new();
                 names.matched_by(filter, |t: &Topic| found.push(t.clone()));
                 found.sort();
-                let expected: Vec<_> = topics.iter().filter(|t| filter.matches(t)).cloned().collect();
+                let expected: Vec<_> =
+                    topics.iter().filter(|topic| filter.matches(topic)).cloned().collect();
                 prop_assert_eq!(found, expected, "topics for {}", filter);
             }
         }

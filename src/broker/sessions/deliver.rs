@@ -60,8 +60,8 @@ impl Broker {
             // All peers must retain the same messages, also those of QoS 0.
             options.qos = options.qos.max(QoS::AtLeastOnce);
         }
-        let (qos, trace_info) =
-            (options.qos, TraceInfo { message: Some(numbered.id), cause: options.cause });
+        let qos = options.qos;
+        let trace_info = TraceInfo { message: Some(numbered.id), cause: options.cause };
         let conn = self.sessions[key].conn;
         if !self.fits(conn, numbered, &options, for_peer) {
             return self.drop_message(key, numbered, qos, DropReason::TooLarge);
@@ -80,7 +80,9 @@ impl Broker {
         match self.offer(key, numbered, options, ready) {
             OfferResult::Send(packet) => {
                 let has_time = !self.is_stopping || qos < QoS::ExactlyOnce;
-                if let Some(conn) = conn.filter(|_| has_time) {
+                if let Some(conn) = conn
+                    && has_time
+                {
                     self.send_message(conn, packet, trace_info, true);
                 }
             }
@@ -134,6 +136,7 @@ impl Broker {
         self.drop_message(key, numbered, qos, reason);
     }
 
+    /// Delivers with QoS 0. Such a message waits only with `queue_qos0_messages`, or for a connected client that pauses.
     fn deliver_qos0(
         &mut self,
         key: SessionKey,
@@ -142,23 +145,25 @@ impl Broker {
         conn: Option<ConnId>,
         ready: bool,
     ) {
-        let (qos, trace_info) =
-            (QoS::AtMostOnce, TraceInfo { message: Some(numbered.id), cause: options.cause });
+        let qos = QoS::AtMostOnce;
+        let trace_info = TraceInfo { message: Some(numbered.id), cause: options.cause };
         let session = &self.sessions[key];
-        let (limits, outgoing, size) =
-            (&self.settings.limits, &session.outgoing, numbered.message.size_bytes());
+        let limits = &self.settings.limits;
+        let outgoing = &session.outgoing;
+        let size = numbered.message.size_bytes();
         let is_kept = limits.queue_qos0_messages && session.persistent;
         let pauses = conn.is_some() && (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
         if pauses && outgoing.is_full_for_qos_0(size) {
             return self.drop_and_mark_missed(key, numbered, qos, DropReason::SlowReader);
         }
-        let (may_wait, overtakes) = (is_kept || pauses, limits.has(Difference::Qos0Overtakes));
+        let may_wait = is_kept || pauses;
+        let overtakes = limits.has(Difference::Qos0Overtakes);
         // Queued messages are sent first. [MQTT-4.6.0-6]
         let must_queue = pauses || is_kept && outgoing.has_waiting() && !overtakes;
         let mut has_room = |conn| {
-            self.connections
-                .get_mut(&conn)
-                .is_some_and(|own| own.add_to_backlog(size, limits.max_queued_messages))
+            self.connections.get_mut(&conn).is_some_and(|connection| {
+                connection.add_to_backlog(size, limits.max_queued_messages)
+            })
         };
         let ready = ready || overtakes && conn.is_some_and(&mut has_room);
         match conn {
@@ -210,7 +215,8 @@ impl Broker {
         let Some(conn) = self.sessions[key].conn else { return };
         self.send_pending_retained(conn, key);
         while self.is_writable(conn) {
-            let (connections, settings) = (&self.connections, &self.settings);
+            let connections = &self.connections;
+            let settings = &self.settings;
             let Session { login, client, outgoing, persistent, .. } = &mut self.sessions[key];
             let client = &*client;
             let mut journal =
@@ -248,7 +254,8 @@ impl Broker {
         for_peer: bool,
     ) -> bool {
         let message = &numbered.message;
-        let (topic_len, payload_len) = (message.topic.as_str().len(), message.payload.len());
+        let topic_len = message.topic.as_str().len();
+        let payload_len = message.payload.len();
         let connection = conn.and_then(|conn| self.connections.get(&conn));
         let is_v5 = connection.is_some_and(|connection| connection.level == ProtocolLevel::V5);
         let (level, properties_len) = if is_v5 {
@@ -310,8 +317,8 @@ impl Broker {
             return; // The broker's own statistics are of no interest.
         }
         self.counters.dropped += 1;
-        let (message, client) = (Some(numbered.id), self.sessions[key].client.clone());
-        self.emit_event(Event::Dropped { message, client, topic, qos, reason });
+        let client = self.sessions[key].client.clone();
+        self.emit_event(Event::Dropped { message: Some(numbered.id), client, topic, qos, reason });
     }
 }
 

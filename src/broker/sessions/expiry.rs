@@ -78,7 +78,7 @@ impl Broker {
     /// Removes a session whose time is over.
     pub(in crate::broker) fn end_old_session(&mut self, key: SessionKey) {
         let session = &self.sessions[key];
-        let node = session.outgoing.for_peer.then(|| session.client.clone());
+        let node = if session.outgoing.for_peer { Some(session.client.clone()) } else { None };
         self.end_session(key);
         if let Some(node) = node {
             self.node_left(&node);

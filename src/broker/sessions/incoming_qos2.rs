@@ -41,7 +41,8 @@ impl Session {
         publish: &Publish,
         journal: &mut Journal,
     ) -> bool {
-        let (digest, connection_number) = (Digest::of(publish), self.connection_number);
+        let digest = Digest::of(publish);
+        let connection_number = self.connection_number;
         let is_repeat = self.is_repeat(id, publish, digest);
         self.received.insert(id, ReceivedQos2 { digest, connection_number });
         if is_repeat {

@@ -27,7 +27,7 @@ impl Broker {
         self.sessions[key].set_will(None, &mut self.journal);
     }
 
-    /// [MQTT-3.2.2-12, -13]
+    /// Checks the will in a CONNECT against the broker's limits. [MQTT-3.2.2-12, -13]
     pub(in crate::broker) fn check_will(
         &self,
         conn: ConnId,
@@ -47,8 +47,8 @@ impl Broker {
             let reason = if v5 { Reason::RetainNotSupported } else { Reason::NotAuthorized };
             return Err((reason, Refusal::WillRetained));
         }
-        if let Some(reason) =
-            self.size_refusal(&will.payload).filter(|_| limits.has(Difference::Packets))
+        if limits.has(Difference::Packets)
+            && let Some(reason) = self.size_refusal(&will.payload)
         {
             return Err((if v5 { reason } else { Reason::NotAuthorized }, Refusal::WillSize));
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::pending_delivery::make_publish;
 use crate::broker::Broker;
-use crate::broker::event::{DropReason, Event};
+use crate::broker::event::DropReason;
 use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::settings::differences::Difference;
 use crate::broker::storage::durable::{Digest, StoredState};
@@ -26,24 +26,27 @@ impl Broker {
         publish: &Publish,
     ) -> bool {
         let waits = self.settings.limits.has(Difference::LateQos2) && !self.is_bridge_to_peer(key);
-        let Some(id) = publish.packet_id.filter(|_| waits) else { return false };
+        if !waits {
+            return false;
+        }
+        let Some(id) = publish.packet_id else { return false };
         let session = &self.sessions[key];
         let of_bridge =
             session.bridge.and_then(|bridge| self.bridge_settings(bridge).receive_maximum);
-        let most = of_bridge
-            .filter(|_| self.is_v5(conn))
-            .map_or(self.settings.limits.max_inflight_messages, u16::from);
+        let most = match of_bridge {
+            Some(most) if self.is_v5(conn) => most.get(),
+            _ => self.settings.limits.max_inflight_messages,
+        };
         if most > 0 && session.held.len() >= most.into() && !session.held.contains_key(&id) {
             // It is acknowledged and lost. [mosquitto 2.1.2, `src/handle_publish.c`]
-            let client = session.client.clone();
-            let (topic, qos, reason) = (publish.topic.clone(), publish.qos, DropReason::InFlight);
-            self.emit_event(Event::Dropped { message: None, client, topic, qos, reason });
+            self.emit_not_accepted(key, publish, DropReason::InFlight);
             let ack = self.ack_with_reason(conn, id, Reason::QuotaExceeded);
-            self.send(
-                conn,
-                if qos == QoS::ExactlyOnce { Packet::PubRec(ack) } else { Packet::PubAck(ack) },
-                true,
-            );
+            let answer = if publish.qos == QoS::ExactlyOnce {
+                Packet::PubRec(ack)
+            } else {
+                Packet::PubAck(ack)
+            };
+            self.send(conn, answer, true);
             return true;
         }
         if publish.qos < QoS::ExactlyOnce
@@ -88,13 +91,10 @@ pub(in crate::broker) fn by_digest(stored: &StoredState) -> HashMap<Digest, Vec<
     }
     let mut used: BTreeSet<_> = stored.retained.values().map(|retained| retained.id).collect();
     for session in stored.sessions.values() {
-        used.extend(
-            session
-                .deliveries
-                .values()
-                .map(|delivery| delivery.id)
-                .chain(session.will.map(|will| will.id)),
-        );
+        used.extend(session.deliveries.values().map(|delivery| delivery.id));
+        if let Some(will) = session.will {
+            used.insert(will.id);
+        }
     }
     for (id, message) in stored.messages.iter().rev().filter(|(id, _)| !used.contains(id)) {
         let numbered = NumberedMessage { id: *id, message: Arc::clone(message) };

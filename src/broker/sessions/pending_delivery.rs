@@ -73,14 +73,12 @@ impl PendingDelivery {
                 Packet::PubRel(id.into())
             }
             Stage::Queued | Stage::Published(_) | Stage::Released(_) => {
-                let packet_id = self.packet_id();
-                let (qos, retain) = (self.qos, self.retain);
                 let ids = &self.subscription_ids;
-                let mut publish = make_publish(&self.numbered, qos, retain, ids, for_peer, now);
-                let dup = resend && !defect::is_planted(Defect::ResendsWithoutDup);
-                let dup =
-                    dup || defect::is_planted(Defect::MarksFirstAsRepeat) && qos > QoS::AtMostOnce;
-                (publish.dup, publish.packet_id) = (dup, packet_id);
+                let mut publish =
+                    make_publish(&self.numbered, self.qos, self.retain, ids, for_peer, now);
+                publish.dup = resend && !defect::is_planted(Defect::ResendsWithoutDup)
+                    || defect::is_planted(Defect::MarksFirstAsRepeat) && self.qos > QoS::AtMostOnce;
+                publish.packet_id = self.packet_id();
                 Packet::Publish(publish)
             }
         }

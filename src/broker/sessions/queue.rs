@@ -186,14 +186,13 @@ impl Outgoing {
         for (number, stored) in &session.deliveries {
             let numbered = message_of(stored);
             let StoredDelivery { qos, retain, subscription_ids, stage, .. } = stored.clone();
-            let (number, cause) = (*number, Cause::Live);
             let item = PendingDelivery {
-                number,
+                number: *number,
                 numbered,
                 qos,
                 retain,
                 subscription_ids,
-                cause,
+                cause: Cause::Live,
                 stage,
                 is_fleeting: false,
             };
@@ -218,7 +217,8 @@ impl Outgoing {
             }
             self.queued.retain(|item| !item.is_fleeting);
         }
-        (self.is_connected, self.staged) = (false, Staged::default());
+        self.is_connected = false;
+        self.staged = Staged::default();
     }
 
     /// Fills the window before there is a connection. [mosquitto 2.1.2, `src/database.c`]
@@ -237,8 +237,9 @@ impl Outgoing {
         }
     }
 
-    /// After an acknowledgement. One that no message waited for frees a place, too, but no more places are free than the
-    /// window has. [mosquitto 2.1.2, `lib/handle_pubackcomp.c`]
+    /// Updates mosquitto's count of the window after an acknowledgement. An acknowledgement that no message waited for
+    /// frees a place, too, but no more places are free than the window has.
+    /// [mosquitto 2.1.2, `lib/handle_pubackcomp.c`]
     pub(crate) fn miscount(&mut self, is_unexpected: bool) {
         self.miscounted =
             (self.miscounted - isize::from(is_unexpected)).max(-self.sent().cast_signed());
@@ -308,17 +309,17 @@ impl Outgoing {
 
     /// How many messages may wait for a bridge or a peer until those of clients are refused; 0 means no limit.
     fn limit_of_link(&self, limits: &Limits) -> Option<usize> {
-        match self {
-            Self { for_peer: true, .. } => Some(peer::MAX_QUEUED),
-            Self { for_bridge: true, .. } if !limits.has(Difference::ShortQueues) => {
-                Some(limits.max_queued_for_bridge)
-            }
-            _ => None,
+        if self.for_peer {
+            Some(peer::MAX_QUEUED)
+        } else if self.for_bridge && !limits.has(Difference::ShortQueues) {
+            Some(limits.max_queued_for_bridge)
+        } else {
+            None
         }
     }
 
-    /// Whether this is the full queue of a bridge or a peer. Those of other brokers have room for longer: if each broker
-    /// in a ring refused what the last one sends, no queue would ever become shorter.
+    /// Whether this is the full queue of a bridge or a peer. Messages from other brokers have more room than those of
+    /// clients: if each broker in a ring refused what the last one sends, no queue would ever become shorter.
     pub(crate) fn is_full_link(&self, limits: &Limits, from_broker: bool) -> bool {
         let times = if from_broker { LINK_RESERVE } else { 1 };
         let limit = self.limit_of_link(limits).filter(|limit| *limit > 0);
@@ -377,10 +378,11 @@ impl Outgoing {
             && (options.refusable || limits.has(Difference::ShortQueues))
             && self.is_full(limits, size)
         {
-            match defect::is_planted(Defect::DropsOldest).then(|| self.pop_queued()).flatten() {
-                Some(oldest) => Self::record_removal(&oldest, log),
-                None => return OfferResult::Full,
+            if !defect::is_planted(Defect::DropsOldest) {
+                return OfferResult::Full;
             }
+            let Some(oldest) = self.pop_queued() else { return OfferResult::Full };
+            Self::record_removal(&oldest, log);
         }
         let number = self.next_number;
         self.next_number += 1;
@@ -438,7 +440,8 @@ impl Outgoing {
         let takes_place = limits.has(Difference::MiscountedWindow) && self.staged.earlier == 0;
         self.staged.earlier = self.staged.earlier.saturating_sub(1);
         let mut item = self.pop_queued()?;
-        (item.qos, item.retain) = (qos, retain);
+        item.qos = qos;
+        item.retain = retain;
         if expired {
             return Some(Self::dropped(item, DropReason::Expired, log));
         }
@@ -457,8 +460,7 @@ impl Outgoing {
             self.miscounted += isize::from(takes_place && self.has_window(limits, 0));
             Self::record_removal(&item, log);
         } else {
-            let (number, stage) = (item.number, item.stage);
-            log.record(|client| Record::Advance { client, number, stage });
+            log.record(|client| Record::Advance { client, number: item.number, stage: item.stage });
             self.push_in_flight(item);
         }
         Some(NextPacket::Send(packet, info))
@@ -552,7 +554,8 @@ impl Outgoing {
         let (index, qos, Stage::Published(_)) = self.find(id)? else { return None };
         let mut item = self.take_in_flight(index);
         item.stage = Stage::Queued;
-        let (number, info) = (item.number, item.trace_info());
+        let number = item.number;
+        let info = item.trace_info();
         log.record(|client| Record::Advance { client, number, stage: Stage::Queued });
         self.queue_size.add(&item);
         // Keeps the order if several messages are put back.
@@ -589,7 +592,9 @@ impl Outgoing {
     /// Starts a connection: messages in flight are sent again, before all others. [MQTT-4.4.0-1,
     /// MQTT 5.0, section 4.9]
     pub(crate) fn resume(&mut self, accepts: Accepts, log: &mut SessionJournal) {
-        (self.accepts, self.is_connected, self.miscounted) = (accepts, true, 0);
+        self.accepts = accepts;
+        self.is_connected = true;
+        self.miscounted = 0;
         self.awaits_backlog = false;
         let is_too_high = |item: &&PendingDelivery| {
             item.qos > accepts.max_qos && matches!(item.stage, Stage::Published(_))
@@ -645,7 +650,8 @@ impl Outgoing {
         for item in self.in_flight.drain(..).chain(self.queued.drain(..)) {
             Self::record_removal(&item, log);
         }
-        (self.in_flight_bytes, self.queue_size) = (0, QueueSize::default());
+        self.in_flight_bytes = 0;
+        self.queue_size = QueueSize::default();
         self.to_resend.clear();
         self.used_ids.clear();
     }
@@ -657,10 +663,11 @@ impl Outgoing {
 
     /// How many messages may be in flight.
     fn window(&self, limits: &Limits) -> usize {
-        let receive_maximum = self
-            .accepts
-            .receive_maximum
-            .filter(|_| !defect::is_planted(Defect::IgnoresReceiveMaximum));
+        let receive_maximum = if defect::is_planted(Defect::IgnoresReceiveMaximum) {
+            None
+        } else {
+            self.accepts.receive_maximum
+        };
 
         let limit = if self.for_peer { peer::MAX_IN_FLIGHT } else { limits.max_inflight_messages };
         let messages = match (limit, receive_maximum) {
@@ -788,9 +795,11 @@ mod tests {
     /// wrap around.
     #[test]
     fn packet_ids_in_flight_are_not_reused() {
-        let (mut journal, client) = (Journal::new(false, false), ClientId::new("c"));
+        let mut journal = Journal::new(false, false);
+        let client = ClientId::new("c");
         let mut log = SessionJournal { journal: &mut journal, client: &client, persistent: false };
-        let (mut outgoing, limits) = (Outgoing::default(), Limits::default());
+        let mut outgoing = Outgoing::default();
+        let limits = Limits::default();
         let topic = Topic::parse("t").expect("a topic");
         let message = Message::new(topic, "x", QoS::AtLeastOnce, false).into();
         let numbered = NumberedMessage { id: MessageId(0), message };

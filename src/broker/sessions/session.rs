@@ -163,7 +163,8 @@ impl Session {
         journal: &mut Journal,
     ) {
         if (self.expiry, self.ends_at) != (expiry, ends_at) {
-            (self.expiry, self.ends_at) = (expiry, ends_at);
+            self.expiry = expiry;
+            self.ends_at = ends_at;
             self.journal(journal).record(|client| Record::SessionExpiry {
                 client,
                 expiry,

@@ -22,7 +22,8 @@ macro_rules! differences {
         impl Difference {
             /// Each with what mosquitto does, and what Twinboard does.
             #[cfg(test)]
-            pub(crate) const ALL: &[(Self, &str, &str)] = &[$((Self::$name, $mosquitto, $twinboard),)*];
+            pub(crate) const ALL: &[(Self, &str, &str)] =
+                &[$((Self::$name, $mosquitto, $twinboard),)*];
 
             #[inline]
             pub(crate) fn is_in(self, version: MosquittoVersion) -> bool {

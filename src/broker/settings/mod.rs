@@ -117,7 +117,7 @@ pub struct Limits {
     /// `max_queued_messages`: messages queued for one client, without those in flight. 0 means no
     /// limit.
     pub max_queued_messages: usize,
-    /// The same for a bridge. If `max_queued_messages` is not set, it is as long as the queue for a peer.
+    /// Messages queued for one bridge. If `max_queued_messages` is not set, it is as long as the queue for a peer.
     pub max_queued_for_bridge: usize,
     /// `max_queued_bytes`: their size. 0 means no limit.
     pub max_queued_bytes: usize,

@@ -292,7 +292,8 @@ impl StoredState {
             }
             Record::SessionExpiry { client, expiry, ends_at } => {
                 let session = self.session(client);
-                (session.expiry, session.ends_at) = (*expiry, *ends_at);
+                session.expiry = *expiry;
+                session.ends_at = *ends_at;
             }
             Record::Will { client, will } => {
                 let exists = will.is_none_or(|will| self.messages.contains_key(&will.id));

@@ -137,7 +137,8 @@ fn take(from: &mut &[u8]) -> Result<Record, Damaged> {
         1 => Record::Message { id: take_id(from)?, message: Arc::new(take_message(from)?) },
         2 => Record::DropMessage { id: take_id(from)? },
         3 => {
-            let (topic, id) = (take_topic(from)?, take_id(from)?);
+            let topic = take_topic(from)?;
+            let id = take_id(from)?;
             Record::Retain { topic, id, origin: take_option(from, take_client)? }
         }
         4 => Record::ClearRetained { topic: take_topic(from)? },
@@ -247,7 +248,9 @@ fn put_delivery(delivery: &StoredDelivery, to: &mut Vec<u8>) {
 }
 
 fn take_delivery(from: &mut &[u8]) -> Result<StoredDelivery, Damaged> {
-    let (id, qos, retain) = (take_id(from)?, take_qos(from)?, take_bool(from)?);
+    let id = take_id(from)?;
+    let qos = take_qos(from)?;
+    let retain = take_bool(from)?;
     let stage = take_stage(from)?;
     let count = take_u32(from)?;
     let subscription_ids = (0..count).map(|_| take_identifier(from)).collect::<Result<_, _>>()?;

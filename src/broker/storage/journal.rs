@@ -44,7 +44,8 @@ impl Journal {
 
     /// Saves the changes so far.
     pub(crate) fn save(&mut self) {
-        (self.save_due, self.changes) = (true, 0);
+        self.save_due = true;
+        self.changes = 0;
     }
 
     /// Counts a change as mosquitto does for `autosave_on_changes`: a message is retained, queued or delivered, a client
@@ -67,8 +68,8 @@ impl Journal {
     /// Adds a reference to a message. The first durable reference also records the message itself.
     pub(crate) fn add_ref(&mut self, numbered: &NumberedMessage, durable: bool) {
         if self.message_refs.add_ref(numbered, durable && self.enabled) {
-            let (id, message) = (numbered.id, Arc::clone(&numbered.message));
-            self.records.push(Record::Message { id, message });
+            let message = Arc::clone(&numbered.message);
+            self.records.push(Record::Message { id: numbered.id, message });
         }
     }
 

@@ -164,7 +164,8 @@ fn publishing_without_permission() {
     let ann = bench.send_connect(login("a", "ann", "right"));
     assert_eq!(answer(&mut bench, ann), Reason::Success);
     bench.subscribe(ann, "#", Q2);
-    let (old, new) = (bench.connect("old", true), bench.connect5("new", true, &[]));
+    let old = bench.connect("old", true);
+    let new = bench.connect5("new", true, &[]);
     for topic in ["ann/1", "open/1"] {
         bench.send(old, publish(topic, "x", Q0, 0));
         bench.send(old, publish(topic, "x", Q1, 1));
@@ -268,7 +269,8 @@ fn nodes_of_a_cluster() {
         assert_eq!(is_accepted, accepted, "{secret} {password}");
         if accepted {
             bench.subscribe(conn, "ann/#", Q1);
-            bench.wait(Duration::from_secs(4)); // Clients wait until the node has joined the others.
+            // Clients wait until the node has joined the others.
+            bench.wait(Duration::from_secs(4));
             bench.take_sent(conn);
             let ann = bench.send_connect(login("a", "ann", "right"));
             bench.send(ann, publish("ann/1", "x", Q1, 1));

@@ -17,15 +17,16 @@ struct Trial {
 impl Trial {
     fn new(like: Option<MosquittoVersion>) -> Self {
         let mut bench = TestBench::with(|settings| {
-            (settings.limits.like_mosquitto, settings.limits.mosquitto_version) =
-                (like.is_some(), like.unwrap_or_default());
-            (settings.limits.queue_qos0_messages, settings.limits.allow_duplicate_messages) =
-                (true, false);
+            settings.limits.like_mosquitto = like.is_some();
+            settings.limits.mosquitto_version = like.unwrap_or_default();
+            settings.limits.queue_qos0_messages = true;
+            settings.limits.allow_duplicate_messages = false;
             let mut bridge = bridge(&[("out", Direction::Out, Q2, "", "")]);
             bridge.addresses.push(Address { host: "second".to_owned(), port: 1 });
             settings.bridges = vec![BridgeSettings { level: ProtocolLevel::V5, ..bridge }];
         });
-        let (from, to) = (bench.connect5("from", true, &[]), bench.connect("to", false));
+        let from = bench.connect5("from", true, &[]);
+        let to = bench.connect("to", false);
         bench.subscribe(to, "t", Q2);
         Self { bench, from, to }
     }
@@ -37,7 +38,10 @@ impl Trial {
     }
 
     fn count(&mut self, conn: ConnId, topic: &str) -> usize {
-        let is_wanted = |packet: &&Packet| matches!(packet, Packet::Publish(own) if own.topic.as_str() == topic);
+        let is_wanted = |packet: &&Packet| match packet {
+            Packet::Publish(publish) => publish.topic.as_str() == topic,
+            _ => false,
+        };
         self.bench.take_sent(conn).iter().filter(is_wanted).count()
     }
 
@@ -204,14 +208,14 @@ fn each_difference_shows_only_where_the_table_says() {
 
 #[test]
 fn the_manual_has_the_table() {
-    let mut text = "\n## All differences\n\n| name | versions | mosquitto | Twinboard's broker |\n| --- | --- | --- | --- |\n".to_owned();
+    let mut text = "\n| mosquitto | Twinboard's broker |\n| --- | --- |\n".to_owned();
     for (difference, mosquitto, twinboard) in Difference::ALL {
-        let versions = [(V2_0, "2.0"), (V2_1, "2.1")]
-            .into_iter()
-            .filter(|(version, _)| difference.is_in(*version));
-        let versions: Vec<_> = versions.map(|(_, name)| name).collect();
-        text +=
-            &format!("| {difference:?} | {} | {mosquitto} | {twinboard} |\n", versions.join(", "));
+        let version = match (difference.is_in(V2_0), difference.is_in(V2_1)) {
+            (true, false) => "Only 2.0: ",
+            (false, true) => "Only 2.1: ",
+            _ => "",
+        };
+        text += &format!("| {version}{mosquitto} | {twinboard} |\n");
     }
     crate::testing::manual::assert_ends_with("conf-files.md", &text);
 }
@@ -220,7 +224,8 @@ fn the_manual_has_the_table() {
 fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
     for qos in [Q0, Q1] {
         let mut trial = Trial::new(None);
-        let (to, other) = (trial.bench.connect("pauses", true), trial.bench.connect("other", true));
+        let to = trial.bench.connect("pauses", true);
+        let other = trial.bench.connect("other", true);
         trial.bench.subscribe(to, "s", qos);
         trial.bench.subscribe(other, "s", Q0);
         trial.bench.input(Input::Stalled { conn: to });
@@ -262,7 +267,8 @@ fn the_own_broker_takes_the_21st_message_of_mosquittos_bridge() {
 #[test]
 fn qos_0_for_a_subscriber_that_pauses_takes_no_room_from_its_session() {
     let mut bench = TestBench::new();
-    let (from, to) = (bench.connect("from", true), bench.connect("to", false));
+    let from = bench.connect("from", true);
+    let to = bench.connect("to", false);
     bench.subscribe(to, "t", Q1);
     bench.input(Input::Stalled { conn: to });
     bench.wait(secs(2));

@@ -38,7 +38,7 @@ fn packet() -> impl Strategy<Value = Packet> {
         (topic(), prop::sample::select(vec!["", "x", "y"]), qos(), 1_u16..5, any::<[bool; 2]>());
     let published = published.prop_map(|(topic, payload, qos, number, [dup, retain])| {
         let Packet::Publish(publish) = publish(topic, payload, qos, number) else { unreachable!() };
-        let packet_id = publish.packet_id.filter(|_| qos > Q0);
+        let packet_id = if qos > Q0 { publish.packet_id } else { None };
         Packet::Publish(Publish { dup: dup && qos > Q0, retain, packet_id, ..publish })
     });
     let client = prop::sample::select(vec!["a", "b", "", "local.host.link"]);
@@ -241,7 +241,8 @@ impl RandomRun {
 
     /// The store has the same state for later connections as the broker.
     fn check(&self) {
-        let (status, disk) = (self.bench.broker.status(), &self.bench.stored);
+        let status = self.bench.broker.status();
+        let disk = &self.bench.stored;
         let in_broker: BTreeMap<_, _> = status
             .sessions
             .iter()

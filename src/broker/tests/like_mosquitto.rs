@@ -8,7 +8,8 @@ use crate::mqtt::Packet;
 /// What is left of a retained message after a crash.
 fn kept(autosave: Autosave, wait_s: u64, stops: bool) -> bool {
     let mut bench = TestBench::with(|settings: &mut Settings| {
-        (settings.limits.like_mosquitto, settings.autosave) = (true, autosave);
+        settings.limits.like_mosquitto = true;
+        settings.autosave = autosave;
     });
     let a = bench.connect("a", true);
     bench.send(a, retain(publish("t", "x", Q1, 1)));
@@ -48,7 +49,10 @@ fn a_bridge_gets_and_sends_retained_messages_on_each_connection() {
         let sent = bench.take_sent(link);
         let has = |is_wanted: fn(&Packet) -> bool| sent.iter().any(is_wanted);
         assert!(has(|packet| matches!(packet, Packet::Subscribe(_))), "{sent:?}");
-        let is_state = |packet: &Packet| matches!(packet, Packet::Publish(publish) if publish.topic.as_str() == "t");
+        let is_state = |packet: &Packet| match packet {
+            Packet::Publish(publish) => publish.topic.as_str() == "t",
+            _ => false,
+        };
         assert!(has(is_state), "{sent:?}");
         // After it, the remote broker would send the same message back.
         let place = |is_wanted: fn(&Packet) -> bool| sent.iter().position(is_wanted);
@@ -80,9 +84,11 @@ fn a_will_of_qos_2_reaches_nobody_when_the_broker_stops() {
 #[test]
 fn a_message_of_qos_2_goes_on_when_it_is_released() {
     let mut bench = TestBench::with(|settings| {
-        (settings.limits.like_mosquitto, settings.limits.max_inflight_messages) = (true, 2);
+        settings.limits.like_mosquitto = true;
+        settings.limits.max_inflight_messages = 2;
     });
-    let (a, b) = (bench.connect("a", true), bench.connect("b", true));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", true);
     bench.subscribe(b, "t", Q0);
     bench.send(a, publish("t", "1", Q2, 1));
     bench.expect(a, [pubrec(1)]);
@@ -112,7 +118,8 @@ fn messages_of_qos_0_that_waited_fill_the_window() {
         settings.limits.queue_qos0_messages = true;
         settings.limits.max_inflight_messages = 1;
     });
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.subscribe(b, "t", Q1);
     bench.cut(b);
     bench.publish(a, publish("t", "1", Q0, 0));
@@ -145,8 +152,8 @@ fn a_bridge_sends_retained_messages_for_each_rule() {
 #[test]
 fn only_changes_of_the_stored_state_count_for_a_save() {
     let mut bench = TestBench::with(|settings| {
-        (settings.limits.like_mosquitto, settings.autosave) =
-            (true, Autosave { interval: 100, on_changes: true });
+        settings.limits.like_mosquitto = true;
+        settings.autosave = Autosave { interval: 100, on_changes: true };
     });
     let a = bench.connect("a", true);
     for count in 1..=100 {
@@ -159,14 +166,16 @@ fn only_changes_of_the_stored_state_count_for_a_save() {
 #[test]
 fn a_message_waits_for_pubrel_over_a_restart() {
     let mut bench = TestBench::with(|settings| settings.limits.like_mosquitto = true);
-    let (a, gone) = (bench.connect("a", false), bench.connect("gone", false));
+    let a = bench.connect("a", false);
+    let gone = bench.connect("gone", false);
     bench.send(gone, publish("t", "never", Q2, 1));
     for (payload, id) in [("x", 1), ("y", 2), ("x", 3)] {
         bench.send(a, publish("t", payload, Q2, id));
     }
     bench.input(Input::Shutdown);
     bench.power_cycle(|_| {});
-    let (a, b) = (bench.connect("a", false), bench.connect("gone", true));
+    let a = bench.connect("a", false);
+    let b = bench.connect("gone", true);
     bench.subscribe(b, "t", Q0);
     for id in 1..=3 {
         bench.send(a, pubrel(id));

@@ -6,7 +6,8 @@ use crate::broker::settings::Limits;
 
 fn flooded(change: impl FnOnce(&mut Limits), online: bool, count: u16) -> (TestBench, ConnId) {
     let mut bench = TestBench::with(|settings| change(&mut settings.limits));
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.subscribe(b, "t", Q1);
     if !online {
         bench.cut(b);
@@ -108,7 +109,8 @@ fn answers_that_wait_for_the_store_are_bounded() {
     bench.expect_closed(a, "wait for the store");
 
     let mut bench = TestBench::new();
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.subscribe(b, "#", Q0);
     bench.hold_commits();
     bench.send(b, publish("u", "x", Q2, 1));
@@ -155,7 +157,8 @@ fn memory_limit_refuses_large_messages_until_memory_is_free() {
     let body = "x".repeat(10_000);
     let mut bench = TestBench::with(|settings| settings.limits.memory_limit = 35_000);
     let five = |id: &str| Connect { level: ProtocolLevel::V5, ..connect(id, true) };
-    let (a, b) = (bench.send_connect(five("a")), bench.connect("b", false));
+    let a = bench.send_connect(five("a"));
+    let b = bench.connect("b", false);
     bench.subscribe(b, "t", Q1);
     bench.cut(b);
     bench.take_sent(a);
@@ -231,7 +234,8 @@ fn qos_0_message_is_accepted_but_not_queued_if_memory_is_full() {
             settings.limits.queue_qos0_messages = queue;
             settings.limits.upgrade_outgoing_qos = upgrade;
         });
-        let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+        let a = bench.connect("a", true);
+        let b = bench.connect("b", false);
         bench.subscribe(b, "t", if upgrade { Q1 } else { Q0 });
         bench.cut(b);
         for _ in 0..100 {
@@ -254,7 +258,8 @@ fn global_max_clients_limits_the_number_of_sessions() {
         settings.limits.global_max_clients = Some(2);
         settings.bridges = vec![bridge(&[("t", Direction::Out, Q1, "", "")])];
     });
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.cut(b);
     let conn = bench.send_connect(connect("c", true));
     bench.expect(conn, [connack(false, Reason::ServerBusy)]);

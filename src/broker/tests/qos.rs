@@ -4,7 +4,8 @@ use super::test_bench::*;
 
 fn publisher_and_subscriber() -> (TestBench, ConnId, ConnId) {
     let mut bench = TestBench::new();
-    let (a, b) = (bench.connect("a", false), bench.connect("b", false));
+    let a = bench.connect("a", false);
+    let b = bench.connect("b", false);
     bench.subscribe(b, "t", Q2);
     (bench, a, b)
 }
@@ -142,7 +143,8 @@ fn answers_wait_until_their_changes_are_durable() {
 fn acknowledgement_for_another_qos_closes_the_connection() {
     let check = |sent: QoS, answer: Packet, closes: bool| {
         let mut bench = TestBench::new();
-        let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+        let a = bench.connect("a", true);
+        let b = bench.connect("b", false);
         bench.subscribe(b, "t", Q2);
         bench.publish(a, publish("t", "x", sent, 7));
         bench.expect(b, [publish("t", "x", sent, 1)]);

@@ -137,7 +137,8 @@ fn mqtt_5_client_gets_quota_exceeded_while_the_store_fails() {
         let mut bench = TestBench::new();
         let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
         bench.subscribe(b, "t", Q2);
-        let (a, old) = (bench.connect5("a", true, &[]), bench.connect("old", true));
+        let a = bench.connect5("a", true, &[]);
+        let old = bench.connect("old", true);
         bench.hold_commits();
         bench.send(b, subscribe(1, &[("u", Q1)]));
         bench.store_fails();

@@ -30,7 +30,8 @@ fn connections_that_a_service_does_not_accept() {
         assert_eq!(bench.take_sent(conn), answer.into_iter().collect::<Vec<_>>(), "{id}");
     };
     let refused = Some(Reason::UnsupportedProtocolVersion);
-    let (accepted, lacks_login) = (Some(Reason::Success), Some(Reason::BadUserNameOrPassword));
+    let accepted = Some(Reason::Success);
+    let lacks_login = Some(Reason::BadUserNameOrPassword);
     check("azure-iot-hub", login(|_| {}), accepted);
     check("azure-iot-hub", login(|connect| connect.username = None), lacks_login);
     check("azure-iot-hub", login(|connect| connect.bridge = true), refused);
@@ -122,7 +123,7 @@ fn the_topics_and_payloads_of_services() {
         bench.subscribe(reader, "#", Q0);
         let conn = bench.send_connect(login(|connect| connect.password = Some("secret".into())));
         bench.send(conn, publish(topic, payload, Q0, 0));
-        assert_eq!(bench.take_publishes(reader).first().map(|own| own.topic.as_str()), arrives);
+        assert_eq!(bench.take_publishes(reader).first().map(|first| first.topic.as_str()), arrives);
         assert_eq!(bench.is_open(conn), arrives.is_some(), "{topic}");
     }
 }

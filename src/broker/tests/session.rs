@@ -36,7 +36,8 @@ fn session_is_resumed_only_if_neither_connect_is_clean() {
 fn messages_wait_in_order_for_an_offline_client() {
     for (qos0, restart) in [(false, false), (true, false), (true, true)] {
         let mut bench = TestBench::with(|settings| settings.limits.queue_qos0_messages = qos0);
-        let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+        let a = bench.connect("a", true);
+        let b = bench.connect("b", false);
         bench.subscribe(b, "t", Q2);
         bench.cut(b);
         bench.publish(a, publish("t", "1", Q1, 1));
@@ -61,7 +62,8 @@ fn new_qos_0_message_does_not_overtake_a_queued_one() {
         settings.limits.queue_qos0_messages = true;
         settings.limits.max_inflight_messages = 1;
     });
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.subscribe(b, "t", Q2);
     bench.cut(b);
     bench.publish(a, publish("t", "1", Q1, 1));
@@ -131,7 +133,8 @@ fn shutdown_closes_all_connections_and_keeps_sessions() {
     });
     let link = bench.connect_bridge(false);
     bench.take_bridge_sent(link);
-    let (a, b) = (bench.connect("a", false), bench.connect("b", true));
+    let a = bench.connect("a", false);
+    let b = bench.connect("b", true);
     bench.subscribe(a, "t", Q2);
     bench.publish(b, publish("t", "x", Q2, 1));
     bench.take_sent(link);

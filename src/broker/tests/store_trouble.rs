@@ -6,7 +6,9 @@ use super::test_bench::*;
 #[test]
 fn failing_store_refuses_only_what_must_be_durable() {
     let mut bench = TestBench::new();
-    let (a, b, c) = (bench.connect("a", false), bench.connect("b", true), bench.connect("c", true));
+    let a = bench.connect("a", false);
+    let b = bench.connect("b", true);
+    let c = bench.connect("c", true);
     bench.subscribe(c, "#", Q2);
     bench.hold_commits();
     bench.send(a, publish("t", "1", Q2, 1));

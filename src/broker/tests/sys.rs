@@ -95,7 +95,8 @@ fn later_only_changed_values_are_published() {
 fn values_count_clients_messages_and_bytes() {
     let mut bench = bench_with_statistics();
     let watcher = bench.connect("watcher", true);
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.subscribe(b, "t/#", Q1);
     bench.subscribe(b, "$share/g/u", Q1);
     bench.publish(a, publish("t", "1234", Q0, 0));
@@ -195,8 +196,9 @@ fn statistics_change_nothing_else() {
     let absent = bench.connect("b", false);
     bench.subscribe(absent, "$SYS/broker/uptime", Q0);
     bench.cut(absent);
-    let (status, stored, events) =
-        (bench.broker.status(), bench.stored.clone(), bench.events.len());
+    let status = bench.broker.status();
+    let stored = bench.stored.clone();
+    let events = bench.events.len();
     bench.wait(secs(5 * INTERVAL_S));
     bench.expect(conn, []);
     assert_eq!(bench.broker.status(), status);

@@ -66,7 +66,8 @@ impl TestBench {
         self.stored.role.start_count += 1;
         self.broker = Broker::new(self.now, self.settings.clone(), &self.stored, 7);
         self.trace_checker.add_known(self.stored.messages.keys());
-        (self.holds_commits, self.pending_commit) = (false, None);
+        self.holds_commits = false;
+        self.pending_commit = None;
         self.input(Input::DeadlineReached);
     }
 
@@ -207,9 +208,12 @@ impl TestBench {
     /// Publishes, completes the handshake, and takes its packets except errors.
     pub(crate) fn publish(&mut self, conn: ConnId, packet: Packet) {
         let Packet::Publish(publish) = &packet else { panic!("{packet:?} is not a PUBLISH") };
-        let (qos, number) = (publish.qos, publish.packet_id);
+        let qos = publish.qos;
+        let number = publish.packet_id;
         self.send(conn, packet);
-        if let Some(number) = number.filter(|_| qos == Q2) {
+        if qos == Q2
+            && let Some(number) = number
+        {
             self.send(conn, Packet::PubRel(number.into()));
         }
         if let Some(sent) = self.sent.get_mut(&conn) {

@@ -65,7 +65,8 @@ fn line(event: &Event) -> Option<String> {
         Event::Sent { message, client, conn, packet_id, topic, qos, retain, dup, cause } => {
             let name = message.map_or("unnumbered".to_owned(), message_name);
             let on = packet(conn, packet_id);
-            let (retain, dup) = (flag(*retain, " retained"), flag(*dup, " again"));
+            let retain = flag(*retain, " retained");
+            let dup = flag(*dup, " again");
             let qos = qos.level();
             format!("{name} to {client} on {on}: {topic} {qos}{retain}{dup} {cause:?}")
         }
@@ -344,7 +345,8 @@ fn events_of_the_start_come_with_the_first_input() {
 #[test]
 fn trace_shows_retained_messages_that_a_remote_bridge_had_missed() {
     let mut bench = tracing_bench_with(|settings| {
-        (settings.limits.max_queued_for_bridge, settings.limits.queue_qos0_messages) = (1, true);
+        settings.limits.max_queued_for_bridge = 1;
+        settings.limits.queue_qos0_messages = true;
     });
     let far = || Connect { bridge: true, ..connect("far", false) };
     let conn = bench.send_connect(far());

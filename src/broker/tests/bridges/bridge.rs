@@ -267,7 +267,8 @@ fn lost_remote_session_is_rebuilt() {
 #[test]
 fn retained_messages_dropped_by_a_full_queue_are_sent_at_the_next_connect() {
     let mut bench = TestBench::with(|settings| {
-        (settings.limits.max_queued_for_bridge, settings.limits.queue_qos0_messages) = (1, true);
+        settings.limits.max_queued_for_bridge = 1;
+        settings.limits.queue_qos0_messages = true;
         settings.bridges = vec![bridge(&[("t/#", Direction::Out, Q2, "", "")])];
     });
     let link = bench.connect_bridge(false);
@@ -290,8 +291,8 @@ fn retained_messages_dropped_by_a_full_queue_are_sent_at_the_next_connect() {
 fn remote_bridge_gets_retained_messages_that_a_full_queue_dropped() {
     for restart in [false, true] {
         let mut bench = TestBench::with(|settings| {
-            (settings.limits.max_queued_for_bridge, settings.limits.queue_qos0_messages) =
-                (1, true);
+            settings.limits.max_queued_for_bridge = 1;
+            settings.limits.queue_qos0_messages = true;
         });
         let far = || Connect { bridge: true, ..connect("far", false) };
         let conn = bench.send_connect(far());
@@ -359,7 +360,8 @@ fn bridge_publishes_its_state_at_both_brokers() {
 #[test]
 fn lost_remote_session_is_reported_after_a_full_queue() {
     let mut bench = TestBench::with(|settings| {
-        (settings.limits.max_queued_for_bridge, settings.limits.queue_qos0_messages) = (1, true);
+        settings.limits.max_queued_for_bridge = 1;
+        settings.limits.queue_qos0_messages = true;
         let rules = [("o", Direction::Out, Q2, "", ""), ("i", Direction::In, Q2, "", "")];
         settings.bridges = vec![bridge(&rules)];
     });

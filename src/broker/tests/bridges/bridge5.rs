@@ -381,11 +381,17 @@ fn messages_have_the_qos_and_retain_flag_that_the_remote_broker_accepts() {
     bench.take_sent(conn);
     bench.publish(a, retain(publish("o/x", "2", Q2, 2)));
     let sent = bench.take_sent(conn);
-    let is_lowered = |packet: &Packet| matches!(packet, Packet::Publish(publish) if publish.qos == Q1 && !publish.retain);
+    let is_lowered = |packet: &Packet| match packet {
+        Packet::Publish(publish) => publish.qos == Q1 && !publish.retain,
+        _ => false,
+    };
     assert!(sent.iter().any(is_lowered), "{sent:?}");
     bench.publish(a, retain(publish("o/x", "3", Q0, 0)));
     let sent = bench.take_sent(conn);
-    let is_lowered = |packet: &Packet| matches!(packet, Packet::Publish(publish) if publish.qos == Q0 && !publish.retain);
+    let is_lowered = |packet: &Packet| match packet {
+        Packet::Publish(publish) => publish.qos == Q0 && !publish.retain,
+        _ => false,
+    };
     assert!(sent.iter().any(is_lowered), "{sent:?}");
 }
 

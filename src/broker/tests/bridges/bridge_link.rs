@@ -143,7 +143,8 @@ fn start_type_once_never_dials_again() {
 #[test]
 fn start_type_lazy_dials_when_enough_messages_wait() {
     let mut bench = bench_with_bridge(|settings| {
-        (settings.start, settings.threshold) = (StartType::Lazy, 2);
+        settings.start = StartType::Lazy;
+        settings.threshold = 2;
     });
     let a = bench.connect("a", true);
     let mut dials_after = |number| {

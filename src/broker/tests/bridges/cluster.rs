@@ -184,7 +184,8 @@ impl Nodes {
                             .to_string();
                     return self.waiting.push_back((node, Input::DialFailed { bridge, reason }));
                 }
-                let (near, far) = (self.new_conn(), self.new_conn());
+                let near = self.new_conn();
+                let far = self.new_conn();
                 self.wires.extend([((node, near), (to, far)), ((to, far), (node, near))]);
                 self.waiting.push_back((to, Input::Accepted { conn: far }));
                 self.waiting.push_back((node, Input::Dialled { bridge, conn: near }));

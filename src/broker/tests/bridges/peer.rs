@@ -10,7 +10,9 @@ const TO_PEER: &[Property] = &[PEER_PROPERTY, Property::SessionExpiryInterval(NE
 fn with_peer() -> TestBench {
     TestBench::with(|settings| {
         let mut bridge = bridge(&[("#", Direction::In, Q2, "", "")]);
-        (bridge.level, bridge.peer, bridge.notifications) = (ProtocolLevel::V5, true, false);
+        bridge.level = ProtocolLevel::V5;
+        bridge.peer = true;
+        bridge.notifications = false;
         settings.bridges = vec![bridge];
     })
 }
@@ -97,7 +99,8 @@ fn a_peer_has_higher_limits_than_clients() {
 fn only_peers_see_the_version_of_a_retained_message() {
     let (mut bench, _, other) = between_peers();
     bench.now = secs(9);
-    let (client, v5) = (bench.connect("client", true), bench.connect5("v5", true, &[]));
+    let client = bench.connect("client", true);
+    let v5 = bench.connect5("v5", true, &[]);
     bench.subscribe(v5, "#", Q2);
     bench.publish(client, retain(publish("t", "x", Q0, 0)));
     bench.expect(v5, [publish("t", "x", Q0, 0)]);

@@ -144,7 +144,8 @@ fn broker_aliases_start_again_on_a_new_connection() {
     bench.publish(a, publish("topic", "2", Q1, 2));
     let first = |packet| with(packet, &[alias(1)]);
     let second = |packet| without_topic(with(packet, &[alias(1)]));
-    let (one, two) = (publish("topic", "1", Q1, 1), publish("topic", "2", Q1, 2));
+    let one = publish("topic", "1", Q1, 1);
+    let two = publish("topic", "2", Q1, 2);
     bench.expect(b, [first(one.clone()), second(two.clone())]);
     bench.cut(b);
     let b = bench.connect5("b", false, &properties);

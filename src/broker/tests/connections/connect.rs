@@ -41,7 +41,8 @@ fn connack_of_mqtt_3_1_never_has_session_present() {
 #[test]
 fn clients_with_empty_ids_are_separate_or_refused() {
     let mut bench = TestBench::new();
-    let (a, b) = (bench.connect("", true), bench.connect("", true));
+    let a = bench.connect("", true);
+    let b = bench.connect("", true);
     assert!(bench.is_open(a) && bench.is_open(b));
     let mut bench = TestBench::with(|settings| settings.limits.allow_zero_length_clientid = false);
     let conn = bench.send_connect(connect("", true));

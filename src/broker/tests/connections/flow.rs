@@ -58,7 +58,8 @@ fn waits_for(bench: &TestBench, client: &str) -> Option<String> {
 fn fast_publisher_waits_and_loses_nothing() {
     for qos in [Q0, Q1] {
         let mut bench = short_queue_bench();
-        let (p, s) = (bench.connect("p", true), bench.connect("s", true));
+        let p = bench.connect("p", true);
+        let s = bench.connect("s", true);
         bench.subscribe(s, "t", Q1);
         if qos == Q0 {
             bench.input(Input::Stalled { conn: s });
@@ -129,7 +130,8 @@ fn bridge_that_connects_again_gets_its_turn() {
 #[test]
 fn clients_that_flood_each_other_do_not_deadlock() {
     let mut bench = short_queue_bench();
-    let (a, b) = (bench.connect("a", true), bench.connect("b", true));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", true);
     bench.subscribe(a, "to/a", Q1);
     bench.subscribe(b, "to/b", Q1);
     let large = "x".repeat(1000);
@@ -138,11 +140,13 @@ fn clients_that_flood_each_other_do_not_deadlock() {
         bench.send(b, publish("to/a", &large, Q1, number));
     }
     assert!(bench.paused.is_empty(), "acknowledgements would not be read");
-    let (mut to_a, mut to_b) = (0, 0);
+    let mut to_a = 0;
+    let mut to_b = 0;
     while to_a + to_b < 2000 {
         let more = [read_all(&mut bench, a).len(), read_all(&mut bench, b).len()];
         assert_ne!(more, [0, 0], "{to_a} and {to_b} came");
-        (to_a, to_b) = (to_a + more[0], to_b + more[1]);
+        to_a += more[0];
+        to_b += more[1];
     }
     assert_eq!(dropped_messages(&bench), []);
 }
@@ -173,7 +177,8 @@ fn publisher_with_many_waiting_messages_is_not_read() {
 #[test]
 fn only_a_subscriber_that_does_not_read_loses_messages() {
     let mut bench = short_queue_bench();
-    let (p, blocked) = (bench.connect("p", true), bench.connect("blocked", true));
+    let p = bench.connect("p", true);
+    let blocked = bench.connect("blocked", true);
     let s = bench.connect("s", true);
     for conn in [s, blocked] {
         bench.subscribe(conn, "t", Q1);
@@ -242,7 +247,8 @@ fn publisher_does_not_wait_for_offline_subscribers_or_if_disabled() {
             short_queues(&mut settings.limits);
             change(settings);
         });
-        let (p, s) = (bench.connect("p", true), bench.connect("s", false));
+        let p = bench.connect("p", true);
+        let s = bench.connect("s", false);
         bench.subscribe(s, "t", Q1);
         trouble(&mut bench, s);
         for number in 1..=20 {
@@ -356,7 +362,8 @@ fn waiting_packets_count_for_the_memory_limit() {
         short_queues(&mut settings.limits);
         settings.limits.memory_limit = 40_000;
     });
-    let (p, s) = (bench.connect("p", true), bench.connect("s", true));
+    let p = bench.connect("p", true);
+    let s = bench.connect("s", true);
     bench.subscribe(s, "t", Q1);
     for number in 1..=4 {
         bench.send(p, publish("t", &"x".repeat(10_000), Q1, number));
@@ -369,7 +376,8 @@ fn waiting_packets_count_for_the_memory_limit() {
 #[test]
 fn shutdown_handles_waiting_messages() {
     let mut bench = short_queue_bench();
-    let (p, s) = (bench.connect("p", true), bench.connect("s", false));
+    let p = bench.connect("p", true);
+    let s = bench.connect("s", false);
     bench.subscribe(s, "t", Q1);
     for number in 1..=20 {
         bench.send(p, retain(publish(&format!("t/{number}"), "x", Q1, number)));

@@ -123,6 +123,7 @@ fn the_longer_name_of_two_bridges_is_meant() {
         settings.bridges = vec![named("a"), second];
     });
     bench.send(client, publish(&topic("a/b", "t"), "x", Q1, 1));
-    let queued = bench.broker.status().bridges.iter().map(|own| own.queued).collect::<Vec<_>>();
+    let queued =
+        bench.broker.status().bridges.iter().map(|bridge| bridge.queued).collect::<Vec<_>>();
     assert_eq!(queued, [0, 1]);
 }

@@ -95,7 +95,8 @@ fn pubrel_does_not_wait_for_receive_maximum() {
         let b = bench.connect5("b", false, &[session_expiry(NEVER), receive_maximum(1)]);
         assert_eq!(bench.take_sent(b), expected, "{received:?}");
         // All handshakes are completed, with at most one open PUBLISH at a time.
-        let (mut open, mut done) = (0, 0);
+        let mut open = 0;
+        let mut done = 0;
         let mut packets = expected.to_vec();
         while !packets.is_empty() {
             for packet in std::mem::take(&mut packets) {

@@ -9,7 +9,8 @@ fn delivery_has_the_lower_qos_of_publish_and_subscription() {
     for published in [Q0, Q1, Q2] {
         for subscribed in [Q0, Q1, Q2] {
             let mut bench = TestBench::new();
-            let (a, b) = (bench.connect("a", true), bench.connect("b", true));
+            let a = bench.connect("a", true);
+            let b = bench.connect("b", true);
             bench.subscribe(b, "t/+", subscribed);
             bench.publish(a, publish("t/x", "1", published, u16::from(published > Q0)));
             let qos = published.min(subscribed);
@@ -21,7 +22,8 @@ fn delivery_has_the_lower_qos_of_publish_and_subscription() {
 #[test]
 fn upgrade_outgoing_qos_uses_the_qos_of_the_subscription() {
     let mut bench = TestBench::with(|settings| settings.limits.upgrade_outgoing_qos = true);
-    let (a, b) = (bench.connect("a", true), bench.connect("b", true));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", true);
     bench.subscribe(b, "t", Q2);
     bench.publish(a, publish("t", "1", Q0, 0));
     bench.expect(b, [publish("t", "1", Q2, 1)]);
@@ -45,7 +47,8 @@ fn upgrade_outgoing_qos_holds_for_bridges() {
 #[test]
 fn clients_cannot_publish_sys_messages() {
     let mut bench = TestBench::new();
-    let (a, b) = (bench.connect("a", true), bench.connect("b", true));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", true);
     bench.subscribe(b, "$SYS/#", Q0);
     for topic in ["$SYS", "$SYS/broker/uptime", "$SYS/broker/connection/x/y/state"] {
         bench.send(a, publish(topic, "1", Q1, 1));

@@ -41,7 +41,8 @@ fn retained_message_can_be_set_replaced_and_cleared() {
 #[test]
 fn every_subscribe_is_answered_with_retained_messages() {
     let mut bench = TestBench::new();
-    let (a, b) = (bench.connect("a", true), bench.connect("b", false));
+    let a = bench.connect("a", true);
+    let b = bench.connect("b", false);
     bench.publish(a, retain(publish("t", "x", Q1, 1)));
     for number in 1..=2 {
         bench.subscribe(b, "t", Q1);

@@ -116,7 +116,8 @@ fn members_that_are_full_or_stalled_are_skipped() {
     assert_eq!(group.take_received(), [[0, 2], [1, 3]]);
     // Both windows are full. Waiting messages are divided, and sent when a window has room.
     group.publish(Q1, 4..6);
-    let (first, second) = (group.members[0], group.members[1]);
+    let first = group.members[0];
+    let second = group.members[1];
     for number in 1..=2 {
         group.bench.send(first, puback(number));
     }
@@ -229,7 +230,8 @@ fn group_and_its_waiting_messages_survive_a_restart() {
 #[test]
 fn member_gets_nothing_after_it_has_left_the_group() {
     let mut group = Group::of(&[Q1, Q1], |_| {});
-    let (first, second) = (group.members[0], group.members[1]);
+    let first = group.members[0];
+    let second = group.members[1];
     group.bench.send(first, unsubscribe(1, &["$share/g/t"]));
     group.bench.expect(first, [unsuback(1, &[Reason::Success])]);
     group.publish(Q1, 0..2);
