@@ -102,7 +102,7 @@ start "$program" "$work/site" --data "$work/files" --one-window
 sleep 4
 click 832 110
 click 130 232
-click 880 632 3
+click 880 599 3
 picture assets/own-config.png
 kill "${processes[-1]}"
 sleep 1
