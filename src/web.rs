@@ -35,7 +35,7 @@ const BROWSER: Browser = Browser {
     open_lesson: |name| {
         if let Some(window) = web_sys::window() {
             let name = web_sys::js_sys::encode_uri_component(name);
-            // An encoded name is a valid address.
+            // This cannot fail: an encoded name is a valid address.
             let _ = window.location().set_href(&format!("./{name}"));
         }
     },
@@ -75,7 +75,7 @@ const BROWSER: Browser = Browser {
                     files.insert(file.path().to_string_lossy().into_owned(), text);
                 }
             }
-            // If other files still wait, these are too many.
+            // If the page has not taken the files of an earlier drop yet, the new ones are discarded.
             let _ = sender.try_send(files);
             ctx.request_repaint();
         });
@@ -83,10 +83,11 @@ const BROWSER: Browser = Browser {
 };
 
 /// The address of the page for other machines. `twinboard web` writes it into the page.
-fn network_address(own: &str) -> String {
+fn network_address(address: &str) -> String {
     let known = element::<HtmlElement>("live").and_then(|live| live.get_attribute("data-address"));
-    let is_local = ["http://localhost", "http://127."].iter().any(|start| own.starts_with(start));
-    let (page, run) = own.split_once('#').unwrap_or((own, ""));
+    let is_local =
+        ["http://localhost", "http://127."].iter().any(|start| address.starts_with(start));
+    let (page, run) = address.split_once('#').unwrap_or((address, ""));
     let known = known.filter(|known| is_local && !known.is_empty());
     format!("{}#{run}", known.as_deref().unwrap_or(page))
 }
@@ -101,7 +102,7 @@ fn element<T: JsCast>(name: &str) -> Option<T> {
 
 fn main() {
     let Some(canvas) = element::<HtmlCanvasElement>("lab") else { return };
-    // A software renderer is faster without it.
+    // A software renderer is faster without dithering.
     let options = WebOptions { dithering: false, ..WebOptions::default() };
     spawn_local(async move {
         let open = |creation: &eframe::CreationContext<'_>| {
@@ -115,7 +116,7 @@ fn main() {
         }
         let event = web_sys::Event::new(if started.is_ok() { "started" } else { "failed" });
         if let (Ok(event), Some(start)) = (event, element::<HtmlElement>("start")) {
-            // An event that was just made can be sent.
+            // This cannot fail for an event that was just made.
             let _ = start.dispatch_event(&event);
         }
     });

@@ -44,6 +44,13 @@ impl Config {
         self.site()?.container.as_ref().filter(|container| !container.has_host_network)
     }
 
+    /// A row for each port that the user's files show.
+    pub(crate) fn known_reach(&self) -> Vec<Reach> {
+        let is_made_up = self.has_unseen_main_file()
+            || (self.listeners.is_empty() && self.may_have_unseen_listeners());
+        if is_made_up { Vec::new() } else { self.reach() }
+    }
+
     /// A row for each port.
     pub(crate) fn reach(&self) -> Vec<Reach> {
         let default = self

@@ -32,6 +32,11 @@ impl Config {
             "and",
         );
         let (prefix, keep_alive) = (&limits.client_id_prefix, limits.max_keepalive_s);
+        let since = if limits.like_mosquitto && self.image().is_none() {
+            ", from mosquitto 2.0.12 on"
+        } else {
+            ""
+        };
         let refuses = |is_so: bool, whom: &str| is_so.then(|| format!("refuses {whom}"));
         let at_most = |count: Option<usize>, noun| {
             count.map(|count| format!("accepts at most {}", counted(count, noun)))
@@ -63,7 +68,7 @@ impl Config {
                 "max_keepalive",
                 refuses(
                     keep_alive > 0,
-                    &format!("MQTT 3 clients with a keep-alive of 0 or over {keep_alive} s"),
+                    &format!("MQTT 3 clients with a keep-alive of 0 or over {keep_alive} s{since}"),
                 ),
             ),
             (

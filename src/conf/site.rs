@@ -13,6 +13,9 @@ use crate::broker::Address;
 use crate::compat::markers::is_about_unreadable;
 use crate::text::with_slashes;
 
+/// Folders whose files come with every image.
+const OF_IMAGES: [&str; 2] = ["/usr/", "/etc/ssl/"];
+
 /// Where the main conf file of a broker comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
@@ -26,6 +29,15 @@ pub(crate) enum Source {
     NoConfig,
     /// That of Debian's package, which includes a `conf.d`.
     Package,
+    /// A script or the build makes it, or a third party's image has it. The lab runs an open broker in its place.
+    Unseen,
+}
+
+impl Source {
+    /// Whether the user has no config file for the broker, so that messages name its service.
+    pub(crate) fn is_in_compose_file(self) -> bool {
+        matches!(self, Self::Compose | Self::Image | Self::NoConfig | Self::Unseen)
+    }
 }
 
 /// Where a broker of a project runs, and where its addresses lead from there.
@@ -40,6 +52,10 @@ pub(crate) struct Site {
     pub location: Location,
     /// Whether its file may be one for `conf.d`, and not the main file of a broker.
     pub may_be_included: bool,
+    /// Whether its files have only bridges, and nothing shows that one of them is the main file.
+    pub is_part: bool,
+    /// The lines that name a file which only the container's image can have.
+    pub image_files: Vec<usize>,
     pub store_rival: Option<StoreRival>,
     /// The folder of its config file; empty if that is on no disk.
     pub folder: PathBuf,
@@ -68,12 +84,18 @@ impl Site {
         let is_old = self.container.as_ref().is_some_and(|own| own.image == Some(Image::V1));
         if self.source == Source::VerneMq {
             Some("VerneMQ accepts the line".to_owned())
-        } else if is_missing && self.container.is_none() {
-            let is_elsewhere =
-                line.is_some_and(|line| line.words().any(|path| self.is_elsewhere(path)));
-            is_elsewhere.then(|| "the broker's machine has the file".to_owned())
+        } else if self.is_about_file_of_other_machine(mistake) {
+            Some("the broker's machine has the file".to_owned())
+        } else if let Some(service) = self.writer_of_missing_file(mistake) {
+            Some(format!("the service `{service}` makes the file first"))
+        } else if self.is_about_file_of_image(mistake) {
+            Some("the image has the file".to_owned())
         } else if is_missing && self.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
             Some("`docker run` mounts the file".to_owned())
+        } else if let Some((container, path)) = self.missing_in_container(mistake)
+            && container.source(path) == Some(Mount::Volume)
+        {
+            Some("the Docker volume has the file".to_owned())
         } else if is_old
             && !is_missing
             && mistake.stops_mosquitto()
@@ -85,7 +107,38 @@ impl Site {
         }
     }
 
-    /// The same for a script that has at least this effect.
+    /// Whether a mistake says only that a file cannot be read which is far from the user's files, also behind a mount.
+    pub(crate) fn is_about_file_of_other_machine(&self, mistake: &Mistake) -> bool {
+        if let Some((container, path)) = self.missing_in_container(mistake) {
+            let Some(Mount::Path(source)) = container.source(path) else { return false };
+            return self.is_elsewhere(&with_slashes(source));
+        }
+        let line = Line::parse(0, &mistake.text);
+        is_about_unreadable(&mistake.message)
+            && line.is_some_and(|line| line.words().any(|path| self.is_elsewhere(path)))
+    }
+
+    /// Whether a mistake says only that a file cannot be read which the container's image may have.
+    pub(crate) fn is_about_file_of_image(&self, mistake: &Mistake) -> bool {
+        self.missing_in_container(mistake)
+            .is_some_and(|(container, path)| container.image_may_have(path))
+    }
+
+    /// The other service that may make a file, if a mistake says that it cannot be read.
+    pub(crate) fn writer_of_missing_file(&self, mistake: &Mistake) -> Option<&String> {
+        let (container, path) = self.missing_in_container(mistake)?;
+        container.writer_of(path)
+    }
+
+    /// The container and the path in it, if a mistake is about a file that cannot be read there.
+    fn missing_in_container<'a>(&self, mistake: &'a Mistake) -> Option<(&Container, &'a str)> {
+        if !is_about_unreadable(&mistake.message) {
+            return None;
+        }
+        Some((self.container.as_ref()?, Line::parse(0, &mistake.text)?.words().last()?))
+    }
+
+    /// What could make a finding false, if the container has a script with at least this effect.
     pub(crate) fn script(&self, effect: Effect) -> Option<String> {
         let script =
             self.container.as_ref()?.unfollowed.iter().find(|own| own.effect >= Some(effect))?;
@@ -220,6 +273,8 @@ pub(crate) struct Container {
     pub image: Option<Image>,
     /// As it is written, with the names of variables.
     pub image_name: String,
+    /// Whether the image is `eclipse-mosquitto`, or is built on it. Only the files of that one are known.
+    pub is_official_image: bool,
     /// Whether it uses the network of its machine.
     pub has_host_network: bool,
     /// Whether it has an address of its own beside its machine.
@@ -227,6 +282,12 @@ pub(crate) struct Container {
     pub ports: Vec<Published>,
     /// By their paths in the container.
     pub mounts: BTreeMap<PathBuf, Mount>,
+    /// Those among the mounts that its build has copied.
+    pub copies: BTreeSet<PathBuf>,
+    /// The names and folders of its `volumes` as they are written, by their paths in the container.
+    pub volume_sources: BTreeMap<PathBuf, String>,
+    /// For each of those into which the command of another service can write, that service.
+    pub writers: BTreeMap<PathBuf, String>,
     /// The mounts that it cannot write to.
     pub read_only: BTreeSet<PathBuf>,
     /// Empty for the top folder.
@@ -268,6 +329,8 @@ pub(crate) enum Mount {
     Memory,
     /// A volume with the name of a file or a folder beside the compose file, which was probably meant.
     Namesake(String),
+    /// The build has copied it from somewhere else than the user's folder.
+    Unseen,
 }
 
 /// Ports of a container that its machine has, too.
@@ -294,6 +357,27 @@ impl Container {
                 .filter(|port| ports.inside.contains(port))
         };
         if self.has_host_network { Some(outside) } else { self.ports.iter().find_map(behind) }
+    }
+
+    /// Whether a file can come with the image. Nobody can tell that from the user's files.
+    pub(crate) fn image_may_have(&self, path: &str) -> bool {
+        match self.source(path) {
+            Some(mount) => mount == Mount::Unseen,
+            None => {
+                !self.is_official_image || OF_IMAGES.iter().any(|start| path.starts_with(start))
+            }
+        }
+    }
+
+    /// Another service that may make this file, as one that fetches certificates does.
+    pub(crate) fn writer_of(&self, path: &str) -> Option<&String> {
+        let target = Path::new(path).ancestors().find(|above| self.mounts.contains_key(*above))?;
+        self.writers.get(target)
+    }
+
+    /// Whether its build or its command may write a config file.
+    pub(crate) fn may_change_config(&self) -> bool {
+        self.unfollowed.iter().any(|step| step.effect == Some(Effect::ChangesConfig))
     }
 
     /// Where a path of the container comes from.

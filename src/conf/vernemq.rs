@@ -38,8 +38,7 @@ struct Entry<'a> {
 
 /// The lines for mosquitto, each with the number of the line from which it comes; none if this is no file of VerneMQ.
 pub(crate) fn as_conf(text: &str) -> Option<Vec<(usize, String)>> {
-    let entries: Vec<_> =
-        text.lines().enumerate().filter_map(|(at, raw)| entry(at + 1, raw)).collect();
+    let entries: Vec<_> = entries(text).collect();
     let is_vernemq = |entry: &Entry<'_>| {
         ["vmq_bridge.", "listener.", "plugins."].iter().any(|start| entry.name.starts_with(start))
     };
@@ -56,8 +55,7 @@ pub(crate) fn as_conf(text: &str) -> Option<Vec<(usize, String)>> {
         other => lines.push((other.map_or(1, |entry| entry.line), "plugin vmq_passwd".to_owned())),
     }
     let listeners = entries.iter().filter_map(|entry| {
-        let name = entry.name.strip_prefix("listener.tcp.")?;
-        let (address, port) = entry.value.rsplit_once(':').filter(|_| !name.contains('.'))?;
+        let (address, port) = plain_listener(entry)?;
         Some((entry.line, format!("listener {port} {address}")))
     });
     lines.extend(listeners);
@@ -73,6 +71,30 @@ pub(crate) fn as_conf(text: &str) -> Option<Vec<(usize, String)>> {
         lines.extend(bridge(name, &entries));
     }
     Some(lines)
+}
+
+/// The lines that [`as_conf`] leaves out, each with the name of its option. Those of listeners come first.
+pub(crate) fn unexamined(text: &str) -> Vec<(usize, String)> {
+    let is_read = |entry: &Entry<'_>| {
+        matches!(entry.name, "allow_anonymous" | "plugins.vmq_bridge")
+            || plain_listener(entry).is_some()
+            || bridge_option(entry).is_some()
+    };
+    let mut left: Vec<_> = entries(text).filter(|entry| !is_read(entry)).collect();
+    left.sort_by_key(|entry| {
+        (!entry.name.starts_with("listener.tcp."), !entry.name.starts_with("listener."))
+    });
+    left.into_iter().map(|entry| (entry.line, entry.name.to_owned())).collect()
+}
+
+/// The address and the port of a listener without TLS or WebSocket.
+fn plain_listener<'a>(entry: &Entry<'a>) -> Option<(&'a str, &'a str)> {
+    let name = entry.name.strip_prefix("listener.tcp.")?;
+    if name.contains('.') { None } else { entry.value.rsplit_once(':') }
+}
+
+fn entries(text: &str) -> impl Iterator<Item = Entry<'_>> {
+    text.lines().zip(1..).filter_map(|(raw, line)| entry(line, raw))
 }
 
 fn entry(line: usize, raw: &str) -> Option<Entry<'_>> {

@@ -35,7 +35,9 @@ struct Tail {
     bytes: VecDeque<u8>,
     /// The number of all bytes so far.
     position: usize,
-    /// The same as a text, until more is printed.
+    /// The number of line breaks among them.
+    line_breaks: usize,
+    /// `bytes` as a text, until more is printed.
     text: Option<Arc<str>>,
     /// False while it has only lines of the lab.
     has_printed: bool,
@@ -43,8 +45,9 @@ struct Tail {
 
 impl Output {
     pub(crate) fn push(&self, new: &[u8]) {
-        let Tail { bytes, text, position, .. } = &mut *self.0.lock();
+        let Tail { bytes, text, position, line_breaks, .. } = &mut *self.0.lock();
         bytes.extend(new);
+        *line_breaks = line_breaks.wrapping_add(new.split(|byte| *byte == b'\n').count() - 1);
         *position = position.wrapping_add(new.len());
         bytes.drain(..bytes.len().saturating_sub(MAX_OUTPUT));
         *text = None;
@@ -65,11 +68,12 @@ impl Output {
         self.0.lock().has_printed
     }
 
-    pub(crate) fn text(&self) -> Arc<str> {
-        let Tail { bytes, text, .. } = &mut *self.0.lock();
-        Arc::clone(
-            text.get_or_insert_with(|| String::from_utf8_lossy(bytes.make_contiguous()).into()),
-        )
+    /// The text that is kept, and the number of line breaks in the whole output.
+    pub(crate) fn text_and_line_breaks(&self) -> (Arc<str>, usize) {
+        let Tail { bytes, text, line_breaks, .. } = &mut *self.0.lock();
+        let text =
+            text.get_or_insert_with(|| String::from_utf8_lossy(bytes.make_contiguous()).into());
+        (Arc::clone(text), *line_breaks)
     }
 }
 
@@ -95,7 +99,8 @@ pub(crate) struct OwnProgram {
     /// The pipe of its standard input.
     #[cfg(target_os = "linux")]
     pipe: Option<std::os::fd::OwnedFd>,
-    /// It ends with the last process that has the pipe. The thread of the input ends with `input`.
+    /// The thread that reads the output. It ends with the last process that has the pipe.
+    /// The thread of the input ends with `input`.
     reader: JoinHandle<()>,
     /// Closing it ends all its processes.
     #[cfg(windows)]
@@ -129,7 +134,8 @@ impl OwnProgram {
         let reader = thread::Builder::new().name("program output".to_owned());
         let reader = reader.spawn(move || read_output(from_program, &output, &on_change))?;
         let mut child = spawn(&mut command)?;
-        let ((input, lines), stdin) = (bounded::<String>(MAX_INPUT_LINES), child.stdin.take());
+        let (input, lines) = bounded::<String>(MAX_INPUT_LINES);
+        let stdin = child.stdin.take();
         let program = Self {
             #[cfg(windows)]
             job: crate::os::child_process::job_of(&child),

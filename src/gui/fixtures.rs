@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use egui_kittest::{Harness, HarnessBuilder};
 
-use super::widgets::context::ViewContext;
-use super::widgets::theme;
+use super::context::view::ViewContext;
+use super::style::theme;
 use crate::system::run_control::{RunStatus, Speed};
 use crate::world::Snapshot;
 pub(crate) use crate::world::fixtures::*;

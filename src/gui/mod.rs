@@ -7,8 +7,8 @@
 //! world <----- Request ------ Outbox <--- clicks, keys
 //! ```
 //!
-//! Each folder may use those after it: `app`, `lab`, `lesson`, `editor`, `build`, `dialogs`, `panels`, `map`, `boards`,
-//! `parts`, `widgets`.
+//! Each folder may use those after it: `app`, `lab`, `lesson`, `editor`, `dialogs`, `panels`, `map`, `boards`,
+//! `parts`, `widgets`, `texts`, `context`, `style`.
 //!
 //! A program's window knows only the state of its program. The Lab knows the whole snapshot, and
 //! controls a run in simulated time. The application repaints after a new snapshot, after user
@@ -16,7 +16,7 @@
 
 mod app;
 mod boards;
-mod build;
+mod context;
 mod dialogs;
 mod editor;
 #[cfg(test)]
@@ -26,8 +26,10 @@ mod lesson;
 mod map;
 mod panels;
 mod parts;
+mod style;
 #[cfg(test)]
 mod tests;
+mod texts;
 mod widgets;
 
 use std::sync::Arc;
@@ -52,12 +54,12 @@ pub use self::app::web_page::{Browser, Files, Page};
 pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(not(target_arch = "wasm32"))]
 pub use crate::compat::windows::run;
-pub use build::{Disk, Source};
+pub use editor::{Disk, Source};
 
 /// The environment variable with the first theme: Dark, Light or System.
 pub const THEME: &str = "TWINBOARD_THEME";
 
-/// A web page has none: its windows are in one page.
+/// The icon of the windows. It is empty in a browser, where all windows are part of one page.
 #[cfg(target_arch = "wasm32")]
 fn icon() -> Arc<IconData> {
     Arc::default()
@@ -65,7 +67,7 @@ fn icon() -> Arc<IconData> {
 
 #[cfg(not(target_arch = "wasm32"))]
 fn icon() -> Arc<IconData> {
-    // Each frame asks for it, for each window.
+    // The icon is decoded only once, because each frame asks for it, for each window.
     static ICON: std::sync::LazyLock<Arc<IconData>> = std::sync::LazyLock::new(|| {
         let icon = eframe::icon_data::from_png_bytes(include_bytes!("../../assets/icon.png"));
         Arc::new(icon.unwrap_or_default())

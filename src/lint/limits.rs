@@ -1,12 +1,16 @@
 //! What an answer about a system has assumed, and what it has not checked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use super::system::{Link, Node, System};
 use crate::broker::settings::StartType;
 use crate::compat::markers::is_about_unreadable;
+use crate::conf::Mistake;
+use crate::conf::mosquitto::Config;
 use crate::conf::site::{Image, Location, Source, StoreRival};
 use crate::mqtt::QoS;
+use crate::mqtt::packet::ProtocolLevel;
 use crate::text::{counted, listed};
 
 /// A line names so many brokers or places, and counts the others.
@@ -14,6 +18,7 @@ const MAX_NAMES: usize = 3;
 /// The release of mosquitto 2.0 with which the broker's differences were compared.
 const SIMULATED_PATCH: u8 = 21;
 const UNREADABLE: &str = "a file cannot be read";
+const OF_IMAGE: &str = "the container's image must have the file that is named here, and `check` cannot look into an image";
 
 /// Each fact with the brokers or places for which it holds.
 #[derive(Default)]
@@ -40,22 +45,41 @@ impl Facts {
     }
 
     fn add_gaps(&mut self, gaps: Vec<Gap>) {
-        for Gap { subject, fact } in gaps {
-            self.add(subject, fact);
+        for Gap { place, fact } in gaps {
+            self.add(place.to_string(), fact);
         }
+    }
+}
+
+/// A file, or a line of it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Place {
+    pub file: String,
+    pub line: Option<usize>,
+}
+
+impl Place {
+    pub(super) fn of(mistake: &Mistake) -> Self {
+        Self { file: mistake.file.clone(), line: mistake.line }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.file)?;
+        self.line.map_or(Ok(()), |line| write!(f, ":{line}"))
     }
 }
 
 /// Something whose effect `check` did not follow.
 pub(super) struct Gap {
-    /// A file and a line, or a broker.
-    pub subject: String,
+    pub place: Place,
     fact: String,
 }
 
 impl Gap {
     fn at((file, line): (&str, usize), fact: impl Into<String>) -> Self {
-        Self { subject: format!("{file}:{line}"), fact: fact.into() }
+        Self { place: Place { file: file.to_owned(), line: Some(line) }, fact: fact.into() }
     }
 }
 
@@ -76,23 +100,82 @@ pub(crate) fn limits(system: &System) -> Limits {
     let (mut assumed, mut unfollowed) = (Facts::default(), Facts::default());
     for node in &system.nodes {
         assume_broker(node, &mut assumed);
+        add_unseen(&node.conf, &mut unfollowed);
         unfollowed.add_gaps(gaps_of_broker(node));
     }
-    let notes = system.nodes.iter().flat_map(|node| &node.conf.notes);
-    for mistake in
-        system.mistakes.iter().chain(notes).filter(|own| is_about_unreadable(&own.message))
-    {
-        let place = mistake
-            .line
-            .map_or_else(|| mistake.file.clone(), |line| format!("{}:{line}", mistake.file));
-        unfollowed.add(place, UNREADABLE);
-    }
-    for link in system.links() {
-        assume_remote(&link, &mut assumed);
-        unfollowed.add_gaps(gaps_of_bridge(&link));
+    add_unreadable(system, &mut unfollowed);
+    let links: Vec<_> = system.links().collect();
+    let hint = refused_defaults(system, &links);
+    for link in &links {
+        assume_remote(system, link, &hint, &mut assumed);
+        unfollowed.add_gaps(gaps_of_bridge(link));
     }
     let all: Vec<_> = system.nodes.iter().map(|node| format!("broker `{}`", node.name)).collect();
     Limits { assumed: assumed.clauses(&all), not_checked: unfollowed.clauses(&all) }
+}
+
+/// Adds the files of a broker that are not among those of the user. Unlike a [`Gap`], they do not stop `--fix`.
+fn add_unseen(conf: &Config, unseen: &mut Facts) {
+    let Some(site) = conf.site() else { return };
+    if site.is_part {
+        let fact = "this is a part of a broker's config, and acts only if the main config file includes it \
+                    (`include_dir`); the broker's listeners and persistence are unknown";
+        unseen.add(conf.beginning().0.to_owned(), fact);
+    }
+    let Some(container) = &site.container else { return };
+    if site.source == Source::Unseen {
+        let origin = if container.may_change_config() || !container.writers.is_empty() {
+            "may be made by its build or at its start"
+        } else {
+            "is in its image"
+        };
+        let fact = format!(
+            "the config file of this service {origin}, so its listeners, logins, bridges and persistence are unknown"
+        );
+        unseen.add_gaps(vec![Gap::at(conf.at(1), fact)]);
+    }
+    let gaps = site.image_files.iter().map(|line| Gap::at(conf.at(*line), OF_IMAGE));
+    unseen.add_gaps(gaps.collect());
+}
+
+fn add_unreadable(system: &System, unfollowed: &mut Facts) {
+    let confs = || system.nodes.iter().map(|node| &node.conf);
+    let of_images: BTreeSet<_> = confs()
+        .filter_map(|conf| Some((conf, conf.site()?)))
+        .flat_map(|(conf, site)| site.image_files.iter().map(|line| conf.at(*line)))
+        .collect();
+    let all = system.mistakes.iter().chain(confs().flat_map(|conf| &conf.notes));
+    for mistake in all.filter(|mistake| is_about_unreadable(&mistake.message)) {
+        if !mistake.line.is_some_and(|line| of_images.contains(&(&mistake.file, line))) {
+            unfollowed.add(Place::of(mistake).to_string(), UNREADABLE);
+        }
+    }
+}
+
+/// What to try if a remote broker that may not be mosquitto refuses a bridge; empty if no bridge to such a broker has a
+/// default that others refuse.
+fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
+    let of_mosquitto = links.iter().filter(|link| link.conf.origins.other_broker.is_none());
+    let doubtful: Vec<_> = of_mosquitto
+        .filter(|link| system.may_lead_to_other_broker(link) && link.service().is_none())
+        .map(|link| link.settings)
+        .collect();
+    let mut changes = Vec::new();
+    if doubtful.iter().any(|bridge| bridge.try_private && bridge.level != ProtocolLevel::V5) {
+        changes.push("`try_private false`");
+    }
+    if doubtful.iter().any(|bridge| bridge.notifications && !bridge.notifications_local_only) {
+        changes.push("`notifications false`");
+    }
+    let defaults = match changes.len() {
+        0 => return String::new(),
+        1 => "the default",
+        _ => "the defaults",
+    };
+    format!(
+        "; if the bridge does not connect, try {}: many brokers refuse {defaults}",
+        changes.join(", and then ")
+    )
 }
 
 fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
@@ -114,6 +197,9 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
         Some((None, _)) | None => {
             add("the version is mosquitto 2.1");
         }
+    }
+    if conf.has_unseen_main_file() {
+        return;
     }
     if site.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
         add(
@@ -141,13 +227,18 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
     }
 }
 
-fn assume_remote(link: &Link<'_>, assumed: &mut Facts) {
-    let Some(address) = link.settings.addresses.first().filter(|_| link.remote_node.is_none())
-    else {
-        return;
-    };
-    let fact = match link.service() {
-        Some((service, _)) => {
+/// `hint` ends the sentence about a remote broker that may not be mosquitto.
+fn assume_remote(system: &System, link: &Link<'_>, hint: &str, assumed: &mut Facts) {
+    let Some(address) = link.settings.addresses.first() else { return };
+    let fact = match (system.remote_node(link), link.service()) {
+        (Some(remote), _) if remote.conf.origins.other_broker.is_some() => {
+            format!("this broker accepts the bridge{hint}")
+        }
+        (Some(remote), _) if remote.conf.has_unseen_main_file() => {
+            "this broker accepts the bridge".to_owned()
+        }
+        (Some(_), _) => return,
+        (None, Some((service, _))) => {
             let session = service.session_s.map(|seconds| {
                 format!(
                     "; a cut is shorter than {}, after which the session ends",
@@ -160,17 +251,22 @@ fn assume_remote(link: &Link<'_>, assumed: &mut Facts) {
                 session.unwrap_or_default()
             )
         }
-        None => "this broker has default settings, and accepts the bridge".to_owned(),
+        (None, None) => format!("this broker has default settings, and accepts the bridge{hint}"),
     };
     assumed.add(format!("`{address}`"), fact);
 }
 
-pub(super) fn gaps_of_broker(Node { name, conf, .. }: &Node) -> Vec<Gap> {
+pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
     if let Some(other) = conf.origins.other_broker {
+        let lines = conf.origins.unexamined.iter();
+        let lines =
+            listed(lines.map(|(line, option)| format!("`{option}` in line {line}")), MAX_NAMES);
+        let others = if lines.is_empty() { lines } else { format!(", and not {lines}") };
         let fact = format!(
-            "{other} is not simulated; only the listeners and bridges are checked, as for mosquitto"
+            "{other} is not simulated; only `allow_anonymous`, the addresses of plain listeners and the bridges are \
+             checked, as for mosquitto{others}"
         );
-        return vec![Gap { subject: format!("broker `{name}`"), fact }];
+        return vec![Gap { place: Place { file: conf.file.clone(), line: None }, fact }];
     }
     let of_container = conf
         .site()
@@ -179,8 +275,10 @@ pub(super) fn gaps_of_broker(Node { name, conf, .. }: &Node) -> Vec<Gap> {
         .flat_map(|own| &own.unfollowed)
         .map(|own| Gap::at((&own.place.0, own.place.1), &own.what))
         .collect::<Vec<_>>();
-    let includes =
-        conf.origins.unread_includes.iter().map(|line| Gap::at(conf.at(*line), UNREADABLE));
+    let includes = conf.origins.unread_includes.iter().map(|line| {
+        let is_of_image = conf.site().is_some_and(|site| site.image_files.contains(line));
+        Gap::at(conf.at(*line), if is_of_image { OF_IMAGE } else { UNREADABLE })
+    });
     let plugins = conf.origins.plugins.iter().map(|plugin| {
         let fact = if plugin.is_for_persistence() {
             "this plugin counts as `persistence true`; its options are not followed"

@@ -13,7 +13,7 @@ use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridg
 use crate::text::counted;
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated are left out, and so
-/// are their bridges.
+/// are their bridges. Of a broker whose main config file is unseen, only the bridges count.
 #[derive(Debug)]
 pub(crate) struct Losses<'a> {
     pub system: &'a System,
@@ -81,6 +81,9 @@ impl<'a> Losses<'a> {
         let (links, mut rows): (Vec<_>, _) = (system.links().collect(), Vec::new());
         let is_simulated = |node: usize| system.nodes[node].conf.origins.other_broker.is_none();
         for (at, node) in system.nodes.iter().enumerate().filter(|(at, _)| is_simulated(*at)) {
+            if node.conf.has_unseen_main_file() {
+                continue;
+            }
             let name = &node.name;
             let failures = [
                 Some((Failure::Restart(name.clone()), Ending::Stop)),

@@ -21,13 +21,14 @@ mod rights;
 mod routes;
 mod routing;
 mod scenario;
+#[cfg(feature = "live")]
+mod standstill;
 pub mod system;
 #[cfg(test)]
 mod tests;
 
 pub use crate::finding::{Finding, Severity};
 pub use checks::CHECKS;
-pub(crate) use checks::lines_text;
 pub(crate) use fix::{Advised, Edit, Fix, Proof};
 pub use routes::{Arrival, Route, routes, routes_of};
 pub(crate) use scenario::check_scenario_quickly;
@@ -38,6 +39,7 @@ pub(crate) use {
     checks::Harm,
     fix::safety,
     limits::{Limits, limits},
+    standstill::stands_still,
 };
 
 use std::collections::BTreeMap;
@@ -46,6 +48,7 @@ use std::sync::Arc;
 use self::fix::Change;
 use self::routing::Walks;
 use crate::conf::mosquitto::Config;
+use crate::conf::site::Effect;
 
 #[derive(Debug)]
 pub struct Check {
@@ -78,6 +81,16 @@ impl Findings {
         let Check { id, why, .. } = *self.check;
         let (file, line, message, fix) = (file.to_owned(), line.into(), what.into(), fix.into());
         self.all.push((Finding { id, severity, file, line, message, why, fix }, Vec::new()));
+    }
+
+    /// Adds to the last finding that the commands of this broker's container could make it false, if it has such
+    /// commands. The finding is then no error.
+    fn depends_on_scripts_of(&mut self, conf: &Config) {
+        let doubt = conf.site().and_then(|site| site.script(Effect::ChangesConfig));
+        if let (Some(doubt), Some((finding, _))) = (doubt, self.all.last_mut()) {
+            finding.severity = finding.severity.min(Severity::Warning);
+            finding.message += &format!("; you can ignore this if {doubt}");
+        }
     }
 
     /// Adds changes that together may fix the last finding.

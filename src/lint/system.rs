@@ -178,6 +178,11 @@ impl System {
         self.remote_node(link)?.conf.settings.access.at(Some(link.remote_port())).acl.as_ref()
     }
 
+    /// Whether the remote broker of a bridge may be neither mosquitto nor Twinboard's, and so may refuse `try_private`.
+    pub(super) fn may_lead_to_other_broker(&self, link: &Link<'_>) -> bool {
+        self.remote_node(link).is_none_or(|node| node.conf.origins.other_broker.is_some())
+    }
+
     /// The broker to which a bridge connects; none if it is not in the system.
     pub fn remote_node(&self, link: &Link<'_>) -> Option<&Node> {
         link.remote_node.map(|node| &self.nodes[node])

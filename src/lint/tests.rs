@@ -79,7 +79,7 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "loop",
             "topic # both 1",
             back("topic # both 1\nconnection more\naddress localhost:1\ntopic # both 1"),
-            "remove the bridge that begins in line 5, and remove the bridge that begins in line 8 (verified by simulation)",
+            "remove the bridges that begin in line 5 and line 8 (verified by simulation)",
         ),
         (
             "two-ways",

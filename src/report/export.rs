@@ -11,7 +11,8 @@ use super::pcapng::PcapNg;
 use super::{ExpectationReport, Report, VerdictReport, html};
 use crate::run::slices::end_slice;
 use crate::trace::{Entry, Event, remark};
-use crate::world::{Snapshot, truth};
+use crate::world::Snapshot;
+use crate::world::reading::truth;
 
 /// So many entries of the trace are written in one slice.
 const SLICE: u64 = 1_000;

@@ -2,20 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lint::{Finding, Severity, lines_text};
-use crate::text::{brief, counted, listed, visible};
+use crate::lint::{Edit, Finding, Severity};
+use crate::text::{brief, counted, joined, listed, visible};
 
 /// More findings of one check are only counted, unless they are mistakes in lines.
 const MAX_OF_A_KIND: usize = 10;
-/// So many other files of an equal finding are named.
-const MAX_PLACES: usize = 4;
+/// Of the other findings of an entry, so many places are named, or so many lines if all are in one file.
+const MAX_PLACES: usize = 8;
+const MAX_LINES: usize = 40;
 
 /// Findings for a terminal. `files` is how many files were checked.
 pub fn text(findings: &[Finding], files: usize) -> String {
-    list(entries(findings, |_| None)) + &summary(findings, files, "")
+    let alike = findings.iter().map(|finding| (finding, Likeness::Words));
+    list(entries(alike)) + &summary(findings, files, "")
 }
 
-/// A finding as it is shown, for itself and for the equal ones in other places.
+/// A finding as it is shown, for itself and for the like ones in other places.
 pub(crate) struct Entry<'a> {
     pub finding: &'a Finding,
     /// Counts them, and names their places; empty if there are none.
@@ -23,8 +25,22 @@ pub(crate) struct Entry<'a> {
     pub fix: String,
 }
 
-/// Findings that are shown as one, although their words differ.
-#[derive(Clone, Copy)]
+/// What a finding has in common with those of its check that are shown together with it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(
+    not(feature = "live"),
+    expect(dead_code, reason = "only `check` has fixes and families")
+)]
+pub(crate) enum Likeness<'a> {
+    /// The fix, and the message apart from what it quotes.
+    Words,
+    /// These edits remove all of them.
+    Fix(&'a [Edit]),
+    Family(Family),
+}
+
+/// Findings that are shown as one, although their words and their fixes differ.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Family {
     /// What they are counted as: "listeners".
     pub noun: &'static str,
@@ -41,33 +57,51 @@ pub(crate) fn list((entries, rest): (Vec<Entry<'_>>, String)) -> String {
 }
 
 /// The findings that are shown, and the lines that count the others.
-pub(crate) fn entries(
-    findings: &[Finding],
-    family: impl Fn(&Finding) -> Option<Family>,
-) -> (Vec<Entry<'_>>, String) {
-    let (mut entries, mut text) = (Vec::new(), String::new());
-    let mut seen = BTreeMap::<_, usize>::new();
-    let (mut groups, mut places) = (Vec::<Vec<&Finding>>::new(), BTreeMap::new());
-    for own in findings {
-        let words = family(own).map_or((&*own.message, &*own.fix), |family| (family.noun, ""));
-        let at = *places.entry((own.id, own.severity, words)).or_insert(groups.len());
-        groups.resize_with(groups.len().max(at + 1), Vec::new);
-        groups[at].push(own);
+pub(crate) fn entries<'a>(
+    findings: impl IntoIterator<Item = (&'a Finding, Likeness<'a>)>,
+) -> (Vec<Entry<'a>>, String) {
+    let mut groups = Vec::<(Likeness<'_>, Vec<&Finding>)>::new();
+    let mut indexes = BTreeMap::new();
+    for (finding, likeness) in findings {
+        let words: Vec<_> = match likeness {
+            Likeness::Words => {
+                finding.message.split('`').step_by(2).chain([&*finding.fix]).collect()
+            }
+            Likeness::Fix(_) | Likeness::Family(_) => Vec::new(),
+        };
+        let key = (finding.id, finding.severity, likeness, words);
+        let index = *indexes.entry(key).or_insert(groups.len());
+        match groups.get_mut(index) {
+            Some((_, group)) => group.push(finding),
+            None => groups.push((likeness, vec![finding])),
+        }
     }
-    for equal in groups {
-        let finding = equal[0];
+    let mut entries = Vec::new();
+    let mut seen = BTreeMap::<_, usize>::new();
+    for (likeness, group) in groups {
+        let finding = group[0];
         let count = seen.entry(finding.id).or_default();
         *count += usize::from(!finding.is_about_a_line());
         if *count > MAX_OF_A_KIND {
             continue;
         }
-        let also = also(&equal, family(finding).map_or("times", |family| family.noun));
-        let differ = equal.iter().any(|own| own.fix != finding.fix);
-        let fix = family(finding).filter(|_| differ).map_or(&*finding.fix, |family| family.fix);
+        let noun = match likeness {
+            Likeness::Family(family) => family.noun,
+            _ if group.iter().all(|other| other.message == finding.message) => "times",
+            Likeness::Fix(_) => "findings with one fix",
+            Likeness::Words => "like this",
+        };
+        let fix = match likeness {
+            Likeness::Family(family) if group.iter().any(|other| other.fix != finding.fix) => {
+                family.fix
+            }
+            _ => &finding.fix,
+        };
         // Other fixes have lines to copy, which must be whole.
         let fix = if finding.is_about_a_line() { brief(fix) } else { visible(fix) };
-        entries.push(Entry { finding, also, fix });
+        entries.push(Entry { finding, also: also(&group, noun), fix });
     }
+    let mut text = String::new();
     for (id, count) in seen.into_iter().filter(|(_, count)| *count > MAX_OF_A_KIND) {
         text +=
             &format!("… and {} more of `{id}`; `--format json` lists all\n", count - MAX_OF_A_KIND);
@@ -75,7 +109,7 @@ pub(crate) fn entries(
     (entries, text)
 }
 
-/// Counts equal findings, and names the places of all but the first.
+/// Counts the findings of an entry, and names the places of all but the first.
 fn also(equal: &[&Finding], noun: &str) -> String {
     let (first, count) = (equal[0], equal.len());
     let mut seen = BTreeSet::from([(&first.file, first.line)]);
@@ -84,7 +118,14 @@ fn also(equal: &[&Finding], noun: &str) -> String {
     match lines.collect::<Option<Vec<_>>>() {
         _ if count == 1 => String::new(),
         Some(lines) if lines.is_empty() => format!(" ({count} {noun})"),
-        Some(lines) => format!(" ({count} {noun}: also in {})", lines_text(&lines)),
+        Some(lines) => {
+            let list = match lines.len() {
+                1 => format!("line {}", lines[0]),
+                2..=MAX_LINES => format!("lines {}", joined(lines, "and")),
+                _ => format!("lines {}", listed(lines, MAX_LINES)),
+            };
+            format!(" ({count} {noun}: also in {list})")
+        }
         None => {
             let places = others.iter().map(|own| {
                 visible(own.line.map_or(own.file.clone(), |line| format!("{}:{line}", own.file)))
@@ -161,7 +202,8 @@ mod tests {
         };
         let other = Finding { message: "another".to_owned(), ..at("a.conf", 2) };
         let also = |found: &[Finding]| {
-            entries(found, |_| None).0.into_iter().map(|own| own.also).collect::<Vec<_>>()
+            let alike = found.iter().map(|finding| (finding, Likeness::Words));
+            entries(alike).0.into_iter().map(|entry| entry.also).collect::<Vec<_>>()
         };
         assert_eq!(
             also(&[at("a.conf", 1), other, at("a.conf", 3)]),

@@ -11,20 +11,22 @@ pub(crate) fn text<'a>(brokers: impl Iterator<Item = &'a Node> + Clone) -> Strin
         [name.to_owned()].into_iter().chain(cells).map(visible).collect::<Vec<_>>()
     };
     let mut rows = vec![row("broker", COLUMNS.map(str::to_owned))];
-    rows.extend(
-        brokers.clone().flat_map(|node| {
-            node.conf.reach().into_iter().map(|port| row(&node.name, port.cells()))
-        }),
-    );
+    rows.extend(brokers.clone().flat_map(|node| {
+        node.conf.known_reach().into_iter().map(|port| row(&node.name, port.cells()))
+    }));
     let restrictions = listed_restrictions(brokers).into_iter().map(visible);
     let lines: String =
         restrictions.chain(table(&rows)).map(|line| format!("  {line}\n")).collect();
     if rows.len() > 1 { format!("Who can connect:\n{lines}") } else { String::new() }
 }
 
-/// The same for one broker, in one sentence.
-pub(crate) fn sentence(broker: &Node) -> String {
-    let ports = broker.conf.reach().into_iter().map(|reach| {
+/// The same for one broker, in one sentence; none if its ports are not known.
+pub(crate) fn sentence(broker: &Node) -> Option<String> {
+    let known = broker.conf.known_reach();
+    if known.is_empty() {
+        return None;
+    }
+    let ports = known.into_iter().map(|reach| {
         let places = [
             (reach.from_network, "the network"),
             (reach.from_machine && reach.from_containers, "this machine and other containers"),
@@ -39,7 +41,7 @@ pub(crate) fn sentence(broker: &Node) -> String {
         format!("{place} on port {port} ({login})")
     });
     let clauses = [vec![joined(ports, "and")], listed_restrictions([broker].into_iter())];
-    format!("Who can connect: {}.", clauses.concat().join("; "))
+    Some(format!("Who can connect: {}.", clauses.concat().join("; ")))
 }
 
 fn listed_restrictions<'a>(brokers: impl Iterator<Item = &'a Node>) -> Vec<String> {

@@ -7,30 +7,9 @@ use time::UtcOffset;
 
 use super::junit::{case, clean, clean_lines, failure, suite};
 use super::{ExpectationReport, Report, html};
-use crate::compat::markers::{cause_in, cause_note};
+use crate::compat::markers::cause_note;
 use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
-use crate::text::{brief, visible};
-use crate::verdict::Cause;
-use crate::world::Snapshot;
-
-/// Whether the trials have brought this cause about, and have judged it by themselves.
-fn is_judged(cause: Cause, results: &Results) -> bool {
-    match cause {
-        Cause::NoSubscribe
-        | Cause::CleanSession
-        | Cause::Qos0Subscription
-        | Cause::StaleWill
-        | Cause::DiskErased
-        | Cause::InMemory
-        | Cause::Refused => true,
-        // A program falls silent when a payload has ended its network loop.
-        Cause::Unacknowledged | Cause::KeepAlive => results
-            .outcomes
-            .iter()
-            .any(|own| (own.trial, own.grade) == (Trial::Payloads, Grade::Failed)),
-        _ => false,
-    }
-}
+use crate::text::{brief, counted, visible};
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub(crate) fn lines(results: &Results) -> Vec<String> {
@@ -39,8 +18,10 @@ pub(crate) fn lines(results: &Results) -> Vec<String> {
     for outcome in &results.outcomes {
         let (grade, trial) = (outcome.grade.to_string(), outcome.trial.to_string());
         lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(&outcome.text)));
-        lines.extend(outcome.error.iter().map(|error| format!("        it printed: {error}")));
-        lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
+        if !outcome.is_listed() {
+            lines.extend(outcome.error.iter().map(|error| format!("        it printed: {error}")));
+            lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
+        }
     }
     lines.extend(results.failure.iter().map(|why| format!("{why}.")));
     lines.into_iter().map(visible).collect()
@@ -48,10 +29,28 @@ pub(crate) fn lines(results: &Results) -> Vec<String> {
 
 /// The lines that follow [`lines`] at the end of a test.
 pub(crate) fn last_lines(report: &Report, results: &Results) -> Vec<String> {
-    let causes = report.verdict.notes.iter().filter_map(|note| cause_in(note));
-    let notes = causes.map(|cause| format!("  note  {}", brief(cause)));
-    let summary = format!("{}, in {:.0} s", results.summary(), report.seconds);
-    notes.chain(results.not_checked()).chain([summary]).map(visible).collect()
+    let others =
+        results.other_causes().into_iter().filter(|found| !found.cause.is_client_mistake());
+    let mut lines: Vec<_> = others.map(|found| format!("  note  {}", brief(found))).collect();
+    lines.extend(results.not_checked());
+    let problems = results.listed_problems();
+    if !problems.is_empty() {
+        lines.push(format!("{}:", counted(problems.len(), "problem")));
+    }
+    for (number, problem) in (1..).zip(&problems) {
+        let trials: Vec<_> = problem.trials.iter().map(|trial| trial.name()).collect();
+        let trials =
+            if trials.is_empty() { "seen in its packets".to_owned() } else { trials.join(", ") };
+        lines.push(format!("{number:3}. {} ({trials})", brief(&problem.text)));
+        lines.extend(problem.errors.iter().map(|error| format!("     it printed: {error}")));
+        lines.extend(problem.fix.iter().map(|fix| format!("     fix: {fix}")));
+    }
+    let choices = results.choices();
+    if !choices.is_empty() {
+        lines.push(format!("Perhaps intended: {}.", choices.join("; ")));
+    }
+    lines.push(format!("{}, in {:.0} s", results.summary(), report.seconds));
+    lines.into_iter().map(visible).collect()
 }
 
 /// All that is known about a trial, in one line.
@@ -63,7 +62,7 @@ fn described(outcome: &Outcome) -> String {
 
 /// Turns the report of the run into that of the test: each decided trial is an expectation. The broker is not on
 /// trial, so no breach of it counts.
-pub(crate) fn report(run: Report, results: &Results, last: &Snapshot) -> Report {
+pub(crate) fn report(run: Report, results: &Results) -> Report {
     let expectation =
         |what, why: Option<String>| ExpectationReport { what, kept: why.is_none(), why };
     let with =
@@ -76,7 +75,7 @@ pub(crate) fn report(run: Report, results: &Results, last: &Snapshot) -> Report 
     });
     let kinds: Vec<_> = run.verdict.breaches.iter().map(|breach| breach.kind).collect();
     let mut verdict = run.verdict.expecting(&kinds);
-    let mistakes = last.lab.causes.iter().filter(|own| !is_judged(own.cause, results));
+    let mistakes = results.other_causes().into_iter();
     let others = with([Grade::Warning, Grade::Undecided, Grade::Skipped])
         .map(|own| format!("{}: {}", own.trial, described(own)));
     let notes = mistakes.map(|own| cause_note(own.to_string())).chain(others);

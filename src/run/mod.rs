@@ -13,11 +13,11 @@ pub mod explore;
 pub mod lesson;
 pub mod matrix;
 pub mod player;
+pub(crate) mod restore_causes;
 pub mod script;
 pub(crate) mod slices;
 pub mod spec;
 pub(crate) mod story;
-pub(crate) mod take_away;
 #[cfg(test)]
 mod teacher_tests;
 #[cfg(test)]

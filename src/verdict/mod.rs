@@ -42,6 +42,7 @@ pub(crate) use causes::{Cause, Diagnosis};
 pub(crate) use clients::{Client, TWIN_RETURNS_WITHIN};
 pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
+pub(crate) use tracker::{Subscriptions, TrackedConnection, Tracker, Transition};
 
 use self::ledger::{Delivery, DeliveryStatus, Ledger, Message, Transit};
 use crate::broker::event::DropReason;

@@ -25,12 +25,12 @@ pub(super) trait WorldBackend {
     /// Takes over another system. Nodes that are the same in both stay as they are. The others must
     /// have ended, and the new ones do not run yet. After an error, nothing has changed.
     async fn replace_system(&mut self, system: Arc<System>) -> Result<(), String>;
-    /// The same for a system that differs only in the clients of the console.
+    /// As [`Self::replace_system`], for a system that differs only in the clients of the console.
     async fn replace_programs(&mut self, system: Arc<System>) -> Result<(), String>;
     /// Adds an event to the trace.
     fn record(&mut self, event: Event);
     fn recorded(&mut self) -> &mut WorldRecord;
-    /// Tells the trace and the history of the system that runs now.
+    /// Tells the trace and the history which system runs now.
     fn record_system(&mut self) {
         let system = Arc::clone(self.system());
         let event = self.recorded().follow_system(&system);

@@ -10,14 +10,19 @@ pub(crate) fn events(
     event: CableEvent,
 ) -> Vec<Event> {
     let connection = event.connection;
-    let mut events = without_address(builder, ends, event);
+    let mut events = events_without_address(builder, ends, event);
     if let Some(address) = builder.take_address(connection) {
         events.insert(0, address.into());
     }
     events
 }
 
-fn without_address(builder: &mut TraceBuilder, ends: &CableEnds, event: CableEvent) -> Vec<Event> {
+/// As [`events`], without the fact that tells the address of a new client.
+fn events_without_address(
+    builder: &mut TraceBuilder,
+    ends: &CableEnds,
+    event: CableEvent,
+) -> Vec<Event> {
     let CableEvent { connection, at, kind } = event;
     let event = match kind {
         CableEventKind::Opened { peer } => {

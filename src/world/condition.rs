@@ -3,11 +3,11 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
+use super::reading::truth::disagreement;
 use super::snapshot::{BridgeState, HostView, ProgramView, RunState, Snapshot};
-use super::truth::disagreement;
 use crate::broker::status::Role;
 use crate::conf::scenario::{Condition, Counts};
-use crate::program::SensorState;
+use crate::program::{SensorName, SensorState};
 use crate::trace::names;
 
 /// Whether the condition holds.
@@ -20,12 +20,12 @@ pub fn unmet_reason(condition: &Condition, snapshot: &Snapshot) -> Option<String
     reason(condition, &Views::of(snapshot))
 }
 
-/// The same with the titles of the parts in place of their ids, for a window.
+/// As [`unmet_reason`], for a window: the text has the titles of the parts in place of their ids.
 pub(crate) fn unmet_in_titles(condition: &Condition, snapshot: &Snapshot) -> Option<String> {
     reason(condition, &Views { has_titles: true, ..Views::of(snapshot) })
 }
 
-/// The same for many conditions, without searching the snapshot for each of them.
+/// As [`unmet_reason`] for many conditions, without searching the snapshot for each of them.
 pub(crate) fn unmet_reasons<'a>(
     conditions: impl Iterator<Item = &'a Condition>,
     snapshot: &Snapshot,
@@ -34,7 +34,8 @@ pub(crate) fn unmet_reasons<'a>(
     conditions.map(move |condition| reason(condition, &views))
 }
 
-/// The parts of a snapshot by their names, and the answers that are about all of it.
+/// An index of a snapshot: its parts by their names. It also caches the reasons for `Agree` and
+/// `Quiet`, which need a look at the whole snapshot.
 struct Views<'a> {
     snapshot: &'a Snapshot,
     hosts: BTreeMap<&'a str, &'a HostView>,
@@ -51,7 +52,10 @@ impl<'a> Views<'a> {
         Self {
             snapshot,
             hosts: snapshot.hosts.iter().map(|host| (host.name.as_str(), host)).collect(),
-            programs: snapshot.programs().map(|(_, own)| (own.name.as_str(), own)).collect(),
+            programs: snapshot
+                .programs()
+                .map(|(_, program)| (program.name.as_str(), program))
+                .collect(),
             bridges: bridges.map(|bridge| (bridge.name.as_str(), &bridge.state)).collect(),
             disagreement: OnceCell::new(),
             unsettled: OnceCell::new(),
@@ -67,19 +71,13 @@ impl<'a> Views<'a> {
 
 fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
     match condition {
-        Condition::Shows { program: name, sensor, shown } => {
-            let mut sensors = program(name, views).into_iter().flat_map(|own| own.state.sensors());
-            let found = sensors.find(|known| known.name == *sensor);
-            let holds = found.map_or(shown == "unknown", |known| known.shows(shown));
-            let is = found.map_or("unknown", SensorState::words);
-            (!holds).then(|| format!("{} shows {} as {is}", views.name(name), sensor.title()))
+        Condition::Shows { program, sensor, shown } => not_shown(program, sensor, shown, views),
+        Condition::Online(program) if online(program, views) => None,
+        Condition::Online(program) => Some(format!("{} is not connected", views.name(program))),
+        Condition::Offline(program) if online(program, views) => {
+            Some(format!("{} is connected", views.name(program)))
         }
-        Condition::Online(program) => {
-            (!online(program, views)).then(|| format!("{} is not connected", views.name(program)))
-        }
-        Condition::Offline(program) => {
-            online(program, views).then(|| format!("{} is connected", views.name(program)))
-        }
+        Condition::Offline(_) => None,
         Condition::Connected(bridge) => match bridge_state(bridge, views) {
             Some(BridgeState::Connected { .. }) => None,
             Some(BridgeState::Waiting { reason, .. }) => {
@@ -87,11 +85,10 @@ fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
             }
             _ => Some(format!("{bridge} is not connected")),
         },
-        Condition::Disconnected(bridge) => {
-            let state = bridge_state(bridge, views);
-            matches!(state, Some(BridgeState::Connected { .. }))
-                .then(|| format!("{bridge} is connected"))
-        }
+        Condition::Disconnected(bridge) => match bridge_state(bridge, views) {
+            Some(BridgeState::Connected { .. }) => Some(format!("{bridge} is connected")),
+            _ => None,
+        },
         Condition::Standby(board) => {
             let host = views.hosts.get(board.as_str()).copied();
             let board = views.name(board);
@@ -107,11 +104,15 @@ fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
         }
         Condition::NotReceived { program, topic, payload } => {
             let is_missing = not_received(program, topic, payload.as_deref(), views).is_some();
-            (!is_missing).then(|| {
-                let (program, topic, payload) =
-                    (views.name(program), topic.clone(), payload.clone());
-                Condition::Received { program, topic, payload }.to_string()
-            })
+            if is_missing {
+                return None;
+            }
+            let opposite = Condition::Received {
+                program: views.name(program),
+                topic: topic.clone(),
+                payload: payload.clone(),
+            };
+            Some(opposite.to_string())
         }
         Condition::Counted { program, counts } => miscounted(program, counts, views),
         Condition::Agree => views
@@ -136,13 +137,29 @@ fn bridge_state<'a>(name: &str, views: &Views<'a>) -> Option<&'a BridgeState> {
     views.bridges.get(name).copied()
 }
 
+fn not_shown(name: &str, sensor: &SensorName, expected: &str, views: &Views<'_>) -> Option<String> {
+    let mut sensors = program(name, views).into_iter().flat_map(|program| program.state.sensors());
+    let found = sensors.find(|known| known.name == *sensor);
+    let holds = match found {
+        Some(state) => state.shows(expected),
+        None => expected == "unknown",
+    };
+    if holds {
+        return None;
+    }
+    let actual = found.map_or("unknown", SensorState::words);
+    Some(format!("{} shows {} as {actual}", views.name(name), sensor.title()))
+}
+
 fn unpublished(name: &str, count: u64, views: &Views<'_>) -> Option<String> {
-    let (program, name) = (program(name, views), views.name(name));
+    let program = program(name, views);
+    let name = views.name(name);
     let acknowledged = program.and_then(|program| program.state.shown.number("acknowledged"));
     let acknowledged = acknowledged.unwrap_or_default();
-    (acknowledged < count).then(|| {
-        format!("{name} has published only {acknowledged} (counting acknowledged numbers)")
-    })
+    if acknowledged >= count {
+        return None;
+    }
+    Some(format!("{name} has published only {acknowledged} (counting acknowledged numbers)"))
 }
 
 fn not_received(
@@ -151,13 +168,17 @@ fn not_received(
     payload: Option<&str>,
     views: &Views<'_>,
 ) -> Option<String> {
-    let (program, name) = (program(name, views), views.name(name));
+    let program = program(name, views);
+    let name = views.name(name);
     let mut received = program.iter().flat_map(|program| &program.state.shown.messages);
     let last = received.clone().next();
     let found = received.any(|message| {
         message.topic.as_str() == topic && payload.is_none_or(|payload| message.payload == payload)
     });
-    (!found).then(|| match last {
+    if found {
+        return None;
+    }
+    Some(match last {
         Some(last) => {
             format!("the last message that {name} received is {} = {:?}", last.topic, last.payload)
         }
@@ -166,7 +187,8 @@ fn not_received(
 }
 
 fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> {
-    let (program, name) = (program(name, views), views.name(name));
+    let program = program(name, views);
+    let name = views.name(name);
     let Some(shown) = program.map(|program| &program.state.shown) else {
         return Some(format!("{name} has counted nothing yet"));
     };
@@ -181,16 +203,17 @@ fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> 
         || wrong(counts.missing, "missing")
         || wrong(counts.doubled, "doubled")
         || wrong(counts.out_of_order, "out of order");
-    is_wrong.then(|| {
-        if number("received") == 0 {
-            return format!("{name} has received no numbers");
-        }
-        let all = shown.counts.iter().map(|count| format!("{} {}", count.number, count.name));
-        let all = all.collect::<Vec<_>>().join(", ");
-        let more: String =
-            shown.lines.iter().map(|line| format!("; {}", uncapitalized(&line.text))).collect();
-        format!("{name} has counted {all}{more}")
-    })
+    if !is_wrong {
+        return None;
+    }
+    if number("received") == 0 {
+        return Some(format!("{name} has received no numbers"));
+    }
+    let counted = shown.counts.iter().map(|count| format!("{} {}", count.number, count.name));
+    let counted = counted.collect::<Vec<_>>().join(", ");
+    let details: String =
+        shown.lines.iter().map(|line| format!("; {}", uncapitalized(&line.text))).collect();
+    Some(format!("{name} has counted {counted}{details}"))
 }
 
 /// With a small first letter, for the middle of a sentence.
@@ -199,6 +222,7 @@ fn uncapitalized(text: &str) -> String {
     letters.next().into_iter().flat_map(char::to_lowercase).chain(letters).collect()
 }
 
+/// Why the system is not quiet: the first message that is in flight, queued, or not sent yet.
 fn unsettled_reason(snapshot: &Snapshot) -> Option<String> {
     let under_way = snapshot.verdict.counts.under_way;
     if under_way > 0 {
@@ -223,7 +247,8 @@ fn unsettled_reason(snapshot: &Snapshot) -> Option<String> {
         }
         for program in host.programs() {
             if let Some(sensor) = program.state.sensors().find(|sensor| sensor.unsent) {
-                let (name, title) = (&program.name, sensor.name.title());
+                let name = &program.name;
+                let title = sensor.name.title();
                 return Some(format!("a click on {title} of {name} is not sent yet"));
             }
             // A program that does not run sends nothing more.
@@ -307,7 +332,8 @@ mod tests {
             Some("bridge_to_broker1 is not connected"),
         );
         let refuse: Change = |snapshot| {
-            let (until, reason) = (Duration::ZERO, "it was refused".to_owned());
+            let until = Duration::ZERO;
+            let reason = "it was refused".to_owned();
             bridge_mut(snapshot).state = BridgeState::Waiting { until, reason };
         };
         check(
@@ -381,7 +407,8 @@ mod tests {
             let counts = Counts { received, missing, min_missing: None, doubled, out_of_order };
             Condition::Counted { program: "tally".into(), counts }
         };
-        let (none, exact) = (None, Some(0));
+        let none = None;
+        let exact = Some(0);
         check(&counted(Some(1_000), exact, exact, exact), |_| {}, None);
         check(&counted(Some(7), none, none, none), |_| {}, None);
         let why =

@@ -111,7 +111,8 @@ pub(crate) fn counting() -> Snapshot {
     Arc::make_mut(&mut snapshot.system).windows = false;
     let counter_setup = Setup::parse(&COUNTER, "counter", "rate = 10").expect("a counter");
     let tally_setup = Setup::parse(&TALLY, "tally", "").expect("a tally");
-    let (mut counter, mut tally) = (counter_setup.start(0x3f9a, None), tally_setup.start(0, None));
+    let mut counter = counter_setup.start(0x3f9a, None);
+    let mut tally = tally_setup.start(0, None);
     let connected = Input::Connected { session_present: false };
     counter.handle(secs(1), connected.clone());
     tally.handle(secs(1), connected);
@@ -124,7 +125,8 @@ pub(crate) fn counting() -> Snapshot {
         tally.handle(secs(4), Input::Message { topic, payload, retain: false });
     }
     let view = |name: &str, setup: Setup, state: &ProgramState| {
-        let (name, state) = (NodeName::new(name), state.clone());
+        let name = NodeName::new(name);
+        let state = state.clone();
         let run = RunState::Running;
         NodeView::Program(ProgramView { name, setup, uses_own_broker: true, run, state })
     };
@@ -225,7 +227,8 @@ fn program(
         bridge: is_display.then_some((true, secs(1))),
         ..ProgramState::default()
     };
-    let (name, run) = (NodeName::new(name), RunState::Running);
+    let name = NodeName::new(name);
+    let run = RunState::Running;
     ProgramView { name, setup, uses_own_broker: true, run, state }
 }
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use super::conduct::{Attempts, Conduct};
 use super::console::Run;
 use super::history::History;
+use super::reading::conduct::{Attempts, Conduct};
+use super::reading::lost_states::EarlierStates;
 use super::request::Launch;
-use super::truth::lost_states::EarlierStates;
 use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
@@ -26,7 +26,8 @@ pub struct LabView {
     /// The topics of the brokers that run.
     pub(crate) topics: BTreeMap<HostName, TopicTable>,
     pub(crate) history: History,
-    /// [`Snapshot::follower`](super::Snapshot::follower) completes them.
+    /// The ways of the messages, as far as packets show them.
+    /// [`Snapshot::follower`](super::Snapshot::follower) adds the rest.
     pub(crate) journeys: Journeys,
     /// The bridges that are cut because of a loop, each with the note that says so.
     pub(crate) loop_cuts: BTreeMap<CableName, Arc<str>>,
@@ -38,7 +39,7 @@ pub struct LabView {
     pub(crate) clients: Vec<Client>,
     /// The usual mistakes that these clients have made; for a program, since its last start.
     pub(crate) mistakes: Arc<[Diagnosis]>,
-    /// All causes, also those in config files and those of earlier processes.
+    /// All diagnoses: besides `mistakes`, those about config files and about earlier processes.
     pub(crate) causes: Arc<[Diagnosis]>,
     pub(crate) totals: Arc<Totals>,
     /// The connections that balancers forward now.
@@ -79,6 +80,8 @@ pub(crate) type HttpAnswer = Result<(u16, Arc<str>), String>;
 pub(crate) struct CommandView {
     /// The end of what it has printed.
     pub output: Arc<str>,
+    /// The number of line breaks in all that it has printed.
+    pub line_breaks: usize,
     /// False while the output has only lines of the lab, such as `[stopped]`.
     pub has_printed: bool,
     pub conduct: Conduct,
@@ -120,8 +123,8 @@ impl LabView {
 
     /// The client of one of the user's programs: a connected one, or else its last one.
     pub(crate) fn client_of(&self, program: &NodeName) -> Option<&Client> {
-        let own = self.clients.iter().filter(|client| client.belongs_to(program));
-        own.max_by_key(|client| {
+        let clients = self.clients.iter().filter(|client| client.belongs_to(program));
+        clients.max_by_key(|client| {
             (client.connection.is_some(), !client.subscriptions.is_empty(), client.since)
         })
     }

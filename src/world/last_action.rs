@@ -14,29 +14,32 @@ const MAX_SEARCHED: usize = 2_000;
 impl Snapshot {
     /// The entry of the last click on a sensor, or of the last message; none if its packets are not known any more.
     pub(crate) fn last_click_or_message(&self) -> Option<&Arc<Entry>> {
-        let is_click = |entry: &&Arc<Entry>| {
-            let Event::Program { program, event: program::Event::Sensor { sensor, .. } } =
-                &entry.event
-            else {
-                return false;
-            };
-            let program = self.program(program);
-            let mut own = program.iter().flat_map(|(_, program)| &program.state.own_sensors);
-            own.any(|known| {
-                known.name == *sensor && matches!(known.origin, Some((Origin::Clicked, _)))
-            })
+        if let Some(click) = self.trace.iter().rev().find(|entry| self.is_click(entry))
+            && click.number >= self.entries.first_number()
+        {
+            return Some(click);
+        }
+        self.entries.iter().rev().take(MAX_SEARCHED).find(|entry| is_published_by_client(entry))
+    }
+
+    /// Whether an entry is a change of a sensor whose present state comes from a click.
+    fn is_click(&self, entry: &Entry) -> bool {
+        let Event::Program { program, event: program::Event::Sensor { sensor, .. } } = &entry.event
+        else {
+            return false;
         };
-        let click = self.trace.iter().rev().find(is_click);
-        click.filter(|click| click.number >= self.entries.first_number()).or_else(|| {
-            let is_published = |entry: &&Arc<Entry>| match &entry.event {
-                Event::Packet(event) => {
-                    event.direction == Direction::Out
-                        && event.message().is_some_and(|message| !is_internal(&message.topic))
-                        && event.connection.dialer.as_board().is_none()
-                }
-                _ => false,
-            };
-            self.entries.iter().rev().take(MAX_SEARCHED).find(is_published)
+        let Some((_, program)) = self.program(program) else { return false };
+        program.state.own_sensors.iter().any(|known| {
+            known.name == *sensor && matches!(known.origin, Some((Origin::Clicked, _)))
         })
     }
+}
+
+/// Whether an entry is a PUBLISH from a client to its broker. Bridges and Twinboard's internal
+/// topics do not count.
+fn is_published_by_client(entry: &Entry) -> bool {
+    let Event::Packet(event) = &entry.event else { return false };
+    event.direction == Direction::Out
+        && event.message().is_some_and(|message| !is_internal(&message.topic))
+        && event.connection.dialer.as_board().is_none()
 }

@@ -3,7 +3,6 @@
 //! Both share the requests (`request`, `commands`), the trace and the verdict (`record`), and the snapshots
 //! (`view`). Each has its own actions on nodes and cables (`backend`).
 
-pub(crate) mod advice;
 mod backend;
 #[cfg(feature = "live")]
 mod cable_events;
@@ -11,20 +10,17 @@ mod cable_events;
 mod cable_faults_tests;
 mod commands;
 pub mod condition;
-pub(crate) mod conduct;
-mod consistency;
 pub(crate) mod console;
-pub(crate) mod crossing;
-pub(crate) mod error_line;
 #[cfg(test)]
 pub(crate) mod fixtures;
-pub(crate) mod follower;
 pub(crate) mod history;
 pub(crate) mod lab_view;
 mod last_action;
 #[cfg(feature = "live")]
 pub mod live;
 mod observed;
+pub(crate) mod printed_error;
+pub(crate) mod reading;
 mod record;
 pub(crate) mod request;
 #[cfg(feature = "live")]
@@ -32,13 +28,12 @@ pub(crate) mod running;
 pub mod sim;
 pub mod snapshot;
 pub(crate) mod snapshot_sender;
-pub(crate) mod truth;
 mod view;
 #[cfg(feature = "live")]
 pub mod watch;
 
-pub(crate) use consistency::is_at_rest;
-pub use consistency::{check_programs, false_claims};
+pub(crate) use reading::consistency::is_at_rest;
+pub use reading::consistency::{check_programs, false_claims};
 #[cfg(feature = "live")]
 pub use running::RunningWorld;
 pub use snapshot::Snapshot;

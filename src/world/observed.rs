@@ -1,4 +1,5 @@
-//! Who is connected to a broker that reports no status, as its cables show it.
+//! Works out the state of a broker that reports no status, such as mosquitto, from the packets on
+//! its cables: who is connected to it, and which topics it has.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,9 +47,9 @@ impl ObservedConnections {
 
     /// How many connections a balancer forwards through this cable.
     pub(crate) fn through(&self, cable: &CableName) -> usize {
-        let connections = self.connections.values();
-        let is_forwarded = |(connection, _): &&(Arc<Connection>, Duration)| matches!(&connection.balancer, Some((_, through)) if through == cable);
-        connections.filter(is_forwarded).count()
+        let balancers =
+            self.connections.values().filter_map(|(connection, _)| connection.balancer.as_ref());
+        balancers.filter(|(_, through)| through == cable).count()
     }
 
     /// The ids of the clients that are connected to the board's broker, sorted.
@@ -70,7 +71,8 @@ impl ObservedConnections {
 #[cfg(feature = "live")]
 pub(super) fn add_topic(
     table: &mut crate::broker::status::TopicTable,
-    (board, broker): (&HostName, &crate::system::Broker),
+    board: &HostName,
+    broker: &crate::system::Broker,
     at: Duration,
     packet: &PacketEvent,
 ) {

@@ -14,19 +14,34 @@ use crate::broker::status::Role;
 use crate::cable::CableCommand;
 use crate::compat::markers::cause_note;
 use crate::system::System;
-use crate::system::name::CableName;
+use crate::system::name::{CableName, HostName};
 use crate::trace::fact::{Conclusion, Fact, SystemFacts};
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
     Breach, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
 };
-use crate::world::consistency;
 use crate::world::history::History;
 use crate::world::observed::ObservedConnections;
+use crate::world::reading::consistency;
 
 /// How often a message may come back to a broker, if the scenario does not say it.
 const DEFAULT_FUSE: u32 = 20;
+
+/// The boards whose brokers must keep their retained messages through any restart. A broker that
+/// imitates mosquitto may lose what it has not saved yet.
+fn durable_boards(snapshot: &Snapshot) -> BTreeSet<&HostName> {
+    let like_mosquitto: BTreeSet<_> = snapshot
+        .system
+        .brokers()
+        .filter(|(.., broker)| broker.settings.limits.like_mosquitto)
+        .map(|(_, host, _)| &host.name)
+        .collect();
+    let durable = snapshot.brokers().filter(|(host, broker)| {
+        broker.persistent && broker.reports_status && !like_mosquitto.contains(&host.name)
+    });
+    durable.map(|(host, _)| &host.name).collect()
+}
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct WorldRecord {
@@ -140,10 +155,12 @@ impl WorldRecord {
         let retained = brokers.filter_map(|(host, broker)| {
             let messages = broker.retained.iter().filter(|message| !message.topic.is_dollar());
             let messages: BTreeMap<_, _> =
-                messages.map(|own| (own.topic.clone(), own.payload.clone())).collect();
+                messages.map(|message| (message.topic.clone(), message.payload.clone())).collect();
             // A snapshot has only some of many retained messages.
-            (messages.len() == broker.counts.retained)
-                .then(|| (Endpoint::Board(host.name.clone()), messages))
+            if messages.len() != broker.counts.retained {
+                return None;
+            }
+            Some((Endpoint::Board(host.name.clone()), messages))
         });
         self.compare(&retained.collect(), snapshot).0
     }
@@ -163,21 +180,15 @@ impl WorldRecord {
             .map(|(broker, topics)| (self.ledger.broker_of(broker), topics.clone()));
         let inspection = &inspection.collect::<RetainedTopics>();
         let (mut breaches, notes) = disagreements(&self.ledger, inspection);
-        let forgets =
-            snapshot.system.brokers().filter(|(.., broker)| broker.settings.limits.like_mosquitto);
-        let forgets: BTreeSet<_> = forgets.map(|(_, host, _)| &host.name).collect();
-        let durable = snapshot.brokers().filter(|(host, broker)| {
-            broker.persistent && broker.reports_status && !forgets.contains(&host.name)
-        });
-        let durable: BTreeSet<_> = durable.map(|(host, _)| &host.name).collect();
-        let durable =
+        let durable = durable_boards(snapshot);
+        let is_durable =
             |broker: &Endpoint| broker.as_board().is_some_and(|board| durable.contains(board));
-        breaches.extend(stale_retained(&self.ledger, inspection, durable));
+        breaches.extend(stale_retained(&self.ledger, inspection, is_durable));
         breaches.extend(consistency::check_programs(&self.ledger, snapshot));
         (breaches, notes)
     }
 
-    /// The state of a simulated world, with what is recorded.
+    /// A snapshot as a simulated world has it. The live world then fills in its own fields.
     pub(super) fn snapshot(
         &self,
         system: &Arc<System>,
@@ -224,23 +235,27 @@ impl WorldRecord {
         self.causes = self.ledger.diagnoses().into();
         let diagnoses = self.causes.iter().cloned();
         // A built-in program also ignores its own old message, after the user has changed its sensors.
-        let is_users = |own: &Diagnosis| {
-            own.cause != Cause::Ignored
-                || self.ledger.clients.iter().any(|client| client.session == own.session)
+        let is_users = |diagnosis: &Diagnosis| {
+            diagnosis.cause != Cause::Ignored
+                || self.ledger.clients.iter().any(|client| client.session == diagnosis.session)
         };
-        let mistakes = diagnoses.filter(|own| own.cause.is_client_mistake() && !own.is_outdated);
+        let mistakes = diagnoses
+            .filter(|diagnosis| diagnosis.cause.is_client_mistake() && !diagnosis.is_outdated);
         self.mistakes = mistakes.filter(is_users).collect();
-        (self.verdict, self.judged) = (verdict, self.trace.last_number());
+        self.verdict = verdict;
+        self.judged = self.trace.last_number();
     }
 
     /// The cable of a bridge that must be cut, because a message has come back over it too often, and the note
-    /// that says so. `fuse` is that of the system.
-    pub(super) fn blow_fuse(&mut self, fuse: Option<u32>) -> Option<(CableName, Arc<str>)> {
+    /// that says so. `fuse` is the system's limit for how often a message may come back.
+    pub(super) fn bridge_to_cut(&mut self, fuse: Option<u32>) -> Option<(CableName, Arc<str>)> {
         let most = fuse.unwrap_or(DEFAULT_FUSE);
         let (cable, topic, passes) = self.ledger.take_return()?;
+        if passes <= most {
+            return None;
+        }
         let note =
-            format!("loop protection cuts {cable}: a message on {topic} came back {most} times")
-                .into();
-        (passes > most).then(|| (cable.clone(), note))
+            format!("loop protection cuts {cable}: a message on {topic} came back {most} times");
+        Some((cable.clone(), note.into()))
     }
 }

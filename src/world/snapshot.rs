@@ -300,8 +300,8 @@ impl Snapshot {
     pub(crate) fn full_verdict(&self) -> Verdict {
         let mut verdict = Verdict::clone(&self.verdict);
         // A final verdict has them already.
-        let is_new = |own: &&Breach| {
-            self.verdict.breaches.iter().all(|known| known.description != own.description)
+        let is_new = |breach: &&Breach| {
+            self.verdict.breaches.iter().all(|known| known.description != breach.description)
         };
         verdict.add(self.lab.breaches.iter().filter(is_new).cloned());
         verdict

@@ -98,7 +98,7 @@ pub(super) fn hosts(
     let node_view = |host: &Host, node: &Node, info: &NodeInfo| match (&node.role, info) {
         (Role::Broker(broker), NodeInfo::Broker(info)) => {
             let mut bridges: Vec<_> = (0..broker.bridges.len())
-                .map(|at| bridge_view(names, (broker, at), info, hosts, &cable, observed))
+                .map(|at| bridge_view(names, broker, at, info, hosts, &cable, observed))
                 .collect();
             // Programs subscribe to the notification of the first bridge that has one.
             if broker.is_remote()
@@ -158,12 +158,16 @@ pub(super) fn hosts(
 
 /// The topics of all brokers that run.
 pub(super) fn topics(system: &System, hosts: &[HostInfo]) -> BTreeMap<HostName, TopicTable> {
-    let tables = system.brokers().filter_map(|(index, host, _)| {
-        let NodeInfo::Broker(info) = &hosts[index.host].nodes[index.node] else { return None };
-        let table = info.status.as_ref().map_or(&info.observed_topics, |status| &status.topics);
-        info.run.is_alive().then(|| (host.name.clone(), table.clone()))
-    });
-    tables.collect()
+    let mut tables = BTreeMap::new();
+    for (index, host, _) in system.brokers() {
+        if let NodeInfo::Broker(info) = &hosts[index.host].nodes[index.node]
+            && info.run.is_alive()
+        {
+            let table = info.status.as_ref().map_or(&info.observed_topics, |status| &status.topics);
+            tables.insert(host.name.clone(), table.clone());
+        }
+    }
+    tables
 }
 
 /// The views of the cables, and the first packet that waits in each connection and direction.
@@ -174,7 +178,8 @@ pub(super) fn cables<'a>(
     record: &WorldRecord,
     cables: impl Iterator<Item = (&'a CableEnds, Cable, HeldPackets)>,
 ) -> Cables {
-    let (mut unfinished, mut first) = (record.ledger.protocol().unfinished(), Vec::new());
+    let mut unfinished = record.ledger.protocol().unfinished();
+    let mut first = Vec::new();
     let views = cables.map(|(ends, cable, packets)| {
         let mut unfinished = unfinished.remove(&ends.cable).unwrap_or_default();
         let mut held = Vec::new();
@@ -183,8 +188,11 @@ pub(super) fn cables<'a>(
             first.extend(packets.first().cloned());
             for packet in packets {
                 // The trace does not have it yet, but its sender waits already.
-                let message = UnfinishedMessage::from_publish(&packet);
-                unfinished.extend(message.filter(|message| !unfinished.contains(message)));
+                if let Some(message) = UnfinishedMessage::from_publish(&packet)
+                    && !unfinished.contains(&message)
+                {
+                    unfinished.push(message);
+                }
                 held.push(HeldView { connection, direction, description: packet.describe() });
             }
         }
@@ -203,18 +211,19 @@ pub(super) fn cables<'a>(
 
 /// How much a broker holds, from its own status.
 pub(super) fn broker_counts(broker: &Broker, status: &Status) -> BrokerCounts {
-    let persistent = status.sessions.iter().filter(|session| session.persistent).count();
-    let of_bridges =
-        broker.settings.bridges.iter().filter(|bridge| !bridge.local_cleansession).count();
+    let client_sessions = status.sessions.iter().filter(|session| session.persistent).count();
+    let bridge_sessions = if status.bridges.is_empty() {
+        0
+    } else {
+        broker.settings.bridges.iter().filter(|bridge| !bridge.local_cleansession).count()
+    };
+    let queued_for_clients: usize = status.sessions.iter().map(|session| session.queued).sum();
+    let queued_for_bridges: usize = status.bridges.iter().map(|bridge| bridge.queued).sum();
     let copy = status.topics.copy;
     BrokerCounts {
         retained: status.retained,
-        sessions: persistent
-            + copy.sessions
-            + if status.bridges.is_empty() { 0 } else { of_bridges },
-        queued: status.sessions.iter().map(|session| session.queued).sum::<usize>()
-            + status.bridges.iter().map(|bridge| bridge.queued).sum::<usize>()
-            + copy.queued,
+        sessions: client_sessions + copy.sessions + bridge_sessions,
+        queued: queued_for_clients + queued_for_bridges + copy.queued,
         refused: status.refused,
     }
 }
@@ -263,15 +272,20 @@ fn broker_view(
 
 fn bridge_view(
     names: &Names<'_>,
-    (broker, at): (&Broker, usize),
+    broker: &Broker,
+    index: usize,
     info: &BrokerInfo,
     hosts: &[HostInfo],
     cable: &impl Fn(&CableName) -> CableState,
     observed: &ObservedConnections,
 ) -> BridgeView {
-    let (bridge, settings) = (&broker.bridges[at], &broker.settings.bridges[at]);
-    let status =
-        info.status.as_ref().and_then(|status| status.bridges.get(at)).or(info.relays.get(&at));
+    let bridge = &broker.bridges[index];
+    let settings = &broker.settings.bridges[index];
+    let status = info
+        .status
+        .as_ref()
+        .and_then(|status| status.bridges.get(index))
+        .or(info.relays.get(&index));
     let remote = bridge.remote.as_ref().and_then(|name| names.nodes.get(name));
     let remote = remote.and_then(|at| match &hosts[at.host].nodes[at.node] {
         NodeInfo::Broker(remote) => remote.status.as_ref(),

@@ -41,6 +41,7 @@ pub struct WatchedBrokers {
     waiting: Arc<Backlog>,
     trace_builder: TraceBuilder,
     clock: Clock,
+    /// The number of the last entry.
     number: u64,
     /// A sentence for each broker that was dialled and has never answered, by its index.
     pub(crate) unreachable: std::collections::BTreeMap<usize, String>,
@@ -57,6 +58,7 @@ struct WatchedBroker {
     has_answered: bool,
 }
 
+/// The size of the cable events that wait in the channel, and how many packets did not fit.
 #[derive(Default)]
 struct Backlog {
     bytes: AtomicUsize,
@@ -84,18 +86,19 @@ impl WatchedBrokers {
             .enable_all()
             .build()?;
         let (sender, events) = unbounded();
-        let (waiting, clock, connection_counter) =
-            (Arc::<Backlog>::default(), Clock::start(), ConnectionCounter::default());
+        let waiting = Arc::<Backlog>::default();
+        let clock = Clock::start();
+        let connection_counter = ConnectionCounter::default();
         let mut brokers = Vec::new();
         let runtime_guard = runtime.enter();
-        for (at, (address, local_address)) in addresses.iter().enumerate() {
+        for (index, (address, local_address)) in addresses.iter().enumerate() {
             let name = CableName::new(&address.to_string());
             let target = Endpoint::Outside(address.to_string());
             let cable_ends = Arc::new(CableEnds { cable: name.clone(), dialer: None, target });
             let observer = Observer {
                 clock,
                 connection_counter: Arc::clone(&connection_counter),
-                on_event: Arc::new(event_sender(at, sender.clone(), Arc::clone(&waiting))),
+                on_event: Arc::new(event_sender(index, sender.clone(), Arc::clone(&waiting))),
             };
             let listener = crate::net::bind(*local_address).map_err(io::Error::other)?;
             let cable = SharedCable::default();
@@ -132,29 +135,29 @@ impl WatchedBrokers {
     }
 
     /// The trace entries that follow from one cable event.
-    pub fn entries(&mut self, (at, event): IndexedCableEvent) -> Vec<Arc<Entry>> {
+    pub fn entries(&mut self, (index, event): IndexedCableEvent) -> Vec<Arc<Entry>> {
         self.waiting.bytes.fetch_sub(size(&event), Ordering::Relaxed);
         let time = event.at;
         match &event.kind {
             CableEventKind::Closed { reason }
-                if !self.brokers[at].has_answered
+                if !self.brokers[index].has_answered
                     && reason != crate::cable::CLOSED_BY_BOTH
-                    && self.brokers[at].cable.now().is_clear() =>
+                    && self.brokers[index].cable.now().is_clear() =>
             {
                 self.unreachable.insert(
-                    at,
-                    format!("no broker answers at {}: {reason}", self.brokers[at].name),
+                    index,
+                    format!("no broker answers at {}: {reason}", self.brokers[index].name),
                 );
             }
             CableEventKind::Forwarded { direction: Direction::In, .. }
             | CableEventKind::Affected { .. } => {
-                self.brokers[at].has_answered = true;
-                self.unreachable.remove(&at);
+                self.brokers[index].has_answered = true;
+                self.unreachable.remove(&index);
             }
             _ => {}
         }
         let mut events =
-            cable_events::events(&mut self.trace_builder, &self.brokers[at].cable_ends, event);
+            cable_events::events(&mut self.trace_builder, &self.brokers[index].cable_ends, event);
         let lost = self.waiting.lost.swap(0, Ordering::Relaxed);
         if lost > 0 {
             events.push(Event::Missed { packets: lost });
@@ -165,10 +168,13 @@ impl WatchedBrokers {
     /// Applies a command to all cables, or only to that with the index `only`.
     pub fn apply(&mut self, only: Option<usize>, command: &CableCommand) -> Vec<Arc<Entry>> {
         let mut entries = Vec::new();
-        for at in (0..self.brokers.len()).filter(|at| only.is_none_or(|only| only == *at)) {
-            self.brokers[at].cable.apply(command.clone());
+        for index in 0..self.brokers.len() {
+            if only.is_some_and(|only| only != index) {
+                continue;
+            }
+            self.brokers[index].cable.apply(command.clone());
             let event =
-                Event::Cable { cable: self.brokers[at].name.clone(), command: command.clone() };
+                Event::Cable { cable: self.brokers[index].name.clone(), command: command.clone() };
             entries.push(self.entry(self.clock.now(), event));
         }
         entries
@@ -208,7 +214,7 @@ impl WatchedBrokers {
 
 /// Sends the events of a cable. Never waits: events beyond the limit are only counted.
 fn event_sender(
-    at: usize,
+    index: usize,
     sender: Sender<IndexedCableEvent>,
     waiting: Arc<Backlog>,
 ) -> impl Fn(CableEvent) + Send + Sync {
@@ -219,7 +225,7 @@ fn event_sender(
             _ => 1,
         };
         let before = waiting.bytes.fetch_add(size, Ordering::Relaxed);
-        if before > MAX_WAITING_BYTES || sender.send((at, event)).is_err() {
+        if before > MAX_WAITING_BYTES || sender.send((index, event)).is_err() {
             waiting.bytes.fetch_sub(size, Ordering::Relaxed);
             waiting.lost.fetch_add(packets, Ordering::Relaxed);
         }

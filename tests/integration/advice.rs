@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use twinboard::random::Random;
 
-use crate::common::answer::{answer_in, folder};
+use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder};
 
 /// The user `u` with the password `p`.
 pub const USER: &str = "u:$7$101$651vDr/beFTWbwZD$fcOiyt/v/VKTXnpcqEapFcNbpuib+DJOBeM+fo62UMKmymkdLtoNFJpQ93ui73rSpCQEjThsAViiOa2V0p/p8A==\n";
@@ -279,5 +279,73 @@ fn the_advice_to_separate_the_ports_names_each_option_that_a_port_would_lose() {
                 && SECURITY.iter().all(|name| own.cure.contains(name))),
             "{found:?}"
         );
+    }
+}
+
+/// Which version has which option is from mosquitto's change log.
+#[test]
+fn advice_names_only_options_that_the_image_has() {
+    for (tag, lines, absent) in [
+        ("2.0", "bridge_insecure true", "bridge_tls_use_os_certs"),
+        ("2.0", "bridge_protocol_version mqttv50", "bridge_session_expiry_interval"),
+        ("2.0", "try_private false", "bridge_session_expiry_interval"),
+        ("2.0", "global_max_client 9", "`global_max_clients`"),
+        ("1.6", "try_private false", "mqttv50"),
+        ("2.1", "peers true", "`peer`"),
+    ] {
+        let compose = compose(tag, &[".:/mosquitto/config"]);
+        let conf = format!("{OPEN}connection up\naddress far:1883\ntopic t in 1\n{lines}\n");
+        let files = [("compose.yml", &*compose), ("mosquitto.conf", &conf)];
+        assert_says(&answer(&files, &["check", "--losses"]), &["\n    fix: "], &[absent]);
+    }
+}
+
+#[test]
+fn max_keepalive_refuses_clients_only_from_2_0_12() {
+    for (tag, refuses) in [("1.6", false), ("2.0.11", false), ("2.0.12", true), ("2.1", true)] {
+        let compose = compose(tag, &["./hub.conf:/mosquitto/config/mosquitto.conf"]);
+        let hub = format!("{OPEN}max_keepalive 30\n");
+        let edge = "connection up\naddress hub:1883\ntopic t out 1\n";
+        let files = [("compose.yml", &*compose), ("hub.conf", &hub), ("edge.conf", edge)];
+        let said = answer(&files, &["check"]);
+        for words in ["over 30 s", "warning[refused]"] {
+            assert_eq!(said.contains(words), refuses, "{tag}\n{said}");
+        }
+    }
+}
+
+/// A config file replaces that of the image, and the first `listener` line switches off `allow_anonymous`.
+#[test]
+fn advice_keeps_the_clients_that_a_default_lets_in() {
+    let compose = compose("2.1", &["./data:/mosquitto/data"]) + "    ports: ['1883:1883']\n";
+    let expected =
+        ["a copy of its image's config file", "`listener 1883`, `allow_anonymous false`"];
+    assert_says(&answer(&[("compose.yml", &compose)], &["check"]), &expected, &[]);
+    let edge = "connection up\naddress hub:1883\ntopic t out 1\n";
+    let said = answer(&[("hub.conf", "persistence true\n"), ("edge.conf", edge)], &["check"]);
+    assert_says(&said, &["add `listener 1883` and `allow_anonymous true`"], &[]);
+}
+
+#[test]
+fn line_numbers_are_those_of_the_file_on_the_disk() {
+    let bridge = "connection up\naddress far:1883\n";
+    for (lines, expected) in [
+        ("cleansession true\ntopic t out 1", "`cleansession false` in ./mosquitto.conf:5"),
+        ("topic t out 0", "`topic t out 1` in ./mosquitto.conf:5"),
+        ("topic home/# out 0 home/ far/", "./mosquitto.conf:5 has the finding"),
+    ] {
+        let folder = folder(&[("mosquitto.conf", &format!("{OPEN}{bridge}{lines}\n"))]);
+        let (said, _) = answer_in(folder.path(), &["check", "--diff"]);
+        assert_says(&said, &["+persistence true", expected], &[]);
+        let (said, _) = answer_in(folder.path(), &["check", "--fix"]);
+        assert_says(&said, &[&expected.replace(":5", ":6")], &[]);
+    }
+    let main = format!("{OPEN}include_dir conf.d\n");
+    for (rules, expected) in [
+        ("topic t in 1\ntopic t out 1", "line 4 (`topic t out 1`)"),
+        ("topic t in 1\ntopic t in 1", "repetition of line 3"),
+    ] {
+        let files = [("mosquitto.conf", &*main), ("conf.d/a.conf", &format!("{bridge}{rules}\n"))];
+        assert_says(&answer(&files, &["check"]), &[expected], &[]);
     }
 }

@@ -29,7 +29,7 @@ fn harm_comes_first_and_open_ports_last() {
         "warning[refused]",
         "refuses retained wills",
         "decided by",
-        "What a failure loses",
+        "The table of losses is left out",
         "warning[open-listener]",
         "Assumed",
     ];
@@ -488,7 +488,7 @@ fn a_dockerfile_names_the_version_without_a_compose_file() {
         let dockerfile = format!("{from}\nCOPY hub.conf /mosquitto/config/mosquitto.conf\n");
         let said = answer(
             &[(name, &dockerfile), ("hub.conf", &format!("{OPEN}user a\nuser a\n"))],
-            &["check"],
+            &["check", "--losses"],
         );
         assert_eq!(said.contains("`user` is given twice"), is_refused, "{said}");
         assert_says(

@@ -337,7 +337,7 @@ fn a_wrong_port_of_a_broker_in_the_folder_is_named() {
 #[test]
 fn advice_names_only_what_is_missing() {
     let check = |conf: &str| answer(&[("a.conf", conf), ("crt", "")], &["check"]);
-    assert_says(&check("listener 8883\ncertfile crt\n"), &["fix: add `keyfile FILE`"], &[]);
+    assert_says(&check("listener 8883\ncertfile crt\n"), &["use TLS, add `keyfile FILE`;"], &[]);
     assert_says(&check(&format!("port 99999\n{OPEN}")), &["99999"], &["is before the `listener`"]);
     let edge = format!("{OPEN}connection up\naddress hub:1883\ntopic a/# out 1\n");
     let hub = format!("{OPEN}acl_file acl\n");
@@ -349,7 +349,7 @@ fn advice_names_only_what_is_missing() {
 fn the_table_says_that_it_ignores_a_bridge_that_never_connects() {
     let check = |hub: &str| {
         let edge = format!("{OPEN}connection up\naddress hub:1883\ntopic a/# out 1\n");
-        answer(&[("edge.conf", &edge), ("hub.conf", hub)], &["check"])
+        answer(&[("edge.conf", &edge), ("hub.conf", hub)], &["check", "--losses"])
     };
     assert_says(
         &check("listener 1883 127.0.0.1\nallow_anonymous true\n"),

@@ -300,7 +300,7 @@ fn fix_changes_included_files_and_scenarios_but_no_compose_file() {
     let folder = folder(&[("compose.yaml", &compose)]);
     assert_says(
         &answer_in(folder.path(), &["check", "--fix"]).0,
-        &["no config file of its own", "give the service in"],
+        &["no config file of its own", "start the service in"],
         &[],
     );
     assert_eq!(text(folder.path(), "compose.yaml"), compose);

@@ -321,7 +321,8 @@ fn a_finding_names_the_line_that_the_user_must_change() {
         &["a.conf:6: warning"],
         &[],
     );
-    let included = [("conf.d/up.conf", "\nconnection up\naddress far\ntopic a out 1\n")];
+    let included =
+        [("conf.d/up.conf", "allow_anonymous true\nconnection up\naddress far\ntopic a out 1\n")];
     assert_says(
         &answer(&included, &["check", "--losses"]),
         &["up.conf:2: note[memory-only]"],

@@ -90,7 +90,7 @@ fn check_says_why_a_bridge_never_connects() {
         says(
             root.path(),
             "check site --address MQTT://Typo/=HUB",
-            &[expected, "typo:1883=HUB` has no effect", "no `listener` line"],
+            &[expected, "typo:1883=HUB` has no effect", "only its bridges"],
         );
     }
 }

@@ -198,8 +198,8 @@ const PARTS: &[(&str, &[&str])] = &[
     (
         "gui",
         &[
-            "app", "lab", "lesson", "editor", "build", "dialogs", "panels", "map", "boards",
-            "parts", "widgets",
+            "app", "lab", "lesson", "editor", "dialogs", "panels", "map", "boards", "parts",
+            "widgets", "texts", "context", "style",
         ],
     ),
     (

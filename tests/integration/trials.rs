@@ -22,7 +22,7 @@ fn finish(test: Child) -> (Option<i32>, String, String) {
     let output = test.wait_with_output().expect("it ends");
     let report = String::from_utf8_lossy(&output.stdout);
     let rows = report.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    let grades: Vec<_> = rows.filter(|grade| !grade.is_empty()).collect();
+    let grades: Vec<_> = rows.filter(|grade| !grade.is_empty() && !grade.ends_with('.')).collect();
     (
         output.status.code(),
         grades.join(" "),
@@ -77,9 +77,50 @@ fn each_mistake_is_named_in_its_trial() {
 #[test]
 #[ignore = "needs paho-mqtt"]
 fn a_program_that_ends_by_itself_after_a_while_does_not_fail() {
+    // It ends nine seconds after its first connection, which is during `silence`.
     let (status, grades, text) =
-        finish(start("--only reset,restart", &["python3", LAMP, "ends-later"]));
-    assert!(status != Some(1) && grades.ends_with("skip"), "{text}");
+        finish(start("--only late-broker,silence", &["python3", LAMP, "ends-later"]));
+    assert_eq!((status, &*grades), (Some(0), "ok skip"), "{text}");
+}
+
+#[test]
+#[cfg(unix)]
+#[ignore = "needs paho-mqtt"]
+fn the_report_ends_with_the_problems_and_the_place_of_the_error() {
+    let command = ["python3", LAMP, "needs-broker", "no-will", "trusts-payloads"];
+    let (status, grades, text) = finish(start("--only late-broker,payloads,kill", &command));
+    assert_eq!((status, &*grades), (Some(1), "warn FAIL warn"), "{text}");
+    let source = std::fs::read_to_string(LAMP).expect("the program");
+    let line = 1 + source.lines().position(|line| line.contains("json.loads")).expect("its parser");
+    let expected = format!(
+        "…
+2 problems:
+  1. After an empty payload, an error ended its network thread; also harmful: … (payloads)
+     it printed: json.decoder.JSONDecodeError: … (at lamp.py:{line})
+     fix: check each payload …
+  2. Its status on lamp/status still says `online` after its end, … (kill)
+     fix: give CONNECT a retained will …
+Perhaps intended: it ends if there is no broker at the start.
+FAILED: 1 of 3 trials, 2 warnings, in …"
+    );
+    assert!(crate::manual::matches(&expected, &text), "{text}");
+    assert_eq!(text.matches("fix: ").count(), 3, "{text}");
+}
+
+#[test]
+#[cfg(unix)]
+fn a_program_keeps_the_client_id_of_the_shell_and_is_told_of_the_port() {
+    for (shell, expected) in [(Some("porch"), "id=porch"), (None, "id=program")] {
+        let port = free_port().to_string();
+        let mut test = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+        test.args(["test", "--port", &port, "--", "sh", "-c", "echo id=$MQTT_CLIENT_ID"]);
+        test.env_remove("MQTT_CLIENT_ID").envs(shell.map(|id| ("MQTT_CLIENT_ID", id)));
+        let (_, _, text) =
+            finish(test.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts"));
+        for words in [expected, &format!("port {port}"), "`--port`"] {
+            assert!(text.contains(words), "{words}: {text}");
+        }
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! ```text
 //! what does not start, never connects, or loops; other warnings
 //! the table of ports, if a setting shuts out ordinary clients
-//! the table of what each failure loses
+//! the table of what each failure loses, unless the system stands still anyway
 //! notes; open ports; otherwise, the table of ports
 //! what was found, assumed and not checked; the summary
 //! ```
@@ -19,74 +19,101 @@ use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Document;
 use crate::conf::site::Location;
 use crate::lint::losses::Losses;
-use crate::lint::{self, Advised, Finding, Harm, Limits, Node, Severity};
-use crate::report::findings::{self, Entry, Family};
+use crate::lint::{self, Advised, Finding, Fix, Harm, Limits, Node, Severity};
+use crate::report::findings::{self, Entry, Family, Likeness};
 use crate::report::{losses, ports};
 use crate::text::{SCREEN_LINE, brief, counted, shortened, visible, wrapped};
 
 const OPEN_LISTENERS: Family = Family {
     noun: "listeners",
-    fix: "change each `allow_anonymous` to `false`, and give each broker a `password_file` (each listener, with \
-          `per_listener_settings`); then each client and bridge needs a login",
+    fix: "keep each `listener`, change each `allow_anonymous` to `false`, and give each broker a `password_file` (each \
+          listener, with `per_listener_settings`); then each client and bridge needs a login",
 };
 const TLS_FILES: Family =
     Family { noun: "TLS files", fix: "correct the paths, or put the files there" };
 
+const NO_TABLE: &str =
+    "The table of losses is left out until the problems above are solved; `--losses` shows it.\n";
+
+/// A finding with its fix, if simulation has verified one.
+type Found = (Finding, Option<Fix>);
+
 /// `allowed` is the number of findings that are silenced.
-pub(super) fn print(
-    mut found: Vec<Finding>,
-    advised: &Advised,
-    allowed: usize,
-    review: &Review<'_>,
-) {
+pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, review: &Review<'_>) {
     let checked = review.checked;
-    found.sort_by_key(Finding::harm);
-    let (first, later) =
-        found.split_at(found.partition_point(|finding| finding.harm() < Harm::Hint));
+    found.sort_by_key(|(finding, _)| finding.harm());
+    let findings: Vec<_> = found.iter().map(|(finding, _)| finding.clone()).collect();
     let losses: Vec<_> = checked.systems.iter().map(Losses::of).collect();
-    let mut table: String = losses.iter().map(|own| table_of(own, advised, review)).collect();
-    let trade_offs: String =
-        losses.iter().filter(|_| !review.check.losses).map(losses::trade_offs).collect();
+    let (table, trade_offs) = texts_of_losses(&losses, &findings, advised, review);
     let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     match nodes[..] {
         [only] if found.is_empty() && table.is_empty() => {
-            output::out_wrapped(&(trade_offs + &short_facts(only, checked)));
+            output::out_wrapped(&short_facts(only, &trade_offs, checked));
         }
         _ => {
-            let lacks_folder = nodes.iter().any(|Node { conf, .. }| {
-                conf.settings.persistence
-                    && conf.site().is_some_and(|site| site.location == Location::NotFound)
-            });
-            let is_broken =
-                first.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops);
-            if !table.is_empty() && (is_broken || lacks_folder) {
-                table += "  The table assumes that the problems above are solved.\n";
-            }
-            // A scenario on the loopback needs no table of ports.
-            let nodes = nodes.into_iter().filter(|node| {
-                node.conf.site().is_some() || node.conf.reach().iter().any(|port| port.from_network)
+            // A scenario on the loopback needs no table of ports, unless a trade-off would then be the first line.
+            let has_only_trade_offs =
+                found.is_empty() && table.is_empty() && !trade_offs.is_empty();
+            let nodes = nodes.into_iter().filter(|Node { conf, .. }| {
+                has_only_trade_offs
+                    || conf.site().is_some()
+                    || conf.reach().iter().any(|port| port.from_network)
             });
             let ports = ports::text(nodes.clone());
             let is_urgent = nodes.into_iter().any(|node| !node.conf.restrictions().is_empty());
             let (early, late) = if is_urgent { (&*ports, "") } else { ("", &*ports) };
+            let (first, later) =
+                found.split_at(findings.partition_point(|finding| finding.harm() < Harm::Hint));
             print_findings(first, checked);
-            output::out_wrapped(&format!("{early}{table}{trade_offs}"));
+            output::out_wrapped(&format!("{early}{table}"));
             print_findings(later, checked);
-            output::out_wrapped(&(late.to_owned() + &as_lines(checked.facts())));
+            output::out_wrapped(&format!("{late}{trade_offs}{}", as_lines(checked.facts())));
         }
     }
 
     let lossy: usize = losses.iter().map(Losses::count).sum();
-    let more = [
-        (allowed > 0).then(|| format!(", apart from {}", counted(allowed, "allowed finding"))),
-        (lossy > 0 && found.is_empty())
-            .then(|| format!(", but messages are lost in {}", counted(lossy, "simulated failure"))),
-    ];
-    output::out_wrapped(&findings::summary(
-        &found,
-        checked.files,
-        &more.into_iter().flatten().collect::<String>(),
-    ));
+    let mut more = String::new();
+    if allowed > 0 {
+        more += &format!(", apart from {}", counted(allowed, "allowed finding"));
+    }
+    if lossy > 0 && found.is_empty() {
+        more += &format!(", but messages are lost in {}", counted(lossy, "simulated failure"));
+    }
+    output::out_wrapped(&findings::summary(&findings, checked.files, &more));
+}
+
+/// The table of losses or the line in its place, and the lines about what a crash loses if there is no table above them.
+fn texts_of_losses(
+    losses: &[Losses<'_>],
+    findings: &[Finding],
+    advised: &Advised,
+    review: &Review<'_>,
+) -> (String, String) {
+    let systems = &review.checked.systems;
+    let stands_still = systems.iter().any(|system| lint::stands_still(system, findings));
+    let trade_offs: String = losses.iter().map(losses::trade_offs).collect();
+    if stands_still && !review.check.losses {
+        let has_any = !trade_offs.is_empty() || losses.iter().any(|losses| losses.count() > 0);
+        return (if has_any { NO_TABLE.to_owned() } else { String::new() }, String::new());
+    }
+    let mut table: String = losses.iter().map(|losses| table_of(losses, advised, review)).collect();
+    let lacks_folder =
+        systems.iter().flat_map(|system| &system.nodes).any(|Node { conf, .. }| {
+            conf.settings.persistence
+                && conf.site().is_some_and(|site| site.location == Location::NotFound)
+        });
+    let may_not_work = findings.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops);
+    if !table.is_empty() && (may_not_work || lacks_folder) {
+        table += "  The table assumes that the problems above are solved.\n";
+    }
+    if review.check.losses {
+        // The table has rows for the crashes.
+        (table, String::new())
+    } else if table.is_empty() {
+        (table, trade_offs)
+    } else {
+        (table + &trade_offs, String::new())
+    }
 }
 
 fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> String {
@@ -95,8 +122,8 @@ fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> Stri
     losses::text(losses, &rows, |row| losses.advice(row, advised, |fix| review.prove(fix)))
 }
 
-/// At most three lines: who can connect, what was assumed, and what was left out.
-fn short_facts(broker: &Node, checked: &Checked) -> String {
+/// At most four lines: who can connect, what a crash loses, what was assumed, and what was left out.
+fn short_facts(broker: &Node, trade_offs: &str, checked: &Checked) -> String {
     let (assumed, not_checked): (Vec<_>, Vec<_>) = checked
         .systems
         .iter()
@@ -109,12 +136,13 @@ fn short_facts(broker: &Node, checked: &Checked) -> String {
     let left_out = sentence("Not checked", not_checked.concat())
         .into_iter()
         .chain(checked.remarks.iter().cloned());
-    let lines = [
-        Some(ports::sentence(broker)),
+    let limits = [
         sentence("Assumed", assumed.concat()),
         left_out.reduce(|one, other| format!("{one} {other}")),
     ];
-    as_lines(lines.into_iter().flatten())
+    as_lines(ports::sentence(broker).into_iter())
+        + trade_offs
+        + &as_lines(limits.into_iter().flatten())
 }
 
 fn as_lines(lines: impl Iterator<Item = String>) -> String {
@@ -137,12 +165,18 @@ fn missing_tls_files(checked: &Checked) -> BTreeSet<(&String, Option<usize>)> {
         .collect()
 }
 
-fn print_findings(found: &[Finding], checked: &Checked) {
+fn print_findings(found: &[Found], checked: &Checked) {
     let missing = missing_tls_files(checked);
-    let (entries, rest) = findings::entries(found, |finding| match finding.harm() {
-        Harm::OpenPort => Some(OPEN_LISTENERS),
-        _ => missing.contains(&(&finding.file, finding.line)).then_some(TLS_FILES),
+    let alike = found.iter().map(|(finding, fix)| {
+        let likeness = match fix {
+            _ if finding.harm() == Harm::OpenPort => Likeness::Family(OPEN_LISTENERS),
+            _ if missing.contains(&(&finding.file, finding.line)) => Likeness::Family(TLS_FILES),
+            Some(fix) => Likeness::Fix(&fix.edits),
+            None => Likeness::Words,
+        };
+        (finding, likeness)
     });
+    let (entries, rest) = findings::entries(alike);
     let Some(width) = terminal::width() else {
         return output::out_lines(findings::list((entries, rest)));
     };
@@ -218,7 +252,7 @@ mod tests {
             fix,
         }];
         let text = annotated(
-            &findings::entries(&found, |_| None).0[0],
+            &findings::entries([(&found[0], Likeness::Words)]).0[0],
             Some("adress \u{1b}[2J".to_owned()),
             (&Renderer::plain(), 80),
         );

@@ -26,7 +26,7 @@ const MAX_LISTED: usize = 20;
 struct Plan {
     old: Contents,
     new: Contents,
-    /// The fixes that are not safe, with the lines of the new texts.
+    /// The fixes that are not safe, with the lines that the files on the disk have when they are printed.
     left: Vec<(Fix, Risk)>,
     /// What gets worse with the fixes that are applied.
     prices: BTreeSet<&'static str>,
@@ -91,6 +91,8 @@ fn folder_of(target: &Path) -> PathBuf {
 
 fn plan(check: &Check) -> Plan {
     let mut plan = Plan::default();
+    // By the name of each changed file, the old numbers of its lines.
+    let mut old_numbers: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for _ in 0..MAX_ROUNDS {
         let mut checked = check.read(&plan.new);
         let findings = check.findings(&mut checked).shown;
@@ -113,6 +115,9 @@ fn plan(check: &Check) -> Plan {
                 }
             }
         }
+        if check.diff {
+            renumber(&mut plan.left, &old_numbers);
+        }
         plan.is_complete = edits.is_empty();
         if plan.is_complete {
             break;
@@ -123,9 +128,30 @@ fn plan(check: &Check) -> Plan {
             edits.sort_by_key(|edit| edit.line);
             plan.old.entry(path.clone()).or_insert_with(|| own.text.clone());
             plan.new.insert(path.clone(), Edit::apply_all(&edits, &own.text));
+            let unchanged = || (0..=own.text.lines().count()).collect();
+            Edit::follow_lines(&edits, old_numbers.entry(file).or_insert_with(unchanged));
         }
     }
     plan
+}
+
+/// Replaces the numbers of lines in the changed texts by those in the files, which `--diff` leaves as they are.
+fn renumber(left: &mut [(Fix, Risk)], old_numbers: &BTreeMap<String, Vec<usize>>) {
+    let set_old = |file: &str, line: &mut usize| {
+        if let Some(old) = old_numbers.get(file).and_then(|numbers| numbers.get(*line)) {
+            *line = *old;
+        }
+    };
+    for (fix, risk) in left {
+        for edit in &mut fix.edits {
+            set_old(&edit.file, &mut edit.line);
+        }
+        if let Some(place) = risk.place_mut()
+            && let Some(line) = &mut place.line
+        {
+            set_old(&place.file, line);
+        }
+    }
 }
 
 /// What the disk has against changing the file with this name.
@@ -175,7 +201,7 @@ fn not_applied(left: &[(Fix, Risk)]) -> Vec<String> {
     let lines = shown.iter().take(MAX_LISTED).flat_map(|(fix, risk)| {
         let what = match risk {
             // The advice for that line is that of its finding.
-            Risk::OtherFinding { file, line, .. } => format!("a fix for {file}:{line}"),
+            Risk::OtherFinding { place, .. } => format!("a fix for {place}"),
             _ => fix.steps(""),
         };
         [format!("Not applied: {}", visible(what)), format!("    because {}", brief(risk))]

@@ -93,26 +93,30 @@ pub(crate) fn check(check: &Check) -> ExitCode {
     }
     let mut checked = check.read(&Contents::new());
     if let Some(topic) = &check.topic {
+        let status = routes(&checked.systems, topic, check.format);
         for line in checked.facts() {
             errln!("{line}");
         }
-        return routes(&checked.systems, topic, check.format);
+        return status;
     }
     let Findings { shown, allowed } = check.findings(&mut checked);
     let mut shown = shown.concat();
     shown.sort_by_key(|(finding, _)| std::cmp::Reverse(finding.severity));
     let advised = Advised::of(&shown);
     let review = Review::new(check, &checked);
-    let findings = shown.into_iter().map(|(finding, fix)| match fix {
-        Some(fix) => Finding { fix: fix.words_with(&finding.file, &review.prove(&fix)), ..finding },
-        None => finding,
-    });
-    let findings: Vec<_> = findings.collect();
-    let has_problems = findings.iter().any(|finding| finding.severity >= Severity::Warning);
+    for (finding, fix) in &mut shown {
+        if let Some(fix) = fix {
+            finding.fix = fix.words_with(&finding.file, &review.prove(fix));
+        }
+    }
+    let has_problems = shown.iter().any(|(finding, _)| finding.severity >= Severity::Warning);
     match check.format {
         Format::Text if check.diff => {}
-        Format::Text => answer::print(findings, &advised, allowed, &review),
-        Format::Json => output::out_data(&report::json(&findings)),
+        Format::Text => answer::print(shown, &advised, allowed, &review),
+        Format::Json => {
+            let findings: Vec<_> = shown.into_iter().map(|(finding, _)| finding).collect();
+            output::out_data(&report::json(&findings));
+        }
     }
     if has_problems { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
@@ -148,7 +152,8 @@ impl Check {
 
 /// Prints where a message goes. The exit status is 1 if the files have mistakes, else 0.
 fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
-    let routes: Vec<_> = systems.iter().flat_map(|system| lint::routes_of(system, topic)).collect();
+    let mut routes: Vec<_> =
+        systems.iter().flat_map(|system| lint::routes_of(system, topic)).collect();
     match format {
         Format::Text => {
             let obstacles: Vec<_> = systems
@@ -164,6 +169,8 @@ fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
                     "The mistakes above can stop the message. This path does not show the effect of all of them:"
                 );
             }
+            // The reader wants to know first in which direction the message arrives.
+            routes.sort_by_key(|route| (route.arrivals.is_empty(), route.clients.is_empty()));
             output::out_wrapped(&report::routes::text(&routes));
         }
         Format::Json => output::out_data(&report::json(&routes)),

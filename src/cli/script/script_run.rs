@@ -12,7 +12,7 @@ use crate::run::explore::Attempt;
 use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
 use crate::system::{HostName, System};
 use crate::text::brief;
-use crate::world::conduct::Standing;
+use crate::world::reading::conduct::Standing;
 use crate::world::snapshot::{NodeView, RunState, Snapshot};
 
 /// How long after the script the expectations may still be met.

@@ -5,6 +5,7 @@ mod temp_folder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
@@ -181,9 +182,11 @@ fn play(
         }
     }
     spinner.finish_and_clear();
-    let (snapshot, results) = (std::sync::Arc::clone(&run.player.snapshot), &tester.results);
+    let snapshot = Arc::clone(&run.player.snapshot);
+    tester.results.diagnoses = Arc::clone(&snapshot.lab.causes);
+    let results = &tester.results;
     let report = run.report("test".to_owned(), (&[], &[]), Duration::ZERO)?;
-    let report = trials::report(report, results, &snapshot);
+    let report = trials::report(report, results);
     if results.failure.is_some() {
         print_output(&snapshot);
     }
@@ -221,6 +224,7 @@ impl Test {
             patience: Duration::from_secs(self.patience.unwrap_or(0)),
             command: self.send.clone(),
             language: Language::of(&self.command),
+            port: Some(self.listen.map_or(self.port, |address| address.port())),
             ..plan
         })
     }

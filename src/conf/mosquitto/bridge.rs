@@ -298,7 +298,7 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
         if let (Some(line), None) = (&section.password, &settings.remote_username) {
             // [MQTT-3.1.2-22]
             let error = Mistake::new("a password needs a user name")
-                .with_help("add `remote_username NAME`")
+                .with_help("add `remote_username NAME`, or remove this line if the remote broker needs no login")
                 .with_kind(MistakeKind::Misleading);
             reader.add_mistake(line, error);
         }
@@ -317,7 +317,14 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
         if let Some(line) = section.level.filter(|_| loses_session) {
             let what = "with MQTT 5, the remote broker keeps no session of this bridge, although `cleansession` \
                         is false: messages that are published there while it is disconnected are lost";
-            let help = "add `bridge_session_expiry_interval SECONDS`, which needs mosquitto 2.1, or write `mqttv311`";
+            let older = "write `bridge_protocol_version mqttv311`";
+            let help = if reader.config.may_know("bridge_session_expiry_interval") {
+                format!(
+                    "{older}, or add `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1"
+                )
+            } else {
+                older.to_owned()
+            };
             reader.config.notes.push(reader.mistake(&line, Mistake::misleading(what, help)));
         }
         match section.tls.bridge() {

@@ -40,9 +40,7 @@ fn limit_option(limits: &mut Limits, line: &Line<'_>) -> bool {
         "message_size_limit" => {
             limits.message_size_limit = line.number();
         }
-        "global_max_clients" => {
-            limits.global_max_clients = line.optional_number::<usize>();
-        }
+        "global_max_clients" => limits.global_max_clients = line.limit(),
 
         "max_keepalive" => limits.max_keepalive_s = line.number(),
 
@@ -130,7 +128,7 @@ fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mista
                 .push(Mistake::refused(what, "move the line to the main file: here it is ignored"));
         }
         "set_tcp_nodelay" => reader.config.set_tcp_nodelay = line.flag(),
-        "global_max_connections" => reader.global_max_connections = line.optional_number::<usize>(),
+        "global_max_connections" => reader.global_max_connections = line.limit(),
         _ => return Ok(false),
     }
     Ok(true)

@@ -194,6 +194,8 @@ pub struct Origins {
     pub(crate) site: Option<Arc<Site>>,
     /// The name of the real broker, if it is neither Twinboard's nor mosquitto. Its failures cannot be simulated.
     pub(crate) other_broker: Option<&'static str>,
+    /// The lines of that broker's config file that are not read, each with the name of its option.
+    pub(crate) unexamined: Vec<(usize, String)>,
     /// The authority of the broker's certificate, if it is remote and has TLS.
     pub(crate) cafile: Option<std::path::PathBuf>,
     /// Who can reach the real broker.

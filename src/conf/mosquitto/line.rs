@@ -82,7 +82,12 @@ impl<'a> Line<'a> {
         T::try_from(whole_number(self.words().next()?)?).ok()
     }
 
-    /// The same with 0 for none.
+    /// The value as a number of clients. 0 and less mean no limit. [mosquitto 2.1.2, `src/net.c`, `src/handle_connect.c`]
+    pub(super) fn limit(&self) -> Option<usize> {
+        self.optional_number().filter(|most| *most > 0)
+    }
+
+    /// The value as a number, or 0 if the type has no such number.
     pub(super) fn number<T: TryFrom<i64> + Default>(&self) -> T {
         self.optional_number().unwrap_or_default()
     }

@@ -64,7 +64,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
             reader.note(line, better.to_owned());
         }
         "max_connections" => {
-            let most = line.optional_number::<usize>().filter(|most| *most > 0);
+            let most = line.limit();
             add_option(reader, move |limits| limits.max_connections = most);
         }
         "max_qos" => {
@@ -314,7 +314,10 @@ impl Listeners {
                  apply only to port {port}",
                 reader.config.place(first, line)
             );
-            let note = Mistake::misleading(what, "repeat them below this line");
+            let note = Mistake::misleading(
+                what,
+                "if all clients of this port use TLS, repeat them below this line",
+            );
             reader.config.notes.push(reader.mistake(&reader.line(line), note));
         }
     }

@@ -58,6 +58,7 @@ pub use options::{is_bridge_option, is_new_in_2_1, is_own_option};
 pub(crate) use reader::{read_for, read_with};
 pub(crate) use service::{BECAUSE, HOST};
 pub(crate) use topic::{comment, with_qos};
+pub(crate) use transport::ADD_TLS;
 
 use super::engine::Engine;
 use super::error::{ConfError, Mistake};
@@ -155,6 +156,19 @@ impl Config {
         self.origins.site.as_deref()
     }
 
+    /// Whether the main config file of the real broker is not among the user's files, so that its listeners and its
+    /// persistence are not known.
+    pub(crate) fn has_unseen_main_file(&self) -> bool {
+        self.site().is_some_and(|site| site.is_part || site.source == Source::Unseen)
+    }
+
+    /// Whether the real broker may have listeners that [`Self::listeners`] lacks.
+    pub(crate) fn may_have_unseen_listeners(&self) -> bool {
+        self.has_unseen_main_file()
+            || !self.origins.unread_includes.is_empty()
+            || self.origins.unexamined.iter().any(|(_, option)| option.starts_with("listener."))
+    }
+
     /// The files from which it has lines.
     pub(crate) fn files(&self) -> impl Iterator<Item = &str> {
         self.origins.files().chain([self.file.as_str()])
@@ -175,6 +189,16 @@ impl Config {
 
     pub(crate) fn is_before_2_1(&self) -> bool {
         self.image().is_some_and(|image| image != Image::V2_1)
+    }
+
+    /// Whether advice may name an option: the broker's version has it, or the files do not show the version.
+    pub(crate) fn may_know(&self, option: &str) -> bool {
+        match self.image() {
+            Some(_) if is_own_option(option) => false,
+            Some(Image::V1) => options::may_be_in_version_1(option),
+            Some(Image::V2_0(_)) => !is_new_in_2_1(option),
+            Some(Image::V2_1) | None => true,
+        }
     }
 
     /// Whether a line has an option or a value that only Twinboard's broker knows.

@@ -194,7 +194,7 @@ impl<'a> Order<'a> {
                         "move it below its `connection` line; the bridge in {} does not continue in another file",
                         config.place(other, line.number)
                     ),
-                    None => "put a line `connection NAME` above it".to_owned(),
+                    None => "remove this line, or, if it is meant for a bridge, put a line `connection NAME` above it".to_owned(),
                 };
                 return Err(missing("a bridge", "connection").with_help(help));
             }

@@ -154,7 +154,7 @@ impl<'a> Reader<'a> {
             }
             None => {
                 self.read_as_meant(&line);
-                Err(unknown(&line))
+                Err(unknown(&line, &self.config))
             }
         };
         let cause =
@@ -246,6 +246,8 @@ impl<'a> Reader<'a> {
                 self.hint(line, &format!("`{}` has no effect here: {why}", line.option));
             }
             _ if self.for_mosquitto => {}
+            // The note about the plugin covers its options.
+            _ if option.section == options::Section::Plugin => {}
             Support::No if line.value != "false" => return Err(unsupported(line.option)),
             _ => {
                 let is_for_store = self.config.origins.plugins.last();
@@ -350,7 +352,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The error for a line without a known option.
-fn unknown(line: &Line<'_>) -> Mistake {
+fn unknown(line: &Line<'_>, config: &Config) -> Mistake {
     let option = line.option;
     if line.text.trim_start().starts_with('#') {
         return Mistake::new("a comment must have its `#` in the first column")
@@ -367,8 +369,8 @@ fn unknown(line: &Line<'_>) -> Mistake {
     let option = if line.is_secret() { line.name() } else { option };
     let error =
         Mistake::new(format!("`{option}` is an option that neither mosquitto nor Twinboard knows"));
-    match options::similar(option) {
-        Some(name) => error.with_help(format!("did you mean `{name}`?")),
-        None => error,
+    match options::similar(option).filter(|name| config.may_know(name)) {
+        Some(name) => error.with_help(format!("did you mean `{name}`? If not, remove this line")),
+        None => error.with_help("remove this line, or correct the option's name"),
     }
 }

@@ -103,7 +103,10 @@ fn every_limit() {
     check("max_keepalive 65535", &|limits| limits.max_keepalive_s = 65535);
     check("max_keepalive 0", &|limits| limits.max_keepalive_s = 0);
     check("global_max_clients 7", &|limits| limits.global_max_clients = Some(7));
-    check("global_max_clients 0", &|limits| limits.global_max_clients = Some(0));
+    check("global_max_clients 0", &|limits| limits.global_max_clients = None);
+    check("max_connections 9\nglobal_max_connections 0", &|limits| {
+        limits.max_connections = Some(9);
+    });
     check("global_max_clients -1", &|limits| limits.global_max_clients = None);
     check("memory_limit 0", &|limits| limits.memory_limit = 0);
     check("memory_limit 5000000000", &|limits| limits.memory_limit = 5_000_000_000);
@@ -337,7 +340,7 @@ fn messages_do_not_show_passwords() {
     }
     let notes = parse("plugin x\nplugin_opt_key hidden\nauth_opt_pg_x hidden\n").notes;
     let notes: Vec<_> = notes.iter().map(ToString::to_string).collect();
-    assert!(notes.len() == 4 && !notes.concat().contains("hidden"), "{notes:?}");
+    assert!(notes.len() == 2 && !notes.concat().contains("hidden"), "{notes:?}");
     let text = "a b\n  remote_password x y\ncluster_secret z\n# password p\n#a b\n";
     let shown = "a b\n  remote_password ***\ncluster_secret ***\n# password ***\n#a b\n";
     assert_eq!(without_passwords(text), shown);

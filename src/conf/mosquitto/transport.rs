@@ -13,6 +13,9 @@ use crate::broker::transport::{
 };
 use crate::conf::error::{Mistake, MistakeKind};
 
+/// How a bridge gets TLS, in every version of mosquitto.
+pub(crate) const ADD_TLS: &str = "add `bridge_cafile FILE`, with the authority that signed the remote broker's \
+                                  certificate, or on Linux `bridge_capath /etc/ssl/certs` for a well-known authority";
 const VERSIONS: &str = "it takes tlsv1.2 or tlsv1.3";
 
 /// The options of one listener or bridge. Those of bridges begin with `bridge_`.
@@ -51,7 +54,10 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
     if reader.bridge().is_some_and(|bridge| Some(bridge.lines.connection) > listener)
         && options::find(&of_bridge).is_some()
     {
-        let help = format!("for the bridge, write `{of_bridge}`");
+        let help = format!(
+            "for the bridge, write `{of_bridge}`, but only if the remote port has TLS; for a listener, move the line \
+             directly below its `listener`; if neither has TLS, remove the line"
+        );
         // Options such as `certfile` need no `listener` line: they open the default listener.
         if listener.is_none() && option.section == Section::Listener {
             let what = format!("`{}` belongs to a listener, not to this bridge", line.option);
@@ -167,15 +173,18 @@ impl TransportOptions {
         let has_files = self.certfile.is_some()
             || self.keyfile.is_some()
             || self.authorities != Authorities::default();
-        let help = match (&self.certfile, &self.keyfile) {
-            (Some(_), _) => "add `keyfile FILE`",
-            (None, Some(_)) => "add `certfile FILE`",
-            (None, None) => "add `certfile FILE` and `keyfile FILE`",
+        let missing = match (&self.certfile, &self.keyfile) {
+            (Some(_), _) => "`keyfile FILE`",
+            (None, Some(_)) => "`certfile FILE`",
+            (None, None) => "`certfile FILE` and `keyfile FILE`",
         };
         let (Some(chain), Some(key)) = (self.certfile, self.keyfile) else {
             let kind = if has_files { MistakeKind::Invalid } else { MistakeKind::Misleading };
             let what = "a listener with TLS needs a certificate and its key";
-            let mistake = fill(self.of_certificate.as_ref().unwrap_or(&first), what, help);
+            let help = format!(
+                "if all clients of this port use TLS, add {missing}; otherwise, remove the listener's TLS options"
+            );
+            let mistake = fill(self.of_certificate.as_ref().unwrap_or(&first), what, &help);
             return (plain, Some(mistake.with_kind(kind)));
         };
         let certificate = Certificate { chain, key, issuers: self.authorities.file.clone() };
@@ -219,8 +228,9 @@ impl TransportOptions {
             return Err(fill(
                 &first,
                 "the bridge would not use TLS, because no option says which certificate authority it trusts",
-                "add `bridge_cafile FILE`, with the authority that signed the certificate of the \
-                 remote broker, or `bridge_tls_use_os_certs true` for well-known authorities",
+                &format!(
+                    "if the remote port has no TLS, remove the bridge's TLS options; if it has, {ADD_TLS}"
+                ),
             ));
         }
         let certificate = match (self.certfile, self.keyfile) {

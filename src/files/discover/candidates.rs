@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::tree::Objection;
-use crate::conf::mosquitto::{Line, options, parse_lines};
+use crate::conf::mosquitto::{Document, Line, options, parse_lines};
 use crate::conf::paths::{name, parent};
 use crate::conf::vernemq;
 
@@ -58,6 +58,30 @@ const GENERAL: [&str; 18] = [
     "infra",
     "services",
 ];
+
+/// Options besides listeners that the main file of a broker has, and that an added file seldom has.
+const OF_MAIN_FILES: [&str; 8] = [
+    "allow_anonymous",
+    "password_file",
+    "persistence",
+    "persistence_file",
+    "persistence_location",
+    "pid_file",
+    "include_dir",
+    "user",
+];
+/// The files in these folders are included, whatever their names are. The second one is that of Home Assistant's add-on.
+const OF_INCLUDED_FILES: [&str; 2] = ["conf.d", "share/mosquitto"];
+
+/// Whether the name or a line of a file shows that a broker is started with it.
+pub(super) fn is_main_file(path: &Path, text: &str) -> bool {
+    let is_included = OF_INCLUDED_FILES.iter().any(|folder| parent(path).ends_with(folder));
+    (name(path) == "mosquitto.conf" && !is_included) || has_main_option(text)
+}
+
+pub(super) fn has_main_option(text: &str) -> bool {
+    Document::new(text).entries().any(|entry| OF_MAIN_FILES.contains(&entry.name()))
+}
 
 /// Whether a file with this name may be that of a broker.
 pub(super) fn may_be_conf(file: &str) -> bool {

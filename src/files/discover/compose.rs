@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use super::dockerfile;
+use super::dockerfile::Build;
 use super::startup::{IMAGE_ENTRYPOINT, Startup};
 use super::tree::Tree;
 use super::variables::Variables;
@@ -77,8 +77,29 @@ pub(super) fn read(
                 (other.has_host_network, other.is_in_the_network);
         }
         note_commands(container);
+        note_writers(container, firsts.values());
     }
     services.into_values().collect()
+}
+
+/// Notes the services that are no brokers, have a command of their own, and can write into one of its volumes.
+fn note_writers<'a>(container: &mut Container, others: impl Iterator<Item = &'a Container>) {
+    for other in others.filter(|other| other.service != container.service) {
+        let startup = startup(other);
+        let is_broker = startup.starts_mosquitto || (other.image.is_some() && !startup.is_client);
+        if is_broker || startup.effect.is_none() {
+            continue;
+        }
+        let writable =
+            other.volume_sources.iter().filter(|(target, _)| !other.read_only.contains(*target));
+        for (_, shared) in writable {
+            for (target, _) in
+                container.volume_sources.iter().filter(|(_, source)| *source == shared)
+            {
+                container.writers.insert(target.clone(), other.service.clone());
+            }
+        }
+    }
 }
 
 /// Notes that its command may change its files.
@@ -252,7 +273,7 @@ impl<'a> File<'a> {
             parts.extend(path.filter(|path| rank(path) > 0));
         }
         if let Some(name) = node.entries.get("image") {
-            (container.image, container.image_name) = (image(&self.text(name)), name.text.clone());
+            set_image(container, &self.text(name), &name.text);
         }
         if let Some(build) = node.entries.get("build") {
             self.add_build(container, build);
@@ -346,14 +367,26 @@ impl<'a> File<'a> {
 
     fn add_mounts(&self, container: &mut Container, node: &Node) {
         let volumes = node.get("volumes");
-        container.mounts.retain(|_, _| !volumes.replaces);
+        if volumes.replaces {
+            container.mounts.retain(|target, _| container.copies.contains(target));
+        }
         for volume in &volumes.items {
-            let Some((target, mount)) = self.volume(volume) else { continue };
+            let Some((source, target)) = self.source_and_target(volume) else { continue };
+            let mount = self.mount(volume, &source);
+            if !source.is_empty() {
+                container.volume_sources.insert(target.clone(), source);
+            }
             let modes = self.text(volume).rsplit(':').next().unwrap_or_default().to_owned();
             if modes.split(',').any(|mode| mode == "ro") || volume.get("read_only").text == "true" {
                 container.read_only.insert(target.clone());
             } else {
                 container.read_only.remove(&target);
+            }
+            // A folder of the machine hides what the build has copied there. A new volume gets those files.
+            if matches!(mount, Mount::Path(_)) {
+                for hidden in container.copies.extract_if(.., |copy| copy.starts_with(&target)) {
+                    container.mounts.remove(&hidden);
+                }
             }
             container.mounts.insert(target, mount);
         }
@@ -414,7 +447,9 @@ impl<'a> File<'a> {
                 effect: Some(Effect::ChangesConfig),
             });
         };
-        dockerfile::follow(self.tree, (&path, &text), &context, container);
+        let target = self.text(&build.get("target"));
+        Build { tree: self.tree, dockerfile: &path, context: &context, target: &target }
+            .follow(&text, container);
     }
 
     /// Reads `[[ADDRESS:]OUTSIDE:]INSIDE[/tcp]`, or the long form.
@@ -445,31 +480,35 @@ impl<'a> File<'a> {
     }
 
     /// Reads `[SOURCE:]TARGET[:MODE]`, or the long form.
-    fn volume(&self, node: &Node) -> Option<(PathBuf, Mount)> {
+    fn source_and_target(&self, node: &Node) -> Option<(String, PathBuf)> {
         let short = self.text(node);
         let (source, target) = match short.rsplit_once(":/") {
             Some((source, rest)) => (source.to_owned(), rest.split(':').next()?.to_owned()),
             None if short.starts_with('/') => (String::new(), short.split(':').next()?.to_owned()),
             None => (self.text(&node.get("source")), self.text(node.entries.get("target")?)),
         };
-        let target = clean(&Path::new("/").join(target));
-        let options = self.top.get("volumes").get(&source).get("driver_opts");
-        if [node, &*options].iter().any(|own| own.get("type").text == "tmpfs") {
-            return Some((target, Mount::Memory));
+        Some((source, clean(&Path::new("/").join(target))))
+    }
+
+    /// What the source of an entry of `volumes` is.
+    fn mount(&self, node: &Node, source: &str) -> Mount {
+        let options = self.top.get("volumes").get(source).get("driver_opts");
+        if [node, &*options].iter().any(|settings| settings.get("type").text == "tmpfs") {
+            return Mount::Memory;
         }
         let is_path = source.starts_with('.')
             || source.contains(['/', '\\'])
             || node.get("type").text == "bind";
         let device = || options.entries.get("device").map(|device| self.text(device));
-        let is_namesake = !source.is_empty() && self.tree.exists(&self.beside(&source));
-        let volume = match source.as_str() {
+        let is_namesake = !source.is_empty() && self.tree.exists(&self.beside(source));
+        let volume = match source {
             "" => Mount::Nameless,
-            _ if is_namesake => Mount::Namesake(source.clone()),
+            _ if is_namesake => Mount::Namesake(source.to_owned()),
             _ => Mount::Volume,
         };
-        let source = if is_path { Some(source.clone()) } else { device() };
+        let source = if is_path { Some(source.to_owned()) } else { device() };
         // `/opt/stack/mosquitto` is a path of the owner's machine. Its end may be here.
-        let mount = source.map_or(volume, |source| {
+        source.map_or(volume, |source| {
             let ends = source
                 .match_indices('/')
                 .filter(|_| !source.starts_with('.'))
@@ -478,8 +517,7 @@ impl<'a> File<'a> {
             Mount::Path(
                 ends.find(|path| self.tree.exists(path)).unwrap_or_else(|| self.beside(&source)),
             )
-        });
-        Some((target, mount))
+        })
     }
 }
 
@@ -502,15 +540,23 @@ pub(super) fn set_command(
     }
 }
 
-pub(super) fn image(reference: &str) -> Option<Image> {
-    let last = reference.split('@').next()?.rsplit('/').next()?;
+/// `written` is the same `reference` with the names of its variables.
+pub(super) fn set_image(container: &mut Container, reference: &str, written: &str) {
+    let last = reference.split('@').next().and_then(|name| name.rsplit('/').next());
+    let last = last.unwrap_or_default();
     let (name, tag) = last.split_once(':').unwrap_or((last, ""));
-    name.ends_with("mosquitto").then_some(match tag.as_bytes() {
+    container.image = name.ends_with("mosquitto").then(|| version(tag));
+    container.is_official_image = name == "eclipse-mosquitto";
+    written.clone_into(&mut container.image_name);
+}
+
+fn version(tag: &str) -> Image {
+    match tag.as_bytes() {
         [b'1', ..] => Image::V1,
         [b'2', b'.', b'0', ..] => {
             let number = tag.split(['.', '-']).nth(2).and_then(|number| number.parse().ok());
             Image::V2_0(number.unwrap_or(LAST_OF_2_0))
         }
         _ => Image::V2_1,
-    })
+    }
 }

@@ -1,13 +1,20 @@
-//! Reads a Dockerfile: its image, the files that it copies, and its command.
+//! Reads a Dockerfile: its stages, their images, the files that they copy, and their commands. What a step does to the
+//! files is either followed or marked as unseen, so that no later check takes a file for missing.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use super::compose::{DATA, image, may, note_commands, set_command};
+use super::compose::{CONF, DATA, may, note_commands, set_command, set_image};
 use super::startup::{Startup, words};
 use super::tree::Tree;
 use super::variables::Variables;
+use super::wildcards;
 use crate::conf::paths::{clean, name, parent};
-use crate::conf::site::{Container, Mount, Published, Unfollowed};
+use crate::conf::site::{Container, Effect, Mount, Published, Unfollowed};
+
+/// Folders that mosquitto's image has. A file that is copied to one of them keeps its name.
+const FOLDERS: [&str; 7] = ["/", "/etc", "/tmp", "/mosquitto", DATA, "/mosquitto/log", "/usr/lib"];
+/// `ADD` unpacks the files with these endings.
+const ARCHIVES: [&str; 5] = ["tar", "tgz", "gz", "bz2", "xz"];
 
 pub(super) fn is_dockerfile(file: &str) -> bool {
     file.to_ascii_lowercase()
@@ -33,67 +40,234 @@ pub(super) fn container(tree: &Tree, path: &Path) -> Option<Container> {
         has_only_dockerfile: true,
         ..Container::default()
     };
-    follow(tree, (path, &tree.text(path).ok()?), parent(path), &mut container);
+    let build = Build { tree, dockerfile: path, context: parent(path), target: "" };
+    build.follow(&tree.text(path).ok()?, &mut container);
     note_commands(&mut container);
     container.image.is_some().then_some(container)
 }
 
-/// Adds what a Dockerfile says. It copies from the folder `context`.
-pub(super) fn follow(
-    tree: &Tree,
-    (path, text): (&Path, &str),
-    context: &Path,
-    container: &mut Container,
-) {
-    let mut arguments = String::new();
-    for (number, line) in instructions(text) {
-        let place = (tree.shown(path), number);
-        let words: Vec<_> = words(&line)
-            .filter(|word| !word.starts_with("--") || *word == "--config-file")
-            .collect();
-        match words[..] {
-            ["FROM", name, ..] => {
-                (container.image, container.image_name) =
-                    (image(&Variables::parse(&arguments).fill(name)), name.to_owned());
-            }
-            ["ARG", ..] => arguments += &format!("{}\n", line.replacen("ARG", "", 1).trim()),
-            ["WORKDIR", folder] => container.working_dir.push(folder),
-            ["RUN", ..] => {
-                if let Some(effect) = Startup::of(&line.replacen("RUN", "", 1), false).effect {
-                    let what = format!("the build runs commands that may {}", may(effect));
-                    container.unfollowed.push(Unfollowed { place, what, effect: Some(effect) });
+/// What `docker build` is started with.
+pub(super) struct Build<'a> {
+    pub tree: &'a Tree,
+    pub dockerfile: &'a Path,
+    /// The folder from which it copies.
+    pub context: &'a Path,
+    /// The name of the stage that becomes the image; empty for the last one.
+    pub target: &'a str,
+}
+
+/// The instructions from one `FROM` to the next, and what they have made so far.
+#[derive(Clone)]
+struct Stage {
+    /// In lower case. A stage without `AS` has its number.
+    name: String,
+    container: Container,
+    /// The folders that `WORKDIR` and `mkdir` have made.
+    folders: Vec<PathBuf>,
+}
+
+/// A `COPY` or an `ADD`.
+struct Copy<'a> {
+    sources: &'a [String],
+    target: &'a str,
+    /// The value of `--from`.
+    from: Option<&'a str>,
+    is_add: bool,
+}
+
+impl Build<'_> {
+    /// Adds to a container what the text of the Dockerfile says.
+    pub(super) fn follow(&self, text: &str, container: &mut Container) {
+        let mut stages: Vec<Stage> = Vec::new();
+        let mut assignments = String::new();
+        for (number, line) in instructions(text) {
+            let place = (self.tree.shown(self.dockerfile), number);
+            let (key, rest) = line.split_once(' ').unwrap_or((&line, ""));
+            let filled = || fill(rest, &Variables::parse(&assignments));
+            match (key, stages.split_last_mut()) {
+                ("ARG" | "ENV", _) => assignments += &as_assignments(key, rest),
+                ("FROM", Some((last, _))) if last.name.eq_ignore_ascii_case(self.target) => break,
+                ("FROM", _) => stages.push(Stage::begin(rest, &filled(), &stages, container)),
+                ("WORKDIR", Some((stage, _))) => {
+                    stage.container.working_dir.push(filled().trim_matches('"'));
+                    stage.folders.push(stage.path("."));
                 }
-            }
-            [key @ ("CMD" | "ENTRYPOINT"), ..] => {
-                set_command(container, key == "ENTRYPOINT", line.replacen(key, "", 1), place);
-            }
-            ["COPY" | "ADD", ref sources @ .., target] => {
-                for source in sources.iter().map(|source| clean(&context.join(source))) {
-                    let is_into = (target.ends_with('/') || target.ends_with("/config"))
-                        && tree.text(&source).is_ok();
-                    let target = Path::new("/")
-                        .join(&container.working_dir)
-                        .join(target)
-                        .join(if is_into { name(&source) } else { "" });
-                    container.mounts.insert(clean(&target), Mount::Path(source));
+                ("RUN", Some((stage, _))) => stage.run(rest, place),
+                ("CMD" | "ENTRYPOINT", Some((stage, _))) => {
+                    set_command(&mut stage.container, key == "ENTRYPOINT", rest.to_owned(), place);
                 }
+                ("COPY" | "ADD", Some((stage, earlier))) => {
+                    let (flags, paths) = arguments(&filled());
+                    let Some((target, sources)) = paths.split_last() else { continue };
+                    let from = flags.iter().find_map(|flag| flag.strip_prefix("--from="));
+                    let copy = Copy { sources, target, from, is_add: key == "ADD" };
+                    self.copy(&copy, stage, earlier, &place);
+                }
+                _ => {}
             }
-            _ => {}
+        }
+        if let Some(last) = stages.pop() {
+            *container = last.container;
+        }
+    }
+
+    fn copy(&self, copy: &Copy<'_>, stage: &mut Stage, earlier: &[Stage], place: &(String, usize)) {
+        let target = stage.path(copy.target);
+        let is_into_folder = copy.sources.len() > 1
+            || copy.target.ends_with('/')
+            || copy.target == "."
+            || stage.has_folder(&target);
+        let target_of = |file: &Path| target.join(if is_into_folder { name(file) } else { "" });
+        for source in copy.sources {
+            let found = self.find(source, copy, earlier);
+            for path in &found {
+                let target =
+                    if self.tree.is_folder(path) { target.clone() } else { target_of(path) };
+                stage.add_copy(self.tree, path.clone(), clean(&target));
+            }
+            if found.is_empty() || copy.target.contains('$') {
+                let is_one_file = Path::new(source).extension().is_some()
+                    && !source.contains(['*', '?', '[', '$'])
+                    && !is_unpacked(source, copy);
+                let target = if is_one_file { target_of(source.as_ref()) } else { target.clone() };
+                stage.add_unseen(clean(&target), place.clone());
+            }
+        }
+    }
+
+    /// The files and folders of the user that a source stands for; none if its contents are not known.
+    fn find(&self, source: &str, copy: &Copy<'_>, earlier: &[Stage]) -> Vec<PathBuf> {
+        if is_unpacked(source, copy) {
+            return Vec::new();
+        }
+        let Some(from) = copy.from else {
+            return wildcards::expand(self.tree, self.context, source);
+        };
+        // The commands of a stage may have changed what it has copied.
+        let stage = earlier.iter().find(|stage| stage.name.eq_ignore_ascii_case(from));
+        match stage.map(|stage| (stage.container.source(source), &stage.container.unfollowed)) {
+            Some((Some(Mount::Path(path)), steps))
+                if steps.is_empty() && self.tree.exists(&path) =>
+            {
+                vec![path]
+            }
+            _ => Vec::new(),
         }
     }
 }
 
+impl Stage {
+    /// `written` follows `FROM`, and `filled` is the same with the values of its variables. `empty` is the container
+    /// before the build.
+    fn begin(written: &str, filled: &str, earlier: &[Self], empty: &Container) -> Self {
+        let words = arguments(filled).1;
+        let base = words.first().map_or("", String::as_str);
+        let name = words.get(2).map_or(earlier.len().to_string(), |name| name.to_lowercase());
+        if let Some(stage) = earlier.iter().find(|stage| stage.name.eq_ignore_ascii_case(base)) {
+            return Self { name, ..stage.clone() };
+        }
+        let mut container = empty.clone();
+        set_image(&mut container, base, arguments(written).1.first().map_or("", String::as_str));
+        Self { name, container, folders: Vec::new() }
+    }
+
+    /// The absolute path of one that may begin in the working folder.
+    fn path(&self, path: &str) -> PathBuf {
+        clean(&Path::new("/").join(&self.container.working_dir).join(path))
+    }
+
+    fn has_folder(&self, path: &Path) -> bool {
+        let known = self.folders.iter().map(PathBuf::as_path).chain(FOLDERS.map(Path::new));
+        let filled = self.container.mounts.keys().map(|target| parent(target));
+        path.ends_with("config") || known.chain(filled).any(|folder| folder.starts_with(path))
+    }
+
+    fn run(&mut self, command: &str, place: (String, usize)) {
+        for part in command.split(['&', ';']) {
+            let mut words = words(part);
+            if words.next() == Some("mkdir") {
+                let made: Vec<_> = words.map(|folder| self.path(folder)).collect();
+                self.folders.extend(made);
+            }
+        }
+        if let Some(effect) = Startup::of(command, false).effect {
+            let what = format!("the build runs commands that may {}", may(effect));
+            self.container.unfollowed.push(Unfollowed { place, what, effect: Some(effect) });
+        }
+    }
+
+    /// Unlike a mount, a copied folder hides nothing: its files join those that are there.
+    fn add_copy(&mut self, tree: &Tree, source: PathBuf, target: PathBuf) {
+        let has_files = Path::new(CONF).starts_with(&target)
+            || self.container.mounts.keys().any(|other| other.starts_with(&target));
+        match tree.names_in(&source) {
+            Ok(names) if has_files && tree.is_folder(&source) => {
+                for name in names {
+                    self.add_copy(tree, source.join(&name), target.join(&name));
+                }
+            }
+            _ => self.add_file(target, Mount::Path(source)),
+        }
+    }
+
+    fn add_unseen(&mut self, target: PathBuf, place: (String, usize)) {
+        let what = "the build copies files that `check` cannot see".to_owned();
+        self.container.unfollowed.push(Unfollowed { place, what, effect: Some(Effect::AddsFiles) });
+        self.add_file(target, Mount::Unseen);
+    }
+
+    fn add_file(&mut self, target: PathBuf, mount: Mount) {
+        self.container.copies.insert(target.clone());
+        self.container.mounts.insert(target, mount);
+    }
+}
+
+fn is_unpacked(source: &str, copy: &Copy<'_>) -> bool {
+    copy.is_add && source.rsplit('.').next().is_some_and(|end| ARCHIVES.contains(&end))
+}
+
+/// The text with the values of its variables, or as it is if one of them has no value.
+fn fill(text: &str, variables: &Variables) -> String {
+    if variables.first_unset(text).is_some() { text.to_owned() } else { variables.fill(text) }
+}
+
+/// The variables of an `ARG` or an `ENV`, as the lines of a `.env` file. `ENV NAME VALUE` is an old form.
+fn as_assignments(key: &str, rest: &str) -> String {
+    match rest.split_once(' ') {
+        Some((name, value)) if key == "ENV" && !name.contains('=') => format!("{name}={value}\n"),
+        _ => rest.split_whitespace().flat_map(|assignment| [assignment, "\n"]).collect(),
+    }
+}
+
+/// The flags of an instruction, and its other words. Those may be a list in JSON.
+fn arguments(text: &str) -> (Vec<String>, Vec<String>) {
+    let mut flags = Vec::new();
+    let mut rest = text.trim();
+    while rest.starts_with("--") {
+        let (flag, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+        flags.push(flag.to_owned());
+        rest = after.trim_start();
+    }
+    // As in Docker, a text that is not valid JSON is a list of words.
+    let words = serde_json::from_str(rest).unwrap_or_else(|_| {
+        rest.split_whitespace().map(|word| word.trim_matches(['"', '\'']).to_owned()).collect()
+    });
+    (flags, words)
+}
+
 /// The instructions of a Dockerfile with the numbers of their first lines. A backslash continues a line.
 fn instructions(text: &str) -> Vec<(usize, String)> {
-    let (mut all, mut goes_on) = (Vec::<(usize, String)>::new(), false);
+    let mut all = Vec::<(usize, String)>::new();
+    let mut goes_on = false;
     let lines = text.lines().map(str::trim).zip(1..);
     for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
         let words = line.trim_end_matches('\\');
-        if let Some((_, begun)) = all.last_mut().filter(|_| goes_on) {
-            *begun += &format!(" {words}");
-        } else {
-            let (key, rest) = words.split_once([' ', '\t']).unwrap_or((words, ""));
-            all.push((number, format!("{} {rest}", key.to_ascii_uppercase())));
+        match all.last_mut() {
+            Some((_, begun)) if goes_on => *begun += &format!(" {words}"),
+            _ => {
+                let (key, rest) = words.split_once([' ', '\t']).unwrap_or((words, ""));
+                all.push((number, format!("{} {}", key.to_ascii_uppercase(), rest.trim_start())));
+            }
         }
         goes_on = words != line;
     }

@@ -189,7 +189,9 @@ impl Map<'_> {
                 && brokers[*at].addresses().all(|own| own != address)
                 && !brokers[*at].is_beside(&brokers[from])
         };
-        one_of(with_name(host).filter_map(behind).collect(), Lead::Named)
+        // A file with only a bridge is often named after the remote broker.
+        let named = with_name(host).filter(|at| *at != from || !brokers[from].is_part());
+        one_of(named.filter_map(behind).collect(), Lead::Named)
             .or_else(by_first_part)
             .or_else(|| one_of(with_port().filter(is_possible).collect(), Lead::Guessed))
             .unwrap_or(Lead::Outside)

@@ -22,6 +22,7 @@ mod tests;
 pub(crate) mod tree;
 mod variables;
 mod variants;
+mod wildcards;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,10 +37,10 @@ use self::tree::Tree;
 use crate::broker::Address;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::include::Joined;
-use crate::conf::mosquitto::value::Kind;
+use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Listener, OtherFiles, include, is_new_in_2_1, is_own_option,
-    read_for,
+    options, read_for,
 };
 use crate::conf::paths::{name as file_name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
@@ -172,6 +173,8 @@ impl Project {
                 store_fault: broker.store_fault(),
                 location: broker.location(),
                 may_be_included: broker.may_be_included(),
+                is_part: broker.is_part(),
+                image_files: broker.image_files(),
                 store_rival,
                 folder: broker.paths.folder.clone(),
             }));
@@ -266,6 +269,8 @@ impl Project {
     pub(crate) fn found(&self) -> Option<String> {
         let brokers = self.brokers.iter().map(|broker| {
             let how = match broker.source {
+                _ if broker.is_part() => ", only its bridges",
+                Source::Unseen => ", with an unknown config file",
                 Source::Image => ", with the config file of its image",
                 Source::NoConfig => ", without a config file",
                 Source::Package => ", with the mosquitto.conf of Debian's package",
@@ -348,8 +353,7 @@ fn give_names(brokers: &mut [Found], several_trees: bool) {
     for broker in brokers {
         let path =
             if several_trees { broker.paths.tree.shown(&broker.path) } else { broker.relative() };
-        let in_compose =
-            matches!(broker.source, Source::Image | Source::NoConfig | Source::Compose);
+        let in_compose = broker.source.is_in_compose_file();
         let path =
             if in_compose { Path::new(&path).with_file_name("mosquitto") } else { path.into() };
         let service = broker
@@ -380,7 +384,7 @@ impl Found {
         let source = if vernemq::as_conf(&text).is_some() { Source::VerneMq } else { source };
         let file = paths.tree.shown(path);
         let mut joined = include::join(&file, &text, &paths);
-        if matches!(source, Source::Toml | Source::Compose | Source::Image | Source::NoConfig) {
+        if source == Source::Toml || source.is_in_compose_file() {
             joined
                 .origins
                 .place_all(paths.container.as_ref().map_or(1, |container| container.place.1));
@@ -391,6 +395,7 @@ impl Found {
         if source == Source::VerneMq {
             // The notes are about lines that were made for mosquitto, and the mistakes quote such lines.
             conf.notes.clear();
+            conf.origins.unexamined = vernemq::unexamined(&text);
             for mistake in &mut mistakes {
                 mistake.text.clear();
             }
@@ -436,9 +441,11 @@ impl Found {
         for entry in Document::new(&self.joined.text).entries() {
             let help = match entry.name() {
                 own if is_own_option(own) => {
-                    "remove this line, or run the file with `twinboard broker`"
+                    "remove this line, or run the file with `twinboard broker`".to_owned()
                 }
-                new if is_new_in_2_1(new) && image != Image::V2_1 => "use `eclipse-mosquitto:2.1`",
+                new if is_new_in_2_1(new) && image != Image::V2_1 => {
+                    format!("{}, or use `eclipse-mosquitto:2.1`", options::advice_for_2_0(new))
+                }
                 _ => continue,
             };
             let what = format!(
@@ -449,6 +456,13 @@ impl Found {
             let mut note = entry.line.mistake(&conf.file, note);
             conf.origins.place(&mut note);
             conf.notes.push(note);
+        }
+        // Older versions only tell an MQTT 5 client the limit, and refuse nobody. [mosquitto's change log, 2.0.12]
+        if matches!(image, Image::V1 | Image::V2_0(..12)) {
+            let settings = &mut conf.settings;
+            for limits in settings.limits_by_port.values_mut().chain([&mut settings.limits]) {
+                limits.max_keepalive_s = 0;
+            }
         }
         // Without a `listener` line, version 1 listens on all addresses.
         if image == Image::V1 && conf.listeners.is_empty() {
@@ -493,6 +507,46 @@ impl Found {
         all.filter_map(|path| self.paths.find(path).ok())
             .filter(|path| *path != self.path)
             .collect()
+    }
+
+    /// Whether the user has only the bridges of a broker, and an unseen main file includes them.
+    fn is_part(&self) -> bool {
+        let has_only_bridges = !self.conf.settings.bridges.is_empty()
+            && self.conf.listeners.is_empty()
+            && !self.conf.is_only_for_twinboard()
+            && self.paths.container.is_none();
+        has_only_bridges
+            && match self.source {
+                Source::File => !candidates::is_main_file(&self.path, &self.text),
+                Source::Package => {
+                    !self.joined.included.iter().any(|(_, text)| candidates::has_main_option(text))
+                }
+                _ => false,
+            }
+    }
+
+    /// The lines that name a file to read, which is not here and which the container's image may have.
+    fn image_files(&self) -> Vec<usize> {
+        let document = Document::new(&self.joined.text);
+        let named = document.entries().filter_map(|entry| {
+            let option = entry.option?;
+            let path = match option.kind {
+                Kind::Path(Content::OutputFile | Content::OutputFolder) => return None,
+                Kind::Path(_) => entry.text(),
+                _ if option.loads_plugin() => entry.line.words().last()?,
+                _ => return None,
+            };
+            Some((entry.line.number, path))
+        });
+        // In the joined text, an `include_dir` line is a comment.
+        let includes = self.conf.origins.unread_includes.iter().filter_map(|number| {
+            let text = self.joined.text.lines().nth(number - 1)?;
+            Some((*number, text.split_whitespace().last()?))
+        });
+        let unseen = named
+            .chain(includes)
+            .filter(|(_, path)| self.paths.may_be_in_image(path) && self.paths.find(path).is_err());
+        unseen.map(|(line, _)| line).collect()
     }
 
     /// The addresses that it dials.

@@ -8,9 +8,6 @@ use crate::conf::mosquitto::{Disk, OtherFiles};
 use crate::conf::paths::{clean, name, parent};
 use crate::conf::site::{Container, Mount};
 
-/// Folders whose files come with an image.
-const OF_IMAGES: [&str; 2] = ["/usr/", "/etc/ssl/"];
-
 #[derive(Debug, Clone)]
 pub(crate) struct Paths {
     pub tree: Tree,
@@ -57,6 +54,10 @@ impl Paths {
             .ok_or_else(|| "it is not on this computer".to_owned())
     }
 
+    pub(super) fn may_be_in_image(&self, named: &str) -> bool {
+        self.container.as_ref().is_some_and(|container| container.image_may_have(named))
+    }
+
     fn mount(&self, named: &str) -> Option<Mount> {
         self.container.as_ref()?.source(named)
     }
@@ -86,11 +87,9 @@ impl OtherFiles for Paths {
     }
 
     fn check(&self, path: &str) -> Result<(), String> {
-        let is_of_image =
-            self.container.is_some() && OF_IMAGES.iter().any(|start| path.starts_with(start));
         match self.mount(path) {
             Some(mount) if !matches!(mount, Mount::Path(_)) => Ok(()),
-            None if is_of_image => Ok(()),
+            None if self.may_be_in_image(path) => Ok(()),
             _ if self.tree.is_on_disk() => {
                 Disk::default().check(&self.find(path)?.to_string_lossy())
             }

@@ -259,15 +259,7 @@ impl<'a> Search<'a> {
         };
         mistakes.extend(startup.stop.map(|stop| stops_at_once(container, stop)));
         if let Some(Mount::Namesake(name)) = container.source(conf) {
-            let what = format!(
-                "without `./`, `{name}` is a named Docker volume, and not your folder: the service `{}` does not \
-                 get your config file",
-                container.service
-            );
-            let help =
-                format!("write `./{name}` in `volumes`; the other results assume that you did");
-            let mistake = Mistake::misleading(what, help);
-            mistakes.push(Mistake { file: file.clone(), line: Some(line), ..mistake });
+            mistakes.push(volume_in_place_of_folder(container, &name));
         }
         let mut mistake = |why: &str| {
             let what = unreadable(
@@ -300,16 +292,20 @@ impl<'a> Search<'a> {
             [only] => Some(only.clone()),
             _ => None,
         };
+        let may_be_made = container.may_change_config() || container.writer_of(conf).is_some();
         let path = match container.source(conf) {
             Some(Mount::Text(text)) => return in_compose(&text, Source::Compose),
             Some(Mount::Path(path)) if self.tree.exists(&path) => Some(path),
             Some(Mount::Path(path)) if !path.starts_with(folder) && guess().is_some() => guess(),
+            Some(Mount::Path(_)) if may_be_made => None,
             Some(Mount::Path(_)) => {
                 mistake("it is not in the folder that the volume mounts");
                 return None;
             }
             Some(Mount::Volume | Mount::Nameless | Mount::Memory | Mount::Namesake(_)) => guess(),
-            None => guess().filter(|file| container.is_custom && !is_misplaced(container, file)),
+            Some(Mount::Unseen) | None => {
+                guess().filter(|file| container.is_custom && !is_misplaced(container, file))
+            }
         };
         match (path, conf, container.image) {
             (Some(path), ..) => {
@@ -317,6 +313,9 @@ impl<'a> Search<'a> {
                 Some(self.read(&path, text, Source::File, Some(container.clone())))
             }
             (None, "/mosquitto-no-auth.conf", _) => in_compose(NO_AUTH, Source::Image),
+            (None, ..) if may_be_made || container.image_may_have(conf) => {
+                in_compose(NO_AUTH, Source::Unseen)
+            }
             (None, CONF, Some(Image::V2_1)) => {
                 in_compose(&format!("{NO_AUTH}{DASHBOARD}"), Source::Image)
             }
@@ -412,6 +411,17 @@ fn is_misplaced(container: &Container, file: &Path) -> bool {
             matches!(mount, Mount::Path(source) if source == file)
                 && ["/etc", "/mosquitto"].iter().any(|folder| target.starts_with(folder))
         })
+}
+
+fn volume_in_place_of_folder(container: &Container, name: &str) -> Mistake {
+    let what = format!(
+        "without `./`, `{name}` is a named Docker volume, and not your folder: the service `{}` does not get your \
+         config file",
+        container.service
+    );
+    let help = format!("write `./{name}` in `volumes`; the other results assume that you did");
+    let (file, line) = container.place.clone();
+    Mistake { file, line: Some(line), ..Mistake::misleading(what, help) }
 }
 
 fn stops_at_once(container: &Container, stop: Stop) -> Mistake {

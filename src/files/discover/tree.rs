@@ -165,11 +165,18 @@ impl Tree {
         let Some(memory) = &self.memory else {
             return Disk::default().names_in(&folder.to_string_lossy());
         };
-        let names =
-            memory.keys().filter(|path| parent(path) == folder).map(|path| name(path).to_owned());
-        self.exists(folder)
-            .then(|| names.collect())
-            .ok_or_else(|| "it is not in the folder".to_owned())
+        if !self.exists(folder) {
+            return Err("it is not in the folder".to_owned());
+        }
+        let below = memory.keys().filter_map(|path| path.strip_prefix(folder).ok()?.iter().next());
+        let mut names: Vec<_> = below.map(|name| name.to_string_lossy().into_owned()).collect();
+        names.dedup();
+        Ok(names)
+    }
+
+    pub(super) fn is_folder(&self, path: &Path) -> bool {
+        let Some(memory) = &self.memory else { return path.is_dir() };
+        self.exists(path) && !memory.contains_key(path)
     }
 
     pub(crate) fn exists(&self, path: &Path) -> bool {

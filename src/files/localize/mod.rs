@@ -236,7 +236,7 @@ fn differences(
     let confs = || project.brokers.iter().map(|broker| &broker.conf);
     let left_out: usize = copies.iter().map(|copy| copy.left_out.len()).sum();
     let is_closed = |conf: &Config| {
-        conf.reach().iter().any(|port| {
+        conf.known_reach().iter().any(|port| {
             port.login == Login::Impossible
                 || !port.from_containers
                     && (conf.container().is_some()

@@ -1,5 +1,5 @@
-//! Where windows open: the monitors side by side and the Lab below them, or, on the screen of a laptop, one below the other
-//! beside the Lab. This file knows sizes, and opens no window.
+//! Computes where the windows open. The programs' windows ("monitors") stand side by side above the Lab, or, on the screen
+//! of a laptop, one below the other beside it. This file knows sizes, and opens no window.
 //!
 //! ```text
 //! +--------+--------+---------+      +----------------+--------+
@@ -17,9 +17,9 @@ use egui::{Pos2, Rect, Vec2, pos2, vec2};
 use serde::{Deserialize, Serialize};
 
 use crate::gui::boards::sensors;
-use crate::gui::widgets::text::times;
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::{NARROW, Sizes};
+use crate::gui::style::text::times;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, Sizes};
 use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
@@ -77,7 +77,7 @@ const GAP: f32 = 6.0;
 /// The width of the windows beside the Lab, in points.
 const COLUMN_WIDTH: f32 = 330.0;
 /// A work area that is lower than this has no room for the Lab below the monitors.
-const HIGH: f32 = 1000.0;
+const MIN_HEIGHT_FOR_ROW: f32 = 1000.0;
 const LAB_MAX: Vec2 = vec2(1918.0, 800.0);
 /// A window above the Lab gets at most so many times the width that its program asks for.
 const MAX_STRETCH: f32 = 1.5;
@@ -112,20 +112,22 @@ pub(crate) fn alone(screen: Option<Screen>) -> Geometry {
 
 /// Arranges all windows on a screen. Without a screen, it sets only the sizes.
 pub(crate) fn arrange(snapshot: &Snapshot, screen: Option<Screen>) -> Arrangement {
-    let programs = snapshot.programs().filter(|_| snapshot.system.windows);
-    let programs = programs.map(|(_, program)| program);
-    let programs: Vec<_> = programs.filter(|own| own.setup.has_window_content()).collect();
-    if programs.is_empty() {
+    let programs = snapshot.programs().map(|(_, program)| program);
+    let programs: Vec<_> = programs.filter(|program| program.setup.has_window_content()).collect();
+    if !snapshot.system.windows || programs.is_empty() {
         return Arrangement { monitors: BTreeMap::new(), lab: alone(screen) };
     }
     let Some(Screen { area, can_place, .. }) = screen else {
         let geometry = |size| Geometry { pos: None, size };
-        let monitors = programs.iter().map(|own| (own.name.clone(), geometry(default_size(own))));
+        let monitors =
+            programs.iter().map(|program| (program.name.clone(), geometry(default_size(program))));
         return Arrangement { monitors: monitors.collect(), lab: geometry(vec2(1300.0, 560.0)) };
     };
     let mut arrangement = beside(&programs, area).unwrap_or_else(|| above(&programs, area));
-    for window in arrangement.monitors.values_mut().chain([&mut arrangement.lab]) {
-        window.pos = window.pos.filter(|_| can_place);
+    if !can_place {
+        for window in arrangement.monitors.values_mut().chain([&mut arrangement.lab]) {
+            window.pos = None;
+        }
     }
     arrangement
 }
@@ -137,10 +139,11 @@ pub(crate) fn can_separate(snapshot: &Snapshot, screen: Option<Screen>) -> bool 
         let least = min_size(program).max(vec2(0.0, least_height(program)));
         monitors.get(&program.name).is_none_or(|window| (window.size - least).min_elem() >= 0.0)
     };
-    monitors.is_empty()
-        || screen.is_none_or(|screen| screen.can_place)
-            && lab.size.x >= NARROW
-            && snapshot.programs().all(fits)
+    if monitors.is_empty() {
+        return true;
+    }
+    let can_place = screen.is_none_or(|screen| screen.can_place);
+    can_place && lab.size.x >= NARROW && snapshot.programs().all(fits)
 }
 
 /// The height of a window that shows all sensors of its program.
@@ -178,17 +181,18 @@ fn above(programs: &[&ProgramView], area: Rect) -> Arrangement {
 fn beside(programs: &[&ProgramView], area: Rect) -> Option<Arrangement> {
     let frame = TITLE_BAR + GAP;
     let least: Vec<_> = programs.iter().map(|program| least_height(program) + frame).collect();
-    if area.height() >= HIGH || least.iter().sum::<f32>() > area.height() {
+    if area.height() >= MIN_HEIGHT_FOR_ROW || least.iter().sum::<f32>() > area.height() {
         return None;
     }
     let mut pos = pos2(area.right() - COLUMN_WIDTH - 2.0, area.top());
-    let lab = vec2(pos.x - area.left() - GAP, area.height() - frame);
-    let monitors = programs.iter().zip(share_height(&least, area.height())).map(|(own, height)| {
+    let lab_size = vec2(pos.x - area.left() - GAP, area.height() - frame);
+    let heights = share_height(&least, area.height());
+    let monitors = programs.iter().zip(heights).map(|(program, height)| {
         let geometry = Geometry { pos: Some(pos), size: vec2(COLUMN_WIDTH, height - frame) };
         pos.y += height;
-        (own.name.clone(), geometry)
+        (program.name.clone(), geometry)
     });
-    let lab = Geometry { pos: Some(area.min), size: lab };
+    let lab = Geometry { pos: Some(area.min), size: lab_size };
     Some(Arrangement { monitors: monitors.collect(), lab })
 }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender};
-use eframe::{AppCreator, Frame, Storage};
+use eframe::{AppCreator, CreationContext, Frame, Storage};
 use egui::{Context, ThemePreference, Ui, ViewportBuilder, ViewportId, Visuals};
 
 use super::App;
@@ -14,8 +14,7 @@ use super::feed::Feed;
 use super::platform::Platform;
 use super::screen::{DisplayError, display_available};
 use crate::conf::scenario::lesson::Lesson;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
+use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
 use crate::program::kind::Window;
 use crate::system::NodeName;
@@ -85,7 +84,7 @@ pub(crate) fn open_with(
     let next = Arc::clone(&chosen);
     let platform = &Platform::find();
     let points = |(width, height): (u16, u16)| [f32::from(width), f32::from(height)];
-    let (title, size, least) = match &only {
+    let (title, size, min_size) = match &only {
         Some((_, window)) => (title, points(window.size), points(window.least)),
         // The Lab gets its size with the first snapshot. A desktop would maximize a window that opens too large.
         None => (format!("Twinboard - {title}"), [480.0, 300.0], [320.0, 200.0]),
@@ -96,7 +95,7 @@ pub(crate) fn open_with(
             .with_app_id("twinboard")
             .with_icon(icon())
             .with_inner_size(size)
-            .with_min_inner_size(least),
+            .with_min_inner_size(min_size),
         renderer: eframe::Renderer::Glow,
         persistence_path: settings_file,
         // There are no gradients, and dithering is slow on a software renderer.
@@ -110,21 +109,13 @@ pub(crate) fn open_with(
     let create: AppCreator<'_> = Box::new(move |creation| {
         has_opened.set(true);
         theme::install(&creation.egui_ctx);
-        let wanted = std::env::var(THEME).unwrap_or_default();
-        let themes = [ThemePreference::Dark, ThemePreference::Light, ThemePreference::System];
-        if let Some(theme) = themes.into_iter().find(|theme| format!("{theme:?}") == wanted) {
-            creation.egui_ctx.set_theme(theme);
+        set_first_theme(&creation.egui_ctx);
+        if platform.is_unscaled() {
+            undo_guessed_scale(creation);
         }
-        let has_no_zoom = (creation.egui_ctx.zoom_factor() - 1.0).abs() < f32::EPSILON;
-        if let Some(window) =
-            creation.winit_window().filter(|_| platform.is_unscaled() && has_no_zoom)
-        {
-            #[expect(clippy::cast_possible_truncation, reason = "scales are small numbers")]
-            creation.egui_ctx.set_zoom_factor(window.scale_factor().recip() as f32);
-        }
-        let outbox = Outbox::new(&creation.egui_ctx, requests);
-        let mut app = App::new(snapshots, outbox, one_window, creation.storage);
-        app.only = only.map(|(name, _)| name);
+        let mut app =
+            App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
+        app.only_program = only.map(|(name, _)| name);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
         if let Some(source) = source {
             app.edit_rules(source);
@@ -145,6 +136,24 @@ pub(crate) fn open_with(
     Ok(chosen.get().cloned())
 }
 
+/// Sets the theme that the environment variable [`THEME`] names, if it names one.
+fn set_first_theme(ctx: &Context) {
+    let wanted = std::env::var(THEME).unwrap_or_default();
+    let themes = [ThemePreference::Dark, ThemePreference::Light, ThemePreference::System];
+    if let Some(theme) = themes.into_iter().find(|theme| format!("{theme:?}") == wanted) {
+        ctx.set_theme(theme);
+    }
+}
+
+/// Zooms so that the scale which winit has guessed has no effect. A zoom that the user has chosen stays.
+fn undo_guessed_scale(creation: &CreationContext<'_>) {
+    let has_no_zoom = (creation.egui_ctx.zoom_factor() - 1.0).abs() < f32::EPSILON;
+    if has_no_zoom && let Some(window) = creation.winit_window() {
+        #[expect(clippy::cast_possible_truncation, reason = "scales are small numbers")]
+        creation.egui_ctx.set_zoom_factor(window.scale_factor().recip() as f32);
+    }
+}
+
 /// Connects the application to eframe.
 struct DesktopApp<'a> {
     app: App,
@@ -162,7 +171,9 @@ impl eframe::App for DesktopApp<'_> {
     fn ui(&mut self, ui: &mut Ui, frame: &mut Frame) {
         self.platform.need_frame(frame, false);
         self.app.show(ui);
-        if let Some(storage) = frame.storage_mut().filter(|_| self.app.lab.note_answers()) {
+        if let Some(storage) = frame.storage_mut()
+            && self.app.lab.note_answers()
+        {
             self.save(storage);
             storage.flush();
         }

@@ -58,7 +58,10 @@ impl DisplayServer {
         if is_set("WAYLAND_SOCKET") {
             return Self::Wayland(None);
         }
-        let x11 = X11::connect().filter(|_| has_x11_libraries()).map(|x11| x11.desktop());
+        let x11 = match X11::connect() {
+            Some(x11) if has_x11_libraries() => Some(x11.desktop()),
+            _ => None,
+        };
         if !is_set("WAYLAND_DISPLAY") {
             return Self::X11 { can_place: x11.is_none_or(|x11| x11.can_place) };
         }
@@ -68,7 +71,10 @@ impl DisplayServer {
     fn on_wayland(monitors: &[Monitor], x11: Option<X11Desktop>) -> Self {
         // Without the scale, X11 windows would be tiny or blurred.
         let is_scaled = monitors.iter().any(|monitor| monitor.scale > 1.0);
-        if let Some(x11) = x11.filter(|x11| x11.can_place && (x11.is_scaled || !is_scaled)) {
+        if let Some(x11) = x11
+            && x11.can_place
+            && (x11.is_scaled || !is_scaled)
+        {
             return Self::XWayland { is_scaled: x11.is_scaled };
         }
         Self::Wayland(monitors.iter().copied().min_by(|a, b| a.size.y.total_cmp(&b.size.y)))
@@ -115,7 +121,8 @@ impl X11 {
     fn root_property(&self, name: &str) -> Vec<u32> {
         let read = || {
             let root = self.connection.setup().roots.get(self.screen)?.root;
-            let (atom, any) = (self.atom(name)?, AtomEnum::ANY);
+            let atom = self.atom(name)?;
+            let any = AtomEnum::ANY;
             let request = self.connection.get_property(false, root, atom, any, 0, 1024).ok()?;
             Some(request.reply().ok()?.value32()?.collect())
         };
@@ -131,7 +138,8 @@ fn wayland_monitors() -> Option<Vec<Monitor>> {
     for global in globals.contents().clone_list() {
         if global.interface == "wl_output" {
             // The scale came with version 2.
-            let (version, index) = (global.version.min(2), outputs.0.len());
+            let version = global.version.min(2);
+            let index = outputs.0.len();
             let output: WlOutput =
                 globals.registry().bind(global.name, version, &queue.handle(), index);
             if let Some(manager) = &manager {

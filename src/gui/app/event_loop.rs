@@ -34,8 +34,10 @@ pub(crate) fn run(
     create: AppCreator<'_>,
     needs_frame: &Cell<Option<WindowId>>,
 ) -> eframe::Result {
-    // A process can make only one.
-    thread_local!(static EVENT_LOOP: Cell<Option<EventLoop<UserEvent>>> = const { Cell::new(None) });
+    // winit lets a process make only one event loop, so it is kept for the next call.
+    thread_local! {
+        static EVENT_LOOP: Cell<Option<EventLoop<UserEvent>>> = const { Cell::new(None) };
+    }
     let mut builder = EventLoop::with_user_event();
     if let Some(prepare) = options.event_loop_builder.take() {
         prepare(&mut builder);
@@ -96,6 +98,7 @@ struct RequestedFrame {
     passes: u64,
 }
 
+/// Passes winit's events on to eframe, and adds the frames that the head of this file describes.
 struct Handler<'a> {
     eframe: EframeWinitApplication<'a>,
     /// Empty until the first window is open.
@@ -105,7 +108,7 @@ struct Handler<'a> {
     press: Option<(WindowId, WindowEvent)>,
     /// All open windows. eframe does not tell which viewport each has.
     windows: BTreeSet<WindowId>,
-    /// Only where [`STARVES_WINDOWS`] is true.
+    /// The frames that windows wait for. It stays empty unless [`STARVES_WINDOWS`] is true.
     requested: BTreeMap<ViewportId, RequestedFrame>,
 }
 
@@ -133,6 +136,7 @@ impl Handler<'_> {
         self.paint(event_loop, window);
     }
 
+    /// Gives the press that was held back a frame of its own.
     fn paint_press(&mut self, event_loop: &ActiveEventLoop) {
         if let Some((window, press)) = self.press.take() {
             self.paint_with(event_loop, window, [press]);
@@ -151,6 +155,7 @@ impl Handler<'_> {
     /// Paints all windows if one of them has waited too long.
     fn paint_overdue(&mut self, event_loop: &ActiveEventLoop) {
         let Some(ctx) = self.ctx.get() else { return };
+        // A window that has had a pass since its request has got its frame.
         self.requested
             .retain(|viewport, frame| ctx.cumulative_pass_nr_for(*viewport) == frame.passes);
         let waiting = self.requested.len();

@@ -10,11 +10,11 @@ use egui::Context;
 
 use super::geometries::viewport;
 use crate::gui::boards::program_window::ProgramWindow;
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::system::NodeName;
 use crate::world::Snapshot;
 
-/// With more entries of the trace in a second, nobody can follow single packets.
+/// More trace entries in a second than this are a flood: nobody can follow single packets then.
 const FLOOD_RATE: u128 = 1_000;
 /// The time between two frames of the Lab during such a flood. A key has to wait while a frame is painted, and without a
 /// graphics card the frames would follow each other without a gap.
@@ -48,16 +48,20 @@ struct State {
 }
 
 impl State {
-    /// The context of the snapshot that follows the newest one.
+    /// Makes the context of a snapshot that has just arrived, and decides how long the windows may wait before they show it.
     fn context(&mut self, new: Arc<Snapshot>) -> ViewContext {
         let mut cx = ViewContext::new(new);
-        let Some(old) = self.newest.as_ref().filter(|_| cx.clock.is_real_time()) else { return cx };
+        let Some(old) = &self.newest else { return cx };
+        if !cx.clock.is_real_time() {
+            return cx;
+        }
         if cx.commands_done != old.commands_done {
             self.last_command = Some(cx.now);
         }
         let entries =
             u128::from(cx.entries.last_number().saturating_sub(old.entries.last_number()));
-        let is_flood = entries * 1_000 > FLOOD_RATE * cx.now.saturating_sub(old.now).as_millis();
+        let elapsed_ms = cx.now.saturating_sub(old.now).as_millis();
+        let is_flood = entries * 1_000 > FLOOD_RATE * elapsed_ms;
         let is_effect = self.last_command.is_some_and(|at| cx.now < at + EFFECT_TIME);
         self.delay = if is_effect { Duration::ZERO } else { STEADY_DELAY };
         if is_flood && !is_effect {
@@ -83,23 +87,24 @@ impl Feed {
         loop {
             match self.snapshots.try_recv() {
                 Ok(snapshot) => last = Some(snapshot),
-                Err(error) => break state.has_ended = error == TryRecvError::Disconnected,
+                Err(error) => {
+                    state.has_ended = error == TryRecvError::Disconnected;
+                    break;
+                }
             }
         }
-        let Some(new) = last.map(|new| Arc::new(state.context(new))) else { return };
+        let Some(last) = last else { return };
+        let new = Arc::new(state.context(last));
         let old = state.newest.replace(Arc::clone(&new));
         for name in &state.windows {
             let window = |cx| ProgramWindow::find(cx, name);
-            let both = old.as_deref().and_then(window).zip(window(&new));
-            // A sensor changes seldom, and a counter all the time.
-            let counts =
-                both.as_ref().is_some_and(|(_, new)| new.program.state.sensors().next().is_none());
-            if !both.is_some_and(|(old, new)| old.looks_like(&new)) {
-                ctx.request_repaint_after_for(
-                    if counts { state.delay } else { Duration::ZERO },
-                    viewport(name),
-                );
-            }
+            let delay = match (old.as_deref().and_then(window), window(&new)) {
+                (Some(old), Some(new)) if old.looks_like(&new) => continue,
+                // A program without sensors shows numbers, which change all the time. A sensor changes seldom.
+                (Some(_), Some(new)) if new.program.state.sensors().next().is_none() => state.delay,
+                _ => Duration::ZERO,
+            };
+            ctx.request_repaint_after_for(delay, viewport(name));
         }
         self.received.notify_all();
     }
@@ -199,7 +204,8 @@ mod tests {
     #[test]
     fn the_lab_has_fewer_frames_during_a_flood_but_not_after_a_command() {
         let (world, snapshots) = crossbeam_channel::unbounded();
-        let (feed, mut lab) = (Feed::new(snapshots), SimLab::builtin("counting"));
+        let feed = Feed::new(snapshots);
+        let mut lab = SimLab::builtin("counting");
         let mut delay = |numbers, (ms, commands_done)| {
             if numbers > 0 {
                 lab.execute(Command::Publish { program: NodeName::new("counter"), count: numbers });
@@ -211,7 +217,8 @@ mod tests {
             feed.receive(&Context::default());
             (feed.delay_of_lab(), feed.newest().expect("a snapshot").frame_delay)
         };
-        let (none, flood) = ((Duration::ZERO, Duration::ZERO), (STEADY_DELAY, FLOOD_DELAY));
+        let none = (Duration::ZERO, Duration::ZERO);
+        let flood = (STEADY_DELAY, FLOOD_DELAY);
         assert_eq!(delay(0, (0, 0)), none);
         assert_eq!(delay(50, (30, 0)), flood);
         assert_eq!(delay(50, (60, 1)), none, "the effect of a command");

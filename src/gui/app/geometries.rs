@@ -16,7 +16,7 @@ use crate::world::snapshot::ProgramView;
 const KEY: &str = "geometries";
 const SCREEN_KEY: &str = "screen";
 const PURPOSE_KEY: &str = "purpose";
-/// Stored settings have this name.
+/// The key for whether the Lab is the only window. Settings that are stored already have this name.
 const ONE_WINDOW_KEY: &str = "docked";
 
 /// The geometries of all windows.
@@ -46,7 +46,8 @@ struct Saved {
     is_one_window: bool,
 }
 
-/// What geometries are made for, beside the size of the screen.
+/// The situation that geometries were made for, apart from the size of the screen. In another one, saved geometries are
+/// not used.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Purpose {
     can_place: bool,
@@ -60,11 +61,14 @@ impl Geometries {
     pub(crate) fn load(storage: Option<&dyn Storage>) -> Self {
         let by_name: Option<BTreeMap<String, Geometry>> =
             storage.and_then(|storage| eframe::get_value(storage, KEY));
-        let saved = storage.filter(|_| by_name.is_some()).map(|storage| Saved {
-            screen_size: eframe::get_value(storage, SCREEN_KEY).flatten(),
-            purpose: eframe::get_value(storage, PURPOSE_KEY),
-            is_one_window: eframe::get_value(storage, ONE_WINDOW_KEY).unwrap_or_default(),
-        });
+        let saved = match storage {
+            Some(storage) if by_name.is_some() => Some(Saved {
+                screen_size: eframe::get_value(storage, SCREEN_KEY).flatten(),
+                purpose: eframe::get_value(storage, PURPOSE_KEY),
+                is_one_window: eframe::get_value(storage, ONE_WINDOW_KEY).unwrap_or_default(),
+            }),
+            _ => None,
+        };
         let geometries: BTreeMap<_, _> = by_name
             .into_iter()
             .flatten()
@@ -117,11 +121,13 @@ impl Geometries {
     /// Keeps the saved geometries if they are for this screen and this system, and finds places for the other
     /// programs' windows. Returns whether the Lab was the only window, or `None` if nothing was kept.
     pub(crate) fn restore(&mut self, snapshot: &Snapshot, is_lesson: bool) -> Option<bool> {
-        let title = || if is_lesson { String::new() } else { snapshot.system.title.clone() };
-        let purpose = Purpose {
-            can_place: self.screen.is_none_or(|screen| screen.can_place),
-            simulated: snapshot.run_status.is_some().then(title),
+        let simulated = match &snapshot.run_status {
+            None => None,
+            Some(_) if is_lesson => Some(String::new()),
+            Some(_) => Some(snapshot.system.title.clone()),
         };
+        let can_place = self.screen.is_none_or(|screen| screen.can_place);
+        let purpose = Purpose { can_place, simulated };
         let usual = Purpose { can_place: true, simulated: None };
         let saved = self.saved.take().filter(|saved| {
             saved.screen_size == self.screen.map(|screen| screen.size)
@@ -207,14 +213,17 @@ impl Geometries {
                 self.last_known.insert(name.clone(), geometry);
             }
         }
-        if let Some(lab) = self.lab_target.take_if(|_| !is_maximized(ctx, ViewportId::ROOT)) {
+        if let Some(lab) = self.lab_target
+            && !is_maximized(ctx, ViewportId::ROOT)
+        {
+            self.lab_target = None;
             move_to(ctx, ViewportId::ROOT, lab);
         }
     }
 
     fn move_lab(&mut self, ctx: &Context, geometry: Geometry) {
         // Desktops ignore a new size until the window is no longer maximized.
-        self.lab_target = is_maximized(ctx, ViewportId::ROOT).then_some(geometry);
+        self.lab_target = if is_maximized(ctx, ViewportId::ROOT) { Some(geometry) } else { None };
         move_to(ctx, ViewportId::ROOT, geometry);
     }
 
@@ -318,15 +327,16 @@ mod tests {
 
     #[test]
     fn the_window_of_a_new_program_covers_no_other() {
-        let (all, mut before) = (fixtures::dual_board(), fixtures::dual_board());
+        let all = fixtures::dual_board();
+        let mut before = fixtures::dual_board();
         let new = before.hosts[1].nodes.pop().expect("a program").name().clone();
         let screen = Some(Screen::plain(vec2(1920.0, 1080.0)));
         let mut geometries = Geometries { screen, ..Geometries::load(None) };
         geometries.restore(&before, false);
-        let open = before.programs().map(|(_, own)| own.name.clone()).collect();
+        let open = before.programs().map(|(_, program)| program.name.clone()).collect();
         geometries.make_room_for(&Context::default(), &new, &all, &open);
         let rects: Vec<_> =
-            all.programs().map(|(_, own)| geometries.initial(own).outer_rect()).collect();
+            all.programs().map(|(_, program)| geometries.initial(program).outer_rect()).collect();
         assert!(rects.is_sorted_by(|one, next| one.right() <= next.left()), "{rects:?}");
     }
 

@@ -31,7 +31,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crossbeam_channel::Receiver;
+use crossbeam_channel::{Receiver, Sender};
 use eframe::Storage;
 use egui::{
     CentralPanel, Context, Id, Key, Ui, ViewportBuilder, ViewportClass, ViewportCommand,
@@ -44,15 +44,17 @@ use super::boards::content::show_content;
 use super::boards::keys;
 use super::boards::open_windows::Windows;
 use super::boards::program_window::ProgramWindow;
-use super::build::Source;
+use super::context::outbox::{AppRequest, Outbox};
 use super::dialogs::chooser::{Choice, Scenarios};
-use super::lab::{Lab, LabRequest, Now};
-use super::widgets::outbox::{AppRequest, Outbox};
-use super::widgets::{IN_BROWSER, theme};
+use super::editor::Source;
+use super::lab::{FrameContext, Lab, LabRequest};
+use super::style::theme;
+use super::widgets::IN_BROWSER;
 use crate::conf::scenario::lesson::Lesson;
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
+use crate::world::request::Request;
 
 /// After a click, a program's window waits so long for the result, and shows it in the same frame.
 const CLICK_WAIT: Duration = Duration::from_millis(25);
@@ -68,27 +70,32 @@ pub(crate) struct App {
     windows: Windows,
     pub(super) lab: Lab,
     /// The program whose window is shown in place of the Lab and all other windows.
-    only: Option<NodeName>,
+    only_program: Option<NodeName>,
     /// Whether the Lab is the only window.
     is_one_window: bool,
-    /// Whether *A+* was on in the last frame, and whether it has closed the other windows.
+    /// Whether the button *A+*, which enlarges everything for a projector, was on in the last frame.
     was_enlarged: Option<bool>,
-    is_alone_for_size: bool,
+    /// Whether the Lab is the only window just because the enlarged windows do not fit on the screen.
+    is_one_window_for_size: bool,
     geometries: Geometries,
     quitting: bool,
+    /// The theme of the last frame.
     theme: Option<egui::Theme>,
     /// Gets the scenario that the user wants to open next.
     next: Arc<OnceLock<Choice>>,
 }
 
 impl App {
-    /// `storage` has the saved window geometries.
+    /// An application that shows `snapshots`, and sends the user's requests to `world`. `storage` has what the last
+    /// start has saved.
     pub(crate) fn new(
+        ctx: &Context,
         snapshots: Receiver<Arc<Snapshot>>,
-        (outbox, requests): (Outbox, Receiver<AppRequest>),
+        world: Sender<Request>,
         one_window: bool,
         storage: Option<&dyn Storage>,
     ) -> Self {
+        let (outbox, requests) = Outbox::new(ctx, world);
         Self {
             feed: Feed::new(snapshots),
             requests,
@@ -96,10 +103,10 @@ impl App {
             latest: None,
             windows: Windows::default(),
             lab: Lab::load(storage),
-            only: None,
+            only_program: None,
             is_one_window: one_window,
             was_enlarged: None,
-            is_alone_for_size: false,
+            is_one_window_for_size: false,
             geometries: Geometries::load(storage),
             quitting: false,
             theme: None,
@@ -158,22 +165,25 @@ impl App {
             panel.show(ui, |ui| ui.centered_and_justified(|ui| ui.label("Starting…")));
             return;
         };
-        if let Some(window) = self.only.as_ref().and_then(|name| ProgramWindow::find(&cx, name)) {
+        if let Some(name) = &self.only_program
+            && let Some(window) = ProgramWindow::find(&cx, name)
+        {
             return show_window(ui, &cx, &window, &self.outbox);
         }
         if !self.geometries.are_placed() {
             self.place_windows(ui.ctx(), &cx);
         }
-        self.follow_size(ui.ctx(), &cx);
-        let now = Now { cx: &cx, outbox: &self.outbox, is_one_window: self.is_one_window };
-        let request = panel.show(ui, |ui| self.lab.show(ui, now)).inner;
+        self.follow_enlargement(ui.ctx(), &cx);
+        let frame =
+            FrameContext { cx: &cx, outbox: &self.outbox, is_one_window: self.is_one_window };
+        let request = panel.show(ui, |ui| self.lab.show(ui, frame)).inner;
         match request {
             None => {}
             Some(LabRequest::Arrange) => {
                 self.geometries.arrange(ui.ctx(), &cx, &self.feed.windows());
             }
             Some(LabRequest::Open(choice)) => {
-                // A second choice comes too late.
+                // The first choice stands: the windows are closing already.
                 self.next.get_or_init(|| choice);
                 self.quit();
             }
@@ -239,19 +249,21 @@ impl App {
     }
 
     /// If the screen has no room for all windows at the size of *A+*, the Lab is the only one until the size is normal again.
-    fn follow_size(&mut self, ctx: &Context, snapshot: &Snapshot) {
+    fn follow_enlargement(&mut self, ctx: &Context, snapshot: &Snapshot) {
         let is_enlarged = theme::is_enlarged(ctx);
-        if self.was_enlarged.replace(is_enlarged).is_none_or(|was| was == is_enlarged) {
+        let was_enlarged = self.was_enlarged.replace(is_enlarged);
+        if was_enlarged.is_none_or(|was| was == is_enlarged) {
             return;
         }
-        if std::mem::take(&mut self.is_alone_for_size) {
+        if std::mem::take(&mut self.is_one_window_for_size) {
             self.is_one_window = false;
             self.geometries.arrange(ctx, snapshot, &BTreeSet::new());
         } else if is_enlarged
             && !self.own_windows().is_empty()
             && !arrangement::can_separate(snapshot, self.geometries.screen)
         {
-            (self.is_one_window, self.is_alone_for_size) = (true, true);
+            self.is_one_window = true;
+            self.is_one_window_for_size = true;
             self.geometries.place_lab(ctx, snapshot, true);
         }
     }
@@ -267,7 +279,8 @@ impl App {
 
     fn handle_request(&mut self, ctx: &Context, request: AppRequest) {
         match request {
-            AppRequest::WindowClosed(_) | AppRequest::ToggleWindows if self.only.is_some() => {}
+            AppRequest::WindowClosed(_) | AppRequest::ToggleWindows
+                if self.only_program.is_some() => {}
             AppRequest::WindowClosed(program) => {
                 let Some(snapshot) = &self.latest else { return };
                 self.geometries.on_closed(&program);
@@ -287,7 +300,8 @@ impl App {
             AppRequest::ToggleWindows => {
                 let Some(snapshot) = &self.latest else { return };
                 self.is_one_window = !self.is_one_window;
-                (self.lab.hints.tells_of_one_window, self.is_alone_for_size) = (false, false);
+                self.lab.hints.tells_of_one_window = false;
+                self.is_one_window_for_size = false;
                 if self.is_one_window {
                     self.geometries.enlarge_lab(ctx);
                 } else {
@@ -296,22 +310,27 @@ impl App {
                 ctx.request_repaint();
             }
             AppRequest::AddClient(host) => self.lab.add_client(&host, &self.outbox),
-            AppRequest::WorldIsBusy => self.lab.command_failed("too many commands are waiting, so the last one was not sent. Try again in a moment".to_owned()),
+            AppRequest::WorldIsBusy => {
+                let text = "too many commands are waiting, so the last one was not sent. \
+                            Try again in a moment";
+                self.lab.command_failed(text.to_owned());
+            }
         }
     }
 
     /// The programs that are to have a window of their own.
     fn own_windows(&self) -> BTreeSet<NodeName> {
-        let is_alone = self.is_one_window || self.only.is_some() || self.lab.is_teaching();
-        let latest = self.latest.iter().filter(|_| !is_alone);
-        let programs = latest.flat_map(|cx| cx.programs());
-        let names = programs.map(|(_, program)| &program.name);
+        if self.is_one_window || self.only_program.is_some() || self.lab.is_teaching() {
+            return BTreeSet::new();
+        }
+        let Some(cx) = &self.latest else { return BTreeSet::new() };
+        let names = cx.programs().map(|(_, program)| &program.name);
         names.filter(|name| self.windows.is_open(name)).cloned().collect()
     }
 
     fn show_own_windows(&self, ctx: &Context, cx: &ViewContext) {
         let names = self.own_windows();
-        for (board, program) in cx.programs().filter(|(_, own)| names.contains(&own.name)) {
+        for (board, program) in cx.programs().filter(|(_, view)| names.contains(&view.name)) {
             let title = ProgramWindow::new(cx, board, program).title();
             let geometry = self.geometries.initial(program);
             let mut builder = ViewportBuilder::default()
@@ -321,22 +340,11 @@ impl App {
                 .with_inner_size(geometry.size)
                 .with_min_inner_size(arrangement::min_size(program));
             builder.position = geometry.pos;
-            let (name, feed, outbox) =
-                (program.name.clone(), Arc::clone(&self.feed), self.outbox.clone());
+            let name = program.name.clone();
+            let feed = Arc::clone(&self.feed);
+            let outbox = self.outbox.clone();
             ctx.show_viewport_deferred(viewport(&program.name), builder, move |ui, class| {
-                let Some(cx) = feed.newest() else { return };
-                // A browser cannot wait, and there all windows are part of one frame.
-                let is_clicked =
-                    class == ViewportClass::Deferred && ui.input(|input| input.pointer.any_click());
-                if is_clicked {
-                    feed.note_click();
-                }
-                if let Some(window) = ProgramWindow::find(&cx, &name) {
-                    show_window(ui, &cx, &window, &outbox);
-                }
-                if is_clicked && feed.wait_for_newer(&cx, CLICK_WAIT) {
-                    ui.ctx().request_discard("the result of a click has come");
-                }
+                show_deferred_window(ui, class, &name, &feed, &outbox);
             });
         }
         if !ctx.embed_viewports() {
@@ -345,25 +353,49 @@ impl App {
     }
 }
 
-/// On Wayland, the first frame of a new size can go into a buffer of the old size.
+/// Draws one frame of a program's own window. egui calls this independently of the Lab's frames.
+fn show_deferred_window(
+    ui: &mut Ui,
+    class: ViewportClass,
+    program: &NodeName,
+    feed: &Feed,
+    outbox: &Outbox,
+) {
+    let Some(cx) = feed.newest() else { return };
+    // Only a real window waits for the result of a click. A browser cannot wait, and there all windows are part of one frame.
+    let is_clicked =
+        class == ViewportClass::Deferred && ui.input(|input| input.pointer.any_click());
+    if is_clicked {
+        feed.note_click();
+    }
+    if let Some(window) = ProgramWindow::find(&cx, program) {
+        show_window(ui, &cx, &window, outbox);
+    }
+    if is_clicked && feed.wait_for_newer(&cx, CLICK_WAIT) {
+        ui.ctx().request_discard("the result of a click has come");
+    }
+}
+
+/// Asks for one more frame when a window's size has changed. On Wayland, the first frame of a new size can go into a
+/// buffer of the old size.
 fn repaint_after_resize(ctx: &Context) {
-    let (id, size) = (Id::unique((ctx.viewport_id(), "last size")), ctx.viewport_rect().size());
-    if ctx.data_mut(|data| std::mem::replace(data.get_temp_mut_or(id, size), size)) != size {
+    let id = Id::unique((ctx.viewport_id(), "last size"));
+    let size = ctx.viewport_rect().size();
+    let last_size = ctx.data_mut(|data| std::mem::replace(data.get_temp_mut_or(id, size), size));
+    if last_size != size {
         ctx.request_repaint();
     }
 }
 
 fn show_window(ui: &mut Ui, snapshot: &Snapshot, window: &ProgramWindow<'_>, outbox: &Outbox) {
     repaint_after_resize(ui.ctx());
-    let (close, toggles) =
-        ui.input(|input| (input.viewport().close_requested(), input.key_pressed(Key::F9)));
-    if close {
+    if ui.input(|input| input.viewport().close_requested()) {
         outbox.request(AppRequest::WindowClosed(window.program.name.clone()));
     }
-    if toggles {
+    if ui.input(|input| input.key_pressed(Key::F9)) {
         outbox.request(AppRequest::ToggleWindows);
     }
-    keys::handle(ui, snapshot, (Some(&window.program.name), None), outbox);
+    keys::handle(ui, snapshot, Some(&window.program.name), None, outbox);
     let panel = CentralPanel::default().frame(theme::window_frame());
     panel.show(ui, |ui| show_content(ui, window, outbox));
 }

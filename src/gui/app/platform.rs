@@ -27,14 +27,20 @@ impl Platform {
     #[expect(clippy::cast_possible_truncation, reason = "scales are small numbers")]
     fn screen_of_window(&self, ctx: &Context, frame: &Frame, can_place: bool) -> Option<Screen> {
         let monitor = frame.winit_window()?.current_monitor()?;
-        let (pos, size) = (monitor.position().cast(), monitor.size().cast());
+        let pos = monitor.position().cast();
+        let size = monitor.size().cast();
         let whole = Rect::from_min_size(pos2(pos.x, pos.y), vec2(size.width, size.height));
         let scale = monitor.scale_factor() as f32;
-        let known = self.monitor.get().filter(|(known, _)| *known == whole);
-        let area = known.map_or_else(|| work_area(whole, scale), |(_, area)| area);
+        let area = match self.monitor.get() {
+            Some((last_monitor, area)) if last_monitor == whole => area,
+            _ => work_area(whole, scale),
+        };
         self.monitor.set(Some((whole, area)));
+        if !whole.is_positive() {
+            return None;
+        }
         let area = area / (scale * ctx.zoom_factor());
-        whole.is_positive().then_some(Screen { size: whole.size() / scale, area, can_place })
+        Some(Screen { size: whole.size() / scale, area, can_place })
     }
 }
 
@@ -95,7 +101,8 @@ impl Platform {
 
     /// Says whether the Lab needs a frame although it may be out of sight.
     pub(crate) fn need_frame(&self, frame: &Frame, is_needed: bool) {
-        self.needs_frame.set(frame.winit_window().filter(|_| is_needed).map(|lab| lab.id()));
+        let lab = if is_needed { frame.winit_window() } else { None };
+        self.needs_frame.set(lab.map(|lab| lab.id()));
     }
 }
 
@@ -130,7 +137,8 @@ fn work_area(monitor: Rect, _scale: f32) -> Rect {
     x11_work_area().map(|area| area.intersect(monitor)).filter(Rect::is_positive).unwrap_or(monitor)
 }
 
-/// The same with the usual sizes of the menu bar and the Dock, or of the taskbar: winit does not tell the real ones.
+/// The part of a monitor that the menu bar and the Dock, or the taskbar, leave free, in pixels. It assumes their usual
+/// sizes: winit does not tell the real ones.
 #[cfg(not(target_os = "linux"))]
 fn work_area(monitor: Rect, scale: f32) -> Rect {
     let (top, bottom) = if cfg!(target_os = "macos") { (38.0, 80.0) } else { (0.0, 48.0) };

@@ -77,10 +77,11 @@ pub(super) fn has_x11_libraries() -> bool {
 /// Loads the libraries that the window toolkit needs. It would panic without some of them, and not name the others.
 #[cfg(target_os = "linux")]
 fn check_libraries(is_wayland: bool) -> Result<(), DisplayError> {
-    let mut all =
+    // For each library: whether it loads, its file, and its Debian package.
+    let mut libraries =
         vec![(xkbcommon_dl::xkbcommon_option().is_some(), "libxkbcommon.so.0", "libxkbcommon0")];
     if is_wayland {
-        all.extend([
+        libraries.extend([
             (
                 wayland_sys::client::is_lib_available(),
                 "libwayland-client.so.0",
@@ -90,7 +91,7 @@ fn check_libraries(is_wayland: bool) -> Result<(), DisplayError> {
         ]);
     } else {
         let has_keyboard = xkbcommon_dl::x11::xkbcommon_x11_option().is_some();
-        all.extend([
+        libraries.extend([
             (has_keyboard, "libxkbcommon-x11.so.0", "libxkbcommon-x11-0"),
             (x11_dl::xlib::Xlib::open().is_ok(), "libX11.so.6", "libx11-6"),
             (x11_dl::xlib_xcb::Xlib_xcb::open().is_ok(), "libX11-xcb.so.1", "libx11-xcb1"),
@@ -98,13 +99,14 @@ fn check_libraries(is_wayland: bool) -> Result<(), DisplayError> {
             (x11_dl::xinput2::XInput2::open().is_ok(), "libXi.so.6", "libxi6"),
         ]);
     }
-    let missing = all.into_iter().filter(|(is_there, ..)| !is_there);
+    let missing = libraries.into_iter().filter(|(is_there, ..)| !is_there);
     let (files, packages): (Vec<_>, Vec<_>) =
         missing.map(|(_, file, package)| (file, package)).unzip();
     if files.is_empty() {
         return Ok(());
     }
-    let (files, packages) = (files.join(", "), packages.join(" "));
+    let files = files.join(", ");
+    let packages = packages.join(" ");
     Err(DisplayError::Unusable(format!(
         "{files} cannot be loaded; on Debian and Ubuntu: `sudo apt install {packages}`"
     )))

@@ -7,9 +7,9 @@ use egui::{CentralPanel, ScrollArea, Ui, ViewportBuilder, ViewportCommand};
 use super::screen::{DisplayError, display_available};
 use crate::files::discover::{Choices, KnownAddress, UnclearAddress};
 use crate::gui::dialogs::unclear_files::Question;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::space;
 
 /// Shows an error in a window of its own, until the user closes it.
 ///
@@ -34,7 +34,8 @@ pub fn ask_for_brokers(
     Ok(show_question(Question::new(unclear))?.map(|answers| answers.addresses))
 }
 
-/// The same for all that a folder leaves open; none if there is no question.
+/// Asks everything that the files of a folder leave unclear. Returns `None` if there is nothing to ask, and
+/// `Some(Ok(None))` if the user closes the window.
 #[cfg(feature = "live")]
 pub(crate) fn ask(
     folder: &crate::files::folder::Folder,
@@ -86,6 +87,7 @@ fn show(mut content: impl FnMut(&mut Ui) -> bool + 'static) -> Result<(), Displa
     if has_opened { Ok(()) } else { Err(DisplayError::no_opengl()) }
 }
 
+/// An eframe application that only calls a function in each frame.
 struct StartApp<F>(F);
 
 impl<F: FnMut(&mut egui::Ui, &mut eframe::Frame)> eframe::App for StartApp<F> {

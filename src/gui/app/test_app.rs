@@ -15,7 +15,7 @@ use super::arrangement::Screen;
 use super::{App, show_window};
 use crate::files::folder::Folder;
 use crate::gui::boards::program_window::ProgramWindow;
-use crate::gui::widgets::outbox::{AppRequest, Outbox};
+use crate::gui::context::outbox::AppRequest;
 use crate::gui::{Choice, Scenarios, Source, fixtures};
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
@@ -33,7 +33,7 @@ pub(crate) struct TestApp {
     world: Sender<Arc<Snapshot>>,
     /// What the windows have sent.
     pub requests: Receiver<Request>,
-    /// It takes the commands, and makes the snapshots.
+    /// The simulated system, if there is one. It takes the commands, and makes the snapshots.
     controller: Option<Controller>,
 }
 
@@ -49,8 +49,10 @@ impl TestApp {
 
     /// The windows as they start on this screen. egui embeds all of them in one.
     pub(crate) fn on(screen: Screen, snapshot: &Snapshot) -> Self {
-        let separate =
-            |app: &mut App| (app.is_one_window, app.geometries.screen) = (false, Some(screen));
+        let separate = |app: &mut App| {
+            app.is_one_window = false;
+            app.geometries.screen = Some(screen);
+        };
         Self::build(snapshot, DESKTOP, None, separate, App::show)
     }
 
@@ -103,7 +105,7 @@ impl TestApp {
         let (sender, requests) = crossbeam_channel::unbounded();
         world.send(Arc::new(snapshot.clone())).expect("the application listens");
         // The harness makes its own context, so requests wake no window here.
-        let mut app = App::new(snapshots, Outbox::new(&Context::default(), sender), true, storage);
+        let mut app = App::new(&Context::default(), snapshots, sender, true, storage);
         prepare(&mut app);
         let frame = move |ui: &mut Ui, app: &mut App| {
             app.tick(ui.ctx());
@@ -176,8 +178,8 @@ impl TestApp {
     }
 
     pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Node<'a>> {
-        let is_meant = move |own: String| {
-            name.strip_suffix('*').map_or(own == name, |start| own.starts_with(start))
+        let is_meant = move |label: String| {
+            name.strip_suffix('*').map_or(label == name, |start| label.starts_with(start))
         };
         let all = self.harness.query_all_by(move |node| {
             node.role() != Role::Label && node.label().is_some_and(is_meant)
@@ -204,9 +206,9 @@ impl TestApp {
     #[track_caller]
     fn is_visible(&self, name: &str) -> bool {
         let place = self.place(name);
-        self.harness.ctx.viewport(|own| {
-            let mut all = own.prev_pass.widgets.layers().flat_map(|(_, widgets)| widgets);
-            all.any(|own| own.rect == place && own.interact_rect.contains(place.center()))
+        self.harness.ctx.viewport(|viewport| {
+            let mut all = viewport.prev_pass.widgets.layers().flat_map(|(_, widgets)| widgets);
+            all.any(|widget| widget.rect == place && widget.interact_rect.contains(place.center()))
         })
     }
 
@@ -291,9 +293,9 @@ impl TestApp {
     /// The texts that are painted whole, where they can be seen.
     pub(crate) fn painted(&self) -> Vec<&str> {
         let texts = self.harness.output().shapes.iter().filter_map(|clipped| {
-            let egui::Shape::Text(own) = &clipped.shape else { return None };
-            let is_inside = clipped.clip_rect.contains_rect(own.visual_bounding_rect());
-            (is_inside && !own.galley.elided).then(|| own.galley.text())
+            let egui::Shape::Text(text) = &clipped.shape else { return None };
+            let is_inside = clipped.clip_rect.contains_rect(text.visual_bounding_rect());
+            (is_inside && !text.galley.elided).then(|| text.galley.text())
         });
         texts.collect()
     }

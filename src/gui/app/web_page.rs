@@ -18,14 +18,14 @@ use super::App;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::discover::Choices;
 use crate::files::folder::Folder;
-use crate::gui::build::{Disk, Source};
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
-use crate::gui::widgets::event_text::Level;
+use crate::gui::editor::{Disk, Source};
+use crate::gui::style::theme;
+use crate::gui::texts::event_text::Level;
+use crate::gui::widgets::dialog;
 use crate::gui::widgets::job::FRAME_TIME;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{dialog, theme};
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{Controller, Timeline};
@@ -36,7 +36,7 @@ use crate::world::request::{MAX_WAITING_REQUESTS, Request};
 use crate::world::snapshot_sender::SnapshotSender;
 
 /// The scenario of the first visit.
-const FIRST: &str = "dual-board";
+const FIRST_SCENARIO: &str = "dual-board";
 /// The time between two saves of the run that is shown.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The storage keys for the run that is shown, the unsaved systems, whether its time passes, the zoom, and the lessons
@@ -61,8 +61,9 @@ pub struct Browser {
     pub announce: fn(&str),
     /// The language of the user: `de-AT`.
     pub language: fn() -> String,
-    /// The lessons that are not built in, and what opens one.
+    /// The names of the lessons that are not built in.
     pub added_lessons: fn() -> Vec<String>,
+    /// Opens one of the added lessons.
     pub open_lesson: fn(&str),
     /// Changes the part of the page's address after the `#`, and opens nothing.
     pub set_address: fn(&str),
@@ -78,7 +79,9 @@ pub struct Browser {
 pub struct Page {
     browser: Browser,
     title: String,
-    files: (Sender<Files>, Receiver<Files>),
+    /// The channel through which the browser hands over dropped files, once it has read them.
+    files_sender: Sender<Files>,
+    files_receiver: Receiver<Files>,
     /// The files that open when the user has said where their bridges lead.
     question: Option<(Files, Question)>,
     app: App,
@@ -113,10 +116,10 @@ impl Page {
             ctx.set_zoom_factor(zoom);
         }
         let (address, link) = address.split_once('#').unwrap_or((address, ""));
-        let stored = |key| storage.and_then(|storage| storage.get_string(key));
-        let plays = link.is_empty() && stored(PLAYS).is_some();
-        let stored = stored(RUN).and_then(|run| RunSpec::read(&run).ok());
-        let first = || chosen(FIRST, Mode::Simulated);
+        let stored_string = |key| storage.and_then(|storage| storage.get_string(key));
+        let plays = link.is_empty() && stored_string(PLAYS).is_some();
+        let stored = stored_string(RUN).and_then(|run| RunSpec::read(&run).ok());
+        let first = || builtin_run(FIRST_SCENARIO, Mode::Simulated);
         let mut drafts: Drafts =
             storage.and_then(|storage| eframe::get_value(storage, DRAFTS)).unwrap_or_default();
         if !link.is_empty() || stored.is_none() {
@@ -147,6 +150,7 @@ impl Page {
         Ok(page)
     }
 
+    /// Opens a page that plays `spec`. `address` is that of the page, without the part after the `#`.
     fn open(
         ctx: &Context,
         storage: Option<&dyn Storage>,
@@ -154,25 +158,28 @@ impl Page {
         drafts: Drafts,
         lessons_done: Vec<String>,
         browser: Browser,
-        page: &str,
+        address: &str,
     ) -> Result<Self, String> {
         let folder = spec.scenario.folder().map_err(|why| why.to_string())?;
         let project = folder.project.clone();
-        let running = drafts.shown().map(|_| folder.clone());
-        let mut folder = drafts.shown().unwrap_or(folder);
+        // The editor gets the draft, which may have edits that the run does not have yet.
+        let (mut folder, running) = match drafts.shown() {
+            Some(draft) => (draft, Some(folder)),
+            None => (folder, None),
+        };
         folder.project = project;
         let folder = folder.in_language(&(browser.language)());
         let has_lesson = folder.files.contains_key(LESSON_FILE);
-        let lesson = has_lesson.then(|| lesson::read(&folder)).transpose()?;
+        let lesson = if has_lesson { Some(lesson::read(&folder)?) } else { None };
         let system = Arc::new(spec.to_system().map_err(|why| why.to_string())?);
         let mut controller = Controller::new(Timeline::new(system, spec)?);
-        page.clone_into(&mut controller.page);
+        address.clone_into(&mut controller.page);
         let (sender, requests) = bounded(MAX_WAITING_REQUESTS);
         let (snapshots, receiver) = SnapshotSender::new(Box::new(|| {}));
-        let mut app = App::new(receiver, Outbox::new(ctx, sender), true, storage);
+        let mut app = App::new(ctx, receiver, sender, true, storage);
         app.edit_rules(Source {
             disk: Disk { save_as: browser.save, ..Disk::default() },
-            page: page.to_owned(),
+            page: address.to_owned(),
             ..Source::new(folder, HOST)
         });
         if let Some(running) = running {
@@ -193,10 +200,12 @@ impl Page {
             open_lesson: browser.open_lesson,
         };
         app.offer(scenarios, Arc::clone(&next));
+        let (files_sender, files_receiver) = bounded(1);
         Ok(Self {
             browser,
             title: String::new(),
-            files: bounded(1),
+            files_sender,
+            files_receiver,
             question: None,
             drafts,
             app,
@@ -214,7 +223,7 @@ impl Page {
     fn tick(&mut self, ctx: &Context, storage: Option<&dyn Storage>) {
         let dropped = ctx.input(|input| input.raw.dropped_files.clone());
         if !dropped.is_empty() {
-            (self.browser.read)(dropped, self.files.0.clone(), ctx.clone());
+            (self.browser.read)(dropped, self.files_sender.clone(), ctx.clone());
         }
         self.open_next(ctx, storage);
         self.play(ctx);
@@ -224,9 +233,12 @@ impl Page {
     fn show(&mut self, ui: &mut Ui) {
         self.app.show(ui);
         self.show_title();
-        self.question.take_if(|(_, question)| {
-            dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui)).is_closed
-        });
+        if let Some((_, question)) = &mut self.question {
+            let shown = dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui));
+            if shown.is_closed {
+                self.question = None;
+            }
+        }
         let is_answered = self.question.as_ref().is_some_and(|(_, question)| question.is_answered);
         if is_answered || !self.requests.is_empty() {
             ui.ctx().request_repaint();
@@ -240,10 +252,12 @@ impl Page {
         let passed = now - last.unwrap_or(now);
         self.controller.advance(Duration::from_secs_f64(passed.max(0.0)));
         let requests: Vec<_> = self.requests.try_iter().collect();
-        self.last_request = requests.last().cloned().or(self.last_request.take());
+        if let Some(request) = requests.last() {
+            self.last_request = Some(request.clone());
+        }
         self.controller.submit(requests.into_iter());
         let began = web_time::Instant::now();
-        // Tests count frames.
+        // Tests count frames, so their work must not depend on the clock.
         let has_time = || cfg!(test) || began.elapsed() < FRAME_TIME;
         // Nothing runs on after `Quit`: another run takes the place of this one.
         let _ = self.controller.work_while(has_time);
@@ -267,7 +281,7 @@ impl Page {
         let title = format!("{}: {}", snapshot.system.title, verdict.text);
         if self.title != title {
             (self.browser.set_title)(&title);
-            // The numbers of what went well would never end.
+            // A good verdict counts the messages, so a screen reader would never stop announcing it.
             if verdict.level == Level::Bad {
                 (self.browser.announce)(&verdict.text);
             }
@@ -279,19 +293,25 @@ impl Page {
     /// storage has the run then.
     fn show_link(&self, snapshot: &Snapshot, request: &Request) {
         let is_share = *request == Command::RunControl(RunControl::Share).into();
-        let run = snapshot.run_status.as_ref().filter(|_| is_share);
+        let run = if is_share { snapshot.run_status.as_ref() } else { None };
         let link = run.and_then(|run| run.shared.as_ref()?.link.as_ref().ok()?.split_once('#'));
         (self.browser.set_address)(link.map_or("", |(_, link)| link));
     }
 
-    /// What the user has chosen or dropped on the page.
-    fn next(&mut self) -> Option<Result<(RunSpec, Drafts), String>> {
-        let answered = self
-            .question
-            .take_if(|(_, question)| question.is_answered)
-            .map(|(files, question)| (files, question.answers));
-        let dropped =
-            answered.or_else(|| Some((self.files.1.try_recv().ok()?, Choices::default())));
+    /// Takes the files that were dropped on the page, with the user's answers to the questions about them.
+    fn take_dropped(&mut self) -> Option<(Files, Choices)> {
+        if let Some((files, question)) = self.question.take_if(|(_, question)| question.is_answered)
+        {
+            return Some((files, question.answers));
+        }
+        let files = self.files_receiver.try_recv().ok()?;
+        Some((files, Choices::default()))
+    }
+
+    /// The run that the user has chosen or dropped on the page, and the drafts for it. `None` if there is none, or if the
+    /// user must first answer a question about the files.
+    fn take_next_run(&mut self) -> Option<Result<(RunSpec, Drafts), String>> {
+        let dropped = self.take_dropped();
         let choice = self.next.get().cloned();
         if dropped.is_none() && choice.is_none() {
             return None;
@@ -306,28 +326,35 @@ impl Page {
                     .as_ref()
                     .ok()
                     .and_then(|folder| Some((files, Question::about(folder, &choices)?)));
-                self.question.is_none().then(|| {
-                    folder
-                        .inspect(|folder| drafts.update(folder, false))
-                        .map(|folder| RunSpec::new(folder, 0))
-                })?
+                if self.question.is_some() {
+                    return None;
+                }
+                folder.map(|folder| {
+                    drafts.update(&folder, false);
+                    RunSpec::new(folder, 0)
+                })
             }
             (None, Some(draft)) => Ok(RunSpec::new(draft, 0).with_steps(Vec::new())),
-            (None, None) => choice.map(|choice| chosen(&choice.scenario, choice.mode))?,
+            (None, None) => choice.map(|choice| builtin_run(&choice.scenario, choice.mode))?,
         };
         Some(spec.map(|spec| (spec, drafts)))
     }
 
+    /// Brings the drafts up to date with what the user has discarded and edited.
     fn keep_draft(&mut self) {
         let lab = &self.app.lab;
-        lab.chooser.discarded.iter().for_each(|label| self.drafts.discard(label));
-        if let Some((folder, is_changed)) = lab.rules.folder().filter(|_| !lab.is_teaching()) {
+        for label in &lab.chooser.discarded {
+            self.drafts.discard(label);
+        }
+        if !lab.is_teaching()
+            && let Some((folder, is_changed)) = lab.rules.folder()
+        {
             self.drafts.update(folder, is_changed);
         }
     }
 
     fn open_next(&mut self, ctx: &Context, storage: Option<&dyn Storage>) {
-        let Some(next) = self.next() else { return };
+        let Some(next) = self.take_next_run() else { return };
         let lessons_done = self.app.lessons_done().to_vec();
         let address = self.controller.page.clone();
         let open = |(spec, drafts)| {
@@ -341,7 +368,7 @@ impl Page {
 }
 
 /// The run of a built-in scenario or lesson.
-fn chosen(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
+fn builtin_run(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
     let unknown = || format!("there is no scenario {scenario}");
     if mode == Mode::Lesson {
         let folder = Folder::builtin_lesson(scenario).ok_or_else(unknown)?;
@@ -354,11 +381,11 @@ fn chosen(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
 fn to_folder(files: &Files, choices: &Choices) -> Result<Folder, String> {
     // All files of a chosen folder have its name in front.
     let first = files.keys().next().and_then(|path| path.split_once('/'));
-    let start = first.map(|(name, _)| format!("{name}/"));
-    let start = start.filter(|start| files.keys().all(|path| path.starts_with(start)));
-    let start = start.unwrap_or_default();
-    let name = start.strip_suffix('/').unwrap_or("files");
-    let files = files.iter().map(|(path, text)| (path[start.len()..].to_owned(), text.clone()));
+    let prefix = first.map(|(name, _)| format!("{name}/"));
+    let prefix = prefix.filter(|prefix| files.keys().all(|path| path.starts_with(prefix)));
+    let prefix = prefix.unwrap_or_default();
+    let name = prefix.strip_suffix('/').unwrap_or("files");
+    let files = files.iter().map(|(path, text)| (path[prefix.len()..].to_owned(), text.clone()));
     Folder::from_files_choosing(name, &files.collect(), choices).map_err(|why| why.to_string())
 }
 
@@ -370,12 +397,12 @@ impl eframe::App for Page {
     fn ui(&mut self, ui: &mut Ui, frame: &mut Frame) {
         self.show(ui);
         // A page can end at any time, and it saves by itself only while it paints frames.
-        let now = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
+        let current = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
         // The run has an edit only after its command.
         let is_settled = self.requests.is_empty() && !self.controller.is_busy();
-        let is_changed = is_settled && std::mem::replace(&mut self.saved, now) != now;
-        if let Some(storage) =
-            frame.storage_mut().filter(|_| self.app.lab.note_answers() || is_changed)
+        let is_changed = is_settled && std::mem::replace(&mut self.saved, current) != current;
+        if let Some(storage) = frame.storage_mut()
+            && (self.app.lab.note_answers() || is_changed)
         {
             self.save(storage);
             storage.flush();
@@ -580,7 +607,7 @@ mod tests {
 
     #[test]
     fn a_link_from_another_version_is_opened_with_a_warning() {
-        let spec = chosen(FIRST, Mode::Simulated).expect("a scenario");
+        let spec = builtin_run(FIRST_SCENARIO, Mode::Simulated).expect("a scenario");
         let spec = RunSpec { checksum: Some(1), ..spec };
         let run = spec.to_compact_string().expect("a string");
         let mut page = TestPage::open(&format!("http://localhost/#{run}"));

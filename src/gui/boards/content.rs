@@ -5,11 +5,11 @@ use lucide_icons::Icon;
 
 use super::program_window::{self, ProgramWindow};
 use super::{numbers, sensors};
+use crate::gui::context::outbox::{AppRequest, Outbox};
 use crate::gui::parts::queue::Queue;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{radius, space};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::{AppRequest, Outbox};
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::{radius, space};
 use crate::system::{Action, Command};
 use crate::world::snapshot::RunState;
 
@@ -36,7 +36,8 @@ pub(crate) fn show_body(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox
 
 /// Shows why the program does not run, and a button to make it run.
 fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let (name, node) = (window.heading(), window.program.name.clone());
+    let name = window.heading();
+    let node = window.program.name.clone();
     let act = |action| Command::Node { node: node.clone(), action };
     let (reason, button, command) = match &window.program.run {
         _ if !window.power => {
@@ -52,7 +53,8 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
             (format!("{name} is stopped"), "Start", act(Action::Start))
         }
     };
-    let (palette, rect) = (theme::palette(ui), ui.available_rect_before_wrap());
+    let palette = theme::palette(ui);
+    let rect = ui.available_rect_before_wrap();
     ui.painter().rect_filled(rect, radius::M, palette.board);
     ui.vertical_centered(|ui| {
         ui.add_space((rect.height() / 2.0 - 3.0 * space::L).max(space::S));

@@ -4,8 +4,8 @@
 use egui::{Event, Key, Ui};
 
 use crate::cable::CableCommand;
+use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::dialog;
-use crate::gui::widgets::outbox::Outbox;
 use crate::system::{Action, BridgeName, CableName, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, ProgramView, RunState};
@@ -26,7 +26,9 @@ pub(crate) fn is_pressed(ui: &Ui, wanted: Key) -> bool {
             matches!(event, Event::Key { key, pressed: true, repeat: false, modifiers, .. }
                 if *key == wanted && !modifiers.command && !modifiers.ctrl && !modifiers.alt)
         });
-        found.map(|index| input.events.remove(index)).is_some()
+        let Some(index) = found else { return false };
+        input.events.remove(index);
+        true
     })
 }
 
@@ -35,7 +37,8 @@ pub(crate) fn is_pressed(ui: &Ui, wanted: Key) -> bool {
 pub(crate) fn handle(
     ui: &Ui,
     snapshot: &Snapshot,
-    (node, cable): (Option<&NodeName>, Option<&CableName>),
+    node: Option<&NodeName>,
+    cable: Option<&CableName>,
     outbox: &Outbox,
 ) -> bool {
     for (number, key) in (1..).zip(NUMBERS) {
@@ -66,7 +69,7 @@ pub(crate) fn cut_or_mend(snapshot: &Snapshot, cable: &CableName, outbox: &Outbo
     let opposite = snapshot.system.opposite_bridge(&BridgeName::new(cable.as_str()));
     let both = [Some(cable.clone()), opposite.map(|bridge| CableName::new(bridge.as_str()))];
     let mut views =
-        snapshot.cables.iter().filter(|view| both.iter().flatten().any(|own| *own == view.name));
+        snapshot.cables.iter().filter(|view| both.iter().flatten().any(|name| *name == view.name));
     let is_whole = views.all(|view| view.state == CableState::Whole);
     let command = if is_whole { CableCommand::cut() } else { CableCommand::Mend };
     for cable in both.into_iter().flatten() {
@@ -74,19 +77,27 @@ pub(crate) fn cut_or_mend(snapshot: &Snapshot, cable: &CableName, outbox: &Outbo
     }
 }
 
-/// The click for a number: on the sensor that has it as its name. Sensors with other names count from 1, in the program
-/// `preferred` if it has any, and otherwise through the whole system.
+/// The command for a number key: a click on the sensor that has this number as its name. Sensors with other names count
+/// from 1, in the program `preferred` if it has any, and otherwise through the whole system.
 fn click(snapshot: &Snapshot, preferred: Option<&NodeName>, number: u8) -> Option<Command> {
     let all = snapshot.programs().flat_map(|(_, program)| {
         program.state.own_sensors.iter().map(move |sensor| (program, &sensor.name))
     });
     let all: Vec<_> = all.collect();
-    let own: Vec<_> = all.iter().copied().filter(|(own, _)| Some(&own.name) == preferred).collect();
-    let numbered = own.iter().chain(&all).find(|(_, sensor)| sensor.number() == Some(number));
-    let counted = if own.is_empty() { &all } else { &own };
-    let counted = counted.get(usize::from(number) - 1).filter(|(_, own)| own.number().is_none());
-    let is_near = |(program, _): &&(&ProgramView, _)| Some(&program.name) == preferred;
-    let (program, sensor) = counted.filter(is_near).or(numbered).or(counted)?;
-    (program.run == RunState::Running)
-        .then(|| Command::Toggle { program: program.name.clone(), sensor: (*sensor).clone() })
+    let is_preferred = |program: &ProgramView| Some(&program.name) == preferred;
+    let of_preferred: Vec<_> =
+        all.iter().copied().filter(|(program, _)| is_preferred(program)).collect();
+    let by_name =
+        of_preferred.iter().chain(&all).find(|(_, sensor)| sensor.number() == Some(number));
+    let counted = if of_preferred.is_empty() { &all } else { &of_preferred };
+    let by_position =
+        counted.get(usize::from(number) - 1).filter(|(_, sensor)| sensor.number().is_none());
+    let (program, sensor) = match by_position {
+        Some(found) if is_preferred(found.0) => found,
+        _ => by_name.or(by_position)?,
+    };
+    if program.run != RunState::Running {
+        return None;
+    }
+    Some(Command::Toggle { program: program.name.clone(), sensor: (*sensor).clone() })
 }

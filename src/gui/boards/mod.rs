@@ -1,6 +1,7 @@
-//! The windows of the boards' programs. Each knows only the state of its program.
+//! The windows of the programs that run on the boards. Each window knows only the state of its program: it shows sensors
+//! (`sensors`), or else counts and messages (`numbers`).
 //!
-//! It owns which of them are open, and may use `widgets`.
+//! `open_windows` keeps track of which windows are open.
 
 pub(super) mod content;
 pub(super) mod keys;

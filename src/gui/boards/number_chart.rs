@@ -1,12 +1,13 @@
-//! A small chart: which number came when, with the longest time without any.
+//! A small chart for a subscriber of numbered messages. It shows when each number arrived, and marks the longest time in
+//! which none did.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use egui::{RichText, Role, Sense, Stroke, Ui, WidgetInfo, pos2, vec2};
 
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::theme;
+use crate::gui::context::clock::Clock;
+use crate::gui::style::theme;
 use crate::program::count::longest_gap;
 
 const HEIGHT: f32 = 54.0;
@@ -24,7 +25,7 @@ pub(crate) fn show(ui: &mut Ui, points: &VecDeque<(Duration, u64)>, clock: &Cloc
     let (Some((start, _)), Some((end, _))) = (points.front(), points.back()) else {
         return;
     };
-    let most = points.iter().map(|(_, n)| *n).max().unwrap_or(1).max(1);
+    let highest = points.iter().map(|(_, number)| *number).max().unwrap_or(1).max(1);
     let length = end.saturating_sub(*start).max(Duration::from_millis(1)).as_secs_f32();
     let x = |at: Duration| {
         rect.left() + rect.width() * at.saturating_sub(*start).as_secs_f32() / length
@@ -33,9 +34,9 @@ pub(crate) fn show(ui: &mut Ui, points: &VecDeque<(Duration, u64)>, clock: &Cloc
     let gap = egui::Rect::from_min_max(pos2(x(from), rect.top()), pos2(x(to), rect.bottom()));
     painter.rect_filled(gap, 0.0, palette.warn.gamma_multiply(0.25));
     painter.hline(rect.x_range(), rect.bottom(), Stroke::new(1.0, palette.weak));
-    for (at, n) in points {
+    for (at, number) in points {
         #[expect(clippy::cast_precision_loss, reason = "a place on the screen")]
-        let part = *n as f32 / most as f32;
+        let part = *number as f32 / highest as f32;
         let point = pos2(x(*at), rect.bottom() - 1.0 - (HEIGHT - 3.0) * part);
         painter.circle_filled(point, 1.2, palette.accent);
     }

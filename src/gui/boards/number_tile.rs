@@ -2,24 +2,27 @@
 
 use egui::{Align2, FontId, Stroke, StrokeKind, Ui, Vec2, vec2};
 
+use crate::gui::style::tokens::{bold_family, radius, space};
+use crate::gui::style::{text, theme};
 use crate::gui::widgets::controls::name_painted;
-use crate::gui::widgets::tokens::{bold_family, radius, space};
-use crate::gui::widgets::{text, theme};
 use crate::program::Level;
 use crate::program::state::{Count, group_digits};
 
 /// Shows a number above its caption, `size` points large.
 pub(super) fn show(ui: &mut Ui, count: &Count, size: Vec2) {
-    let (palette, sizes) = (theme::palette(ui), theme::sizes(ui));
+    let palette = theme::palette(ui);
+    let sizes = theme::sizes(ui);
     let (fill, colour, weak) = match count.level {
         Level::Normal => (palette.card, palette.text, palette.weak),
         Level::Pending => (palette.warn_fill, palette.warn, palette.warn),
         Level::Bad => (palette.bad_fill, palette.bad, palette.bad),
     };
     let (id, rect) = ui.allocate_space(size);
-    let (number, caption) = (group_digits(count.number), text::capitalized(count.noun()));
+    let number = group_digits(count.number);
+    let caption = text::capitalized(count.noun());
     name_painted(ui, id, rect, &format!("{caption}: {number}"));
-    let (painter, room) = (ui.painter(), rect.width() - space::XS);
+    let painter = ui.painter();
+    let room = rect.width() - space::XS;
     painter.rect(rect, radius::M, fill, Stroke::new(1.0, palette.edge), StrokeKind::Inside);
     let caption = text::line(painter, &caption, sizes.small_font(), room);
     let height = rect.height() - caption.size().y - space::S;

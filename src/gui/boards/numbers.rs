@@ -6,11 +6,12 @@ use lucide_icons::Icon;
 
 use super::program_window::{self, ProgramWindow};
 use super::{number_chart, number_tile};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::text::{how_many, times};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::text::{how_many, times};
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::controls;
 use crate::program::Level;
 use crate::program::fence::is_fence;
 use crate::program::state::{self, Count, Shown};
@@ -53,18 +54,20 @@ fn show_numbers(ui: &mut Ui, window: &ProgramWindow<'_>, height: f32) {
 
 /// The first number is large, the others are below it.
 fn tiles(ui: &mut Ui, counts: &[Count], height: f32) {
-    let (width, small) = (ui.available_width(), 2.0 * space::XL);
+    let width = ui.available_width();
+    let small_height = 2.0 * space::XL;
     let counts: Vec<_> =
         counts.iter().filter(|count| !count.is_minor || count.number > 0).collect();
     let Some((first, others)) = counts.split_first() else { return };
-    number_tile::show(ui, first, vec2(width, height.max(small)));
+    number_tile::show(ui, first, vec2(width, height.max(small_height)));
     let rows = others.len().div_ceil(how_many(width, MIN_TILE_WIDTH)).max(1);
-    for row in others.chunks(others.len().div_ceil(rows).max(1)) {
+    let in_a_row = others.len().div_ceil(rows).max(1);
+    for row in others.chunks(in_a_row) {
         ui.horizontal(|ui| {
             ui.spacing_mut().item_spacing.x = space::XS;
-            let each = ((width + space::XS) / times(row.len()) - space::XS).floor();
+            let tile_width = ((width + space::XS) / times(row.len()) - space::XS).floor();
             for count in row {
-                number_tile::show(ui, count, vec2(each, small));
+                number_tile::show(ui, count, vec2(tile_width, small_height));
             }
         });
     }
@@ -97,7 +100,8 @@ fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
 }
 
 fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
-    let (name, palette) = (window.program.name.as_str(), theme::palette(ui));
+    let name = window.program.name.as_str();
+    let palette = theme::palette(ui);
     let grid = Grid::new(("messages", name)).min_row_height(theme::sizes(ui).line());
     grid.num_columns(3).striped(true).show(ui, |ui| {
         for message in shown.messages.iter().filter(|message| !is_fence(message.topic.as_str())) {

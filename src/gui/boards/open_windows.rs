@@ -11,7 +11,9 @@ use crate::world::snapshot::RunState;
 /// The windows that are closed. All others of known programs are open.
 #[derive(Debug, Default)]
 pub(crate) struct Windows {
+    /// The boards that earlier snapshots had.
     boards: BTreeSet<HostName>,
+    /// The programs that earlier snapshots had.
     known: BTreeSet<NodeName>,
     closed: BTreeMap<NodeName, Closed>,
 }
@@ -59,8 +61,8 @@ impl Windows {
         self.closed.insert(name.clone(), Closed::Hidden);
     }
 
-    /// Must see every snapshot, so that it misses no stop between two starts. Returns the programs whose windows open because their
-    /// board was added just now.
+    /// Opens and closes windows as programs come, stop and start. Call it with every snapshot, so that it misses no stop
+    /// between two starts. Returns the programs whose windows open because their board was added just now.
     pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Vec<NodeName> {
         let mut added = Vec::new();
         for (board, program) in snapshot.programs() {
@@ -72,7 +74,10 @@ impl Windows {
                 && program.setup.has_window_content()
                 && !self.boards.contains(&board.name)
             {
-                added.extend((!self.boards.is_empty()).then(|| program.name.clone()));
+                let had_no_boards = self.boards.is_empty();
+                if !had_no_boards {
+                    added.push(program.name.clone());
+                }
             } else {
                 self.hide(&program.name);
             }
@@ -137,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_program_that_is_added_later_opens_no_window() {
-        let (mut windows, mut first) = (Windows::default(), snapshot(true));
+        let mut windows = Windows::default();
+        let mut first = snapshot(true);
         first.hosts[1].nodes.pop();
         windows.update(&first);
         windows.update(&snapshot(true));
@@ -147,7 +153,8 @@ mod tests {
 
     #[test]
     fn a_board_that_is_added_later_opens_its_windows() {
-        let (mut windows, mut first) = (Windows::default(), snapshot(true));
+        let mut windows = Windows::default();
+        let mut first = snapshot(true);
         first.hosts.pop();
         assert_eq!(windows.update(&first), []);
         assert!(!windows.update(&snapshot(true)).is_empty());

@@ -7,14 +7,16 @@ use egui::{Align2, Label, Rect, RichText, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::sensor;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::truth::Accuracy;
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, queue::Queue};
+use crate::gui::style::tokens::space;
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::truth::Accuracy;
-use crate::gui::widgets::{controls, names, text, theme};
+use crate::gui::widgets::controls;
 use crate::program::{ConnectionState, SensorState};
 use crate::system::{Action, Command, HostName, NodeName};
 use crate::text::counted;
@@ -43,7 +45,8 @@ impl<'a> ProgramWindow<'a> {
 
     /// The window of `program` on `board`.
     pub(crate) fn new(cx: &'a ViewContext, board: &'a HostView, program: &'a ProgramView) -> Self {
-        let (power, board_title) = (board.power, board.title.as_str());
+        let power = board.power;
+        let board_title = board.title.as_str();
         Self { cx, board: &board.name, board_title, power, program }
     }
 
@@ -69,7 +72,8 @@ impl<'a> ProgramWindow<'a> {
     /// Why the program's broker does not run, if so. The program itself sees only that its cable closes the connection.
     fn broker_trouble(&self) -> Option<&'static str> {
         let host = self.cx.broker_of(self.program)?;
-        match self.cx.brokers().find(|(own, _)| own.name == *host)?.1.run {
+        let (_, broker) = self.cx.brokers().find(|(board, _)| board.name == *host)?;
+        match broker.run {
             RunState::Running | RunState::Frozen => None,
             RunState::Stopped | RunState::Killed => Some("its broker does not run"),
             RunState::Failed(_) => Some("its broker has failed; the Lab says why"),
@@ -78,16 +82,18 @@ impl<'a> ProgramWindow<'a> {
 
     /// Whether both show the same, so that the window needs no new frame.
     pub(crate) fn looks_like(&self, other: &Self) -> bool {
-        let (own, others) = (self.program, other.program);
-        (self.power, &own.run, &own.state) == (other.power, &others.run, &others.state)
+        let mine = self.program;
+        let theirs = other.program;
+        (self.power, &mine.run, &mine.state) == (other.power, &theirs.run, &theirs.state)
             && self.broker_trouble() == other.broker_trouble()
-            && (self.runs() || Queue::of(self.cx, own) == Queue::of(other.cx, others))
-            && own.state.sensors().all(|sensor| self.old_since(sensor) == other.old_since(sensor))
-            && (own.state.remote_sensors.is_empty() || self.accuracies() == other.accuracies())
+            && (self.runs() || Queue::of(self.cx, mine) == Queue::of(other.cx, theirs))
+            && mine.state.sensors().all(|sensor| self.old_since(sensor) == other.old_since(sensor))
+            && (mine.state.remote_sensors.is_empty() || self.accuracies() == other.accuracies())
     }
 
     fn accuracies(&self) -> Vec<Accuracy> {
-        let (all, sensors) = (self.cx.accuracies(), &self.program.state.remote_sensors);
+        let all = self.cx.accuracies();
+        let sensors = &self.program.state.remote_sensors;
         sensors.iter().map(|sensor| all.get(&self.program.name, &sensor.name)).collect()
     }
 
@@ -130,7 +136,9 @@ fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'
 
 /// Shows the heading, the state of the connection, and the buttons that publish the states, and stop and restart the program.
 pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let (palette, sizes, name) = (theme::palette(ui), theme::sizes(ui), window.heading());
+    let palette = theme::palette(ui);
+    let sizes = theme::sizes(ui);
+    let name = window.heading();
     let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.control));
     let heading = text::line(ui.painter(), &name, sizes.heading_font(), f32::INFINITY);
     let for_buttons = rect.width() - heading.size().x - space::XL - space::XS;
@@ -165,7 +173,8 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 
 /// The state of the connection in a word or two, and in a sentence.
 fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
-    let (system, clock) = (&window.cx.system, window.cx.clock);
+    let system = &window.cx.system;
+    let clock = window.cx.clock;
     let details = match &window.program.state.connection {
         ConnectionState::Online { .. } if parts::is_http_client(system, &window.program.name) => {
             format!("{}.", parts::http::CLIENT)
@@ -185,8 +194,11 @@ fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
 
 /// Shows the totals and the time of the last update in `rect`, which is one line high.
 pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
-    let (state, palette, sizes) = (&window.program.state, theme::palette(ui), theme::sizes(ui));
-    let (painter, id) = (ui.painter(), ui.scope_id().with("totals"));
+    let state = &window.program.state;
+    let palette = theme::palette(ui);
+    let sizes = theme::sizes(ui);
+    let painter = ui.painter();
+    let id = ui.scope_id().with("totals");
     let (ok, ko, unknown) = state.counts();
     let parts = match &state.shown.foot {
         Some((text, meaning)) => vec![(text.clone(), *meaning)],
@@ -230,8 +242,8 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
         notes.push((state.note.clone(), Level::Normal));
     }
     if let Some(ignored) = &state.ignored {
-        let (count, at) =
-            (counted(state.ignored_count, "message"), window.cx.clock.hms(ignored.at));
+        let count = counted(state.ignored_count, "message");
+        let at = window.cx.clock.hms(ignored.at);
         let text =
             format!("{count} ignored, the last at {at} on {}: {}", ignored.topic, ignored.reason);
         notes.push((text, Level::Warn));

@@ -10,11 +10,13 @@ use egui::{
 
 use lucide_icons::Icon;
 
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::tokens::WRONG;
-use crate::gui::widgets::tokens::{ON_STATE, Sizes, bold_family, radius, space};
-use crate::gui::widgets::truth::{self, Accuracy, USUAL_DELAY};
-use crate::gui::widgets::{names, symbol, text, theme};
+use crate::gui::context::clock::Clock;
+use crate::gui::context::truth::{self, Accuracy, USUAL_DELAY};
+use crate::gui::style::tokens::WRONG;
+use crate::gui::style::tokens::{ON_STATE, Sizes, bold_family, radius, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::names;
+use crate::gui::widgets::symbol;
 use crate::program::sensor::{Kept, StateMessage};
 use crate::program::{Origin, SensorState};
 
@@ -41,7 +43,8 @@ impl SensorFace<'_> {
         sizes.line() + small * f32::from(lines - 1) + if lines == 1 { radius::S } else { space::S }
     }
 
-    /// The least width in which that many lines say all. A number and a symbol need less than a name and a value.
+    /// The least width of a tile with this many lines in which no text is cut. A number and a symbol need less than a
+    /// name and a value.
     pub(crate) fn width(sensor: &SensorState, sizes: Sizes, lines: u8) -> f32 {
         if sensor.name.number().is_some() && sensor.text.is_none() {
             return (sizes.text * 2.4).max(if sensor.of.is_none() { sizes.target } else { 0.0 });
@@ -63,20 +66,10 @@ impl SensorFace<'_> {
         let is_wrong = self.runs && matches!(self.accuracy, Accuracy::Wrong(_));
         let is_marked = truth::lasts(ui, id.with("wrong"), is_wrong, USUAL_DELAY);
         if ui.is_rect_visible(rect) {
+            // A state that is wrong only for the usual delay of a message is painted as right.
             let accuracy = if is_wrong && !is_marked { &Accuracy::Right } else { self.accuracy };
-            // Without a line for its origin, an offline tile says that instead of its old value.
-            let is_low = rect.height() < Self::height(self.sizes, 3);
-            let word = match accuracy {
-                Accuracy::Offline if is_low => Some("offline"),
-                Accuracy::Waiting => Some("Waiting"),
-                _ => None,
-            };
-            let replaced = word.map(|word| SensorState {
-                state: None,
-                text: Some(word.into()),
-                ..self.sensor.clone()
-            });
-            let sensor = replaced.as_ref().unwrap_or(self.sensor);
+            let stand_in = self.stand_in(rect.height());
+            let sensor = stand_in.as_ref().unwrap_or(self.sensor);
             SensorFace { sensor, accuracy, ..*self }.paint(ui, &response);
         }
         let (response, hint) = match (self.runs, is_own) {
@@ -96,9 +89,21 @@ impl SensorFace<'_> {
         })
     }
 
-    /// "Sensor 2: KO, clicked here 12:03:04, not sent yet".
+    /// The sensor with a word in place of its value, if a tile of this height must not show that value.
+    fn stand_in(&self, height: f32) -> Option<SensorState> {
+        let word = match self.accuracy {
+            // Without a line for its origin, an offline tile says that instead of its old value.
+            Accuracy::Offline if height < Self::height(self.sizes, 3) => "offline",
+            Accuracy::Waiting => "Waiting",
+            _ => return None,
+        };
+        Some(SensorState { state: None, text: Some(word.into()), ..self.sensor.clone() })
+    }
+
+    /// The accessible name: "Sensor 2: KO, clicked here 12:03:04, not sent yet".
     pub(crate) fn label(&self) -> String {
-        let (name, value) = (text::capitalized(&self.sensor.name.title()), self.value());
+        let name = text::capitalized(&self.sensor.name.title());
+        let value = self.value();
         let mut label = format!("{name}: {value}, {}", self.origins()[0]);
         if self.sensor.unsent {
             label += ", not sent yet";
@@ -114,7 +119,7 @@ impl SensorFace<'_> {
         self.sensor.text.as_deref().unwrap_or_else(|| state_text(self.sensor.state))
     }
 
-    /// Where the program has the state from, in ever fewer words. The first text has the time.
+    /// Texts that say where the program has the state from, from the longest to the shortest. The first one has the time.
     fn origins(&self) -> Vec<String> {
         let sensor = self.sensor;
         if let Accuracy::Late(delay) = self.accuracy {
@@ -142,7 +147,9 @@ impl SensorFace<'_> {
     }
 
     fn paint(&self, ui: &Ui, response: &Response) {
-        let (painter, palette, rect) = (ui.painter(), theme::palette(ui), response.rect);
+        let painter = ui.painter();
+        let palette = theme::palette(ui);
+        let rect = response.rect;
         let fill = theme::state_fill(self.sensor.state);
         let (face, colour) = if !self.runs {
             painter.rect_filled(rect, radius::S, palette.button);
@@ -225,14 +232,16 @@ impl SensorFace<'_> {
         // A large sensor is read from far away.
         let is_large =
             room.height() > 1.5 * Self::height(sizes, 3) && room.width() > sizes.text * 7.5;
-        let (name_font, points) = if is_large {
+        let (name_font, font_size) = if is_large {
             (sizes.font(), sizes.text * 2.0)
         } else {
             (sizes.small_font(), sizes.text + 1.0)
         };
-        let (name, state) = ((name_font.size * 1.2).ceil(), (points * 1.3).ceil());
-        let origin = if has_origin { (sizes.small * 1.2).ceil() } else { 0.0 };
-        let top = room.left_center() - vec2(0.0, (name + state + origin) / 2.0);
+        let name_height = (name_font.size * 1.2).ceil();
+        let state_height = (font_size * 1.3).ceil();
+        let origin_height = if has_origin { (sizes.small * 1.2).ceil() } else { 0.0 };
+        let top =
+            room.left_center() - vec2(0.0, (name_height + state_height + origin_height) / 2.0);
         let galley = text::line(
             painter,
             &self.name(painter, &name_font, room.width()),
@@ -242,48 +251,54 @@ impl SensorFace<'_> {
         text::put(painter, top, Align2::LEFT_TOP, galley, colour);
         let mut width = room.width();
         if !has_origin {
-            let line = room.with_min_y(top.y + name).with_max_y(top.y + name + state);
-            width -= self.paint_kept(painter, line, points, colour);
+            let line =
+                room.with_min_y(top.y + name_height).with_max_y(top.y + name_height + state_height);
+            width -= self.paint_kept(painter, line, font_size, colour);
         }
-        self.paint_state(painter, top + vec2(0.0, name + state / 2.0), (width, points), colour);
+        self.paint_state(
+            painter,
+            top + vec2(0.0, name_height + state_height / 2.0),
+            width,
+            font_size,
+            colour,
+        );
         if has_origin && self.runs {
-            let bold = FontId::new(sizes.small, bold_family());
-            let (texts, font) = match self.accuracy {
-                Accuracy::Wrong(truth) => (
-                    vec![
-                        format!("wrong: it is {truth}"),
-                        format!("really {truth}"),
-                        "wrong".to_owned(),
-                    ],
-                    bold,
-                ),
-                Accuracy::Offline => {
-                    (["device is offline", "offline"].map(str::to_owned).to_vec(), bold)
-                }
-                Accuracy::Waiting => (
-                    ["for the next message", "for a message"].map(str::to_owned).to_vec(),
-                    sizes.small_font(),
-                ),
-                _ if self.sensor.unsent => {
-                    (["not sent yet", "unsent"].map(str::to_owned).to_vec(), bold)
-                }
-                _ => (self.origins(), sizes.small_font()),
-            };
+            let (texts, font) = self.third_line();
             if let Some(galley) = text::fitting(painter, &texts, &font, room.width()) {
-                text::put(painter, top + vec2(0.0, name + state), Align2::LEFT_TOP, galley, colour);
+                let at = top + vec2(0.0, name_height + state_height);
+                text::put(painter, at, Align2::LEFT_TOP, galley, colour);
             }
+        }
+    }
+
+    /// The texts for the line below the state, from the longest to the shortest, and their font. They say what is wrong with
+    /// the state, or else where it comes from.
+    fn third_line(&self) -> (Vec<String>, FontId) {
+        let bold = FontId::new(self.sizes.small, bold_family());
+        let owned = |texts: [&str; 2]| texts.map(str::to_owned).to_vec();
+        match self.accuracy {
+            Accuracy::Wrong(truth) => {
+                let long = format!("wrong: it is {truth}");
+                (vec![long, format!("really {truth}"), "wrong".to_owned()], bold)
+            }
+            Accuracy::Offline => (owned(["device is offline", "offline"]), bold),
+            Accuracy::Waiting => {
+                (owned(["for the next message", "for a message"]), self.sizes.small_font())
+            }
+            _ if self.sensor.unsent => (owned(["not sent yet", "unsent"]), bold),
+            _ => (self.origins(), self.sizes.small_font()),
         }
     }
 
     /// The name and the state side by side.
     fn paint_one_line(&self, painter: &Painter, room: Rect, colour: Color32) {
-        let points = self.sizes.text;
+        let font_size = self.sizes.text;
         let whole = text::line(painter, self.value(), self.sizes.bold_font(), f32::INFINITY);
-        let state = if self.sensor.text.is_some() { whole.size().x } else { points * 0.7 };
+        let state = if self.sensor.text.is_some() { whole.size().x } else { font_size * 0.7 };
         let is_number = self.sensor.name.number().is_some();
-        let taken = if is_number { points * 1.7 } else { room.width() * 0.8 };
+        let taken = if is_number { font_size * 1.7 } else { room.width() * 0.8 };
         let room = room.with_max_x(room.right() - self.paint_kept(painter, room, taken, colour));
-        let for_name = room.width() - state - if is_number { points * 2.5 } else { space::XS };
+        let for_name = room.width() - state - if is_number { font_size * 2.5 } else { space::XS };
         let font = self.sizes.small_font();
         let name = text::line(
             painter,
@@ -296,7 +311,8 @@ impl SensorFace<'_> {
         self.paint_state(
             painter,
             pos2(left, room.center().y),
-            (room.right() - left, points),
+            room.right() - left,
+            font_size,
             colour,
         );
     }
@@ -306,7 +322,8 @@ impl SensorFace<'_> {
         &self,
         painter: &Painter,
         at: Pos2,
-        (width, points): (f32, f32),
+        width: f32,
+        font_size: f32,
         colour: Color32,
     ) {
         if !self.runs {
@@ -314,28 +331,28 @@ impl SensorFace<'_> {
             text::put(painter, at, Align2::LEFT_CENTER, dash, colour);
             return;
         }
-        let layout = |points: f32, width| {
-            text::fitting(painter, &[self.value()], &FontId::new(points, bold_family()), width)
+        let layout = |font_size: f32, width| {
+            text::fitting(painter, &[self.value()], &FontId::new(font_size, bold_family()), width)
         };
-        let with_symbol = [points, self.sizes.text]
+        let with_symbol = [font_size, self.sizes.text]
             .into_iter()
-            .find_map(|points| Some((points, layout(points, width - points)?)));
-        let symbol = |points: f32| {
+            .find_map(|font_size| Some((font_size, layout(font_size, width - font_size)?)));
+        let symbol = |font_size: f32| {
             symbol::state(
                 painter,
                 self.sensor.state,
-                at + vec2(points * 0.35, 0.0),
-                points * 0.7,
+                at + vec2(font_size * 0.35, 0.0),
+                font_size * 0.7,
                 colour,
             );
         };
         match with_symbol {
-            Some((points, value)) => {
-                symbol(points);
-                text::put(painter, at + vec2(points, 0.0), Align2::LEFT_CENTER, value, colour);
+            Some((font_size, value)) => {
+                symbol(font_size);
+                text::put(painter, at + vec2(font_size, 0.0), Align2::LEFT_CENTER, value, colour);
             }
             // The symbol says all about a switch, and the value says more about any other sensor.
-            None if self.sensor.text.is_none() => symbol(points.min(self.sizes.heading)),
+            None if self.sensor.text.is_none() => symbol(font_size.min(self.sizes.heading)),
             None => {
                 let value = text::line(painter, self.value(), self.sizes.bold_font(), width + 1.0);
                 text::put(painter, at, Align2::LEFT_CENTER, value, colour);
@@ -365,7 +382,8 @@ mod tests {
             let origin = origin.map(|origin| (origin, Duration::from_secs(4)));
             let unknown = SensorState::unknown(2.into(), 0);
             let sensor = SensorState { state, origin, unsent, ..unknown };
-            let (old_since, sizes) = (as_of.map(Duration::from_secs), Sizes::DESKTOP);
+            let old_since = as_of.map(Duration::from_secs);
+            let sizes = Sizes::DESKTOP;
             let face = SensorFace {
                 sensor: &sensor,
                 clock,
@@ -376,7 +394,8 @@ mod tests {
             };
             assert_eq!(face.label(), expected);
         };
-        let (ok, ko) = (Some(true), Some(false));
+        let ok = Some(true);
+        let ko = Some(false);
         check(
             ko,
             Some(Origin::Clicked),

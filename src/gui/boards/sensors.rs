@@ -5,11 +5,13 @@ use egui::{Align2, ScrollArea, Ui, pos2, vec2};
 
 use super::program_window::{self, ProgramWindow};
 use super::sensor::SensorFace;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::text::{how_many, times};
-use crate::gui::widgets::tokens::{Sizes, space};
-use crate::gui::widgets::truth::Accuracies;
-use crate::gui::widgets::{controls, names, text, theme};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::truth::Accuracies;
+use crate::gui::style::text::{how_many, times};
+use crate::gui::style::tokens::{Sizes, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::names;
+use crate::gui::widgets::controls;
 use crate::program::SensorState;
 use crate::system::Command;
 use crate::world::snapshot::ProgramView;
@@ -53,7 +55,8 @@ pub(crate) fn least_height(program: &ProgramView, sizes: Sizes) -> f32 {
 
 /// Shows the program in all of `ui`.
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let (sizes, groups) = (theme::sizes(ui), groups(window.program));
+    let sizes = theme::sizes(ui);
+    let groups = groups(window.program);
     let accuracies = window.cx.accuracies();
     let all = ui.available_rect_before_wrap();
     let (body, totals) = all.split_top_bottom_at_y(all.bottom() - sizes.line());
@@ -74,13 +77,8 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
                     caption(ui, window, board, sensors);
                 }
                 for row in sensors.chunks(in_a_row) {
-                    show_row(
-                        ui,
-                        (window, accuracies),
-                        row,
-                        (sensors.len().min(in_a_row), height),
-                        outbox,
-                    );
+                    let columns = sensors.len().min(in_a_row);
+                    show_row(ui, window, accuracies, row, columns, height, outbox);
                 }
             }
             program_window::show_notes(ui, &program_window::notes(window));
@@ -89,9 +87,10 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     program_window::totals(ui, window, totals);
 }
 
-/// "Received from Board 1".
+/// Shows the line above the sensors of another board: "Received from Board 1".
 fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&SensorState]) {
-    let (palette, sizes) = (theme::palette(ui), theme::sizes(ui));
+    let palette = theme::palette(ui);
+    let sizes = theme::sizes(ui);
     let board = text::capitalized(&names::board(&window.cx.system, board));
     let (texts, colour) = if sensors.iter().any(|sensor| window.old_since(sensor).is_some()) {
         let old =
@@ -108,9 +107,11 @@ fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&Sen
 
 fn show_row(
     ui: &mut Ui,
-    (window, accuracies): (&ProgramWindow<'_>, &Accuracies),
+    window: &ProgramWindow<'_>,
+    accuracies: &Accuracies,
     sensors: &[&SensorState],
-    (columns, height): (usize, f32),
+    columns: usize,
+    height: f32,
     outbox: &Outbox,
 ) {
     let (id, row) = ui.allocate_space(vec2(ui.available_width(), height));
@@ -127,7 +128,8 @@ fn show_row(
             sizes: theme::sizes(ui),
         };
         if face.show(ui, id.with(index), rect, &face.label()).clicked() {
-            let (program, sensor) = (window.program.name.clone(), sensor.name.clone());
+            let program = window.program.name.clone();
+            let sensor = sensor.name.clone();
             outbox.send(Command::Toggle { program, sensor });
         }
     }

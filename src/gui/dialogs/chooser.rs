@@ -25,8 +25,9 @@ pub struct Scenarios {
     pub forget_lessons: fn(),
     /// Lets the user choose a folder, where the program cannot read one by its name.
     pub choose_folder: Option<fn()>,
-    /// The lessons that a teacher has added to the page, and what opens one.
+    /// The names of the lessons that a teacher has added to the page.
     pub added_lessons: Vec<String>,
+    /// Opens one of the added lessons.
     pub open_lesson: fn(&str),
 }
 
@@ -106,16 +107,19 @@ impl Chooser {
             Ok(choice) => self.chosen = Some(choice),
             Err(why) => {
                 self.open();
-                self.systems.iter_mut().for_each(|systems| systems.refuse(path, why.clone()));
+                if let Some(systems) = &mut self.systems {
+                    systems.refuse(path, why);
+                }
             }
         }
     }
 
     /// Chooses a folder that was dropped on the window. A page has no paths, and reads the dropped files itself.
     pub(crate) fn open_dropped(&mut self, ui: &Ui, is_simulated: bool) {
-        let reads_paths = self.scenarios.as_ref().is_some_and(|own| own.choose_folder.is_none());
+        let reads_paths =
+            self.scenarios.as_ref().is_some_and(|scenarios| scenarios.choose_folder.is_none());
         let dropped = ui.input(|input| input.raw.dropped_files.first().cloned());
-        if let Some(dropped) = dropped.filter(|_| reads_paths) {
+        if reads_paths && let Some(dropped) = dropped {
             self.open_folder(&dropped.path().display().to_string(), is_simulated);
         }
     }
@@ -125,10 +129,14 @@ impl Chooser {
         &self,
         is_wanted: impl Fn(&Folder) -> bool,
     ) -> Option<(String, String)> {
-        let scenarios = self.scenarios.as_ref().filter(|_| !IN_BROWSER)?;
+        if IN_BROWSER {
+            return None;
+        }
+        let scenarios = self.scenarios.as_ref()?;
         scenarios.recent.iter().find_map(|path| {
             let label = systems::draft_label(scenarios, path)?;
-            is_wanted(&(scenarios.read)(path).ok()?).then(|| (path.clone(), label))
+            let draft = (scenarios.read)(path).ok()?;
+            if is_wanted(&draft) { Some((path.clone(), label)) } else { None }
         })
     }
 
@@ -143,19 +151,24 @@ impl Chooser {
     }
 
     fn show_systems(&mut self, ui: &Ui) -> Option<(String, Mode)> {
-        let (systems, scenarios) = (self.systems.as_mut()?, self.scenarios.as_ref()?);
+        let systems = self.systems.as_mut()?;
+        let scenarios = self.scenarios.as_ref()?;
         let shown = dialog::show(ui, "Open a system", dialog::LARGE, |ui| {
             systems.show(ui, scenarios, &mut self.discarded)
         });
-        self.systems.take_if(|_| shown.is_closed || shown.inner.is_some());
+        if shown.is_closed || shown.inner.is_some() {
+            self.systems = None;
+        }
         shown.inner
     }
 
     fn show_lessons(&mut self, ui: &Ui) -> Option<(String, Mode)> {
-        let (lessons, scenarios) = (self.lessons.as_mut()?, self.scenarios.as_mut()?);
+        let lessons = self.lessons.as_mut()?;
+        let scenarios = self.scenarios.as_mut()?;
         let shown = dialog::show(ui, "Lessons", dialog::LARGE, |ui| lessons.show(ui, scenarios));
-        self.lessons
-            .take_if(|_| shown.is_closed || matches!(shown.inner, Some(LessonChoice::BuiltIn(_))));
+        if shown.is_closed || matches!(shown.inner, Some(LessonChoice::BuiltIn(_))) {
+            self.lessons = None;
+        }
         match shown.inner? {
             LessonChoice::BuiltIn(name) => return Some((name.to_owned(), Mode::Lesson)),
             LessonChoice::Added(name) => (scenarios.open_lesson)(&name),
@@ -170,11 +183,9 @@ impl Chooser {
 
     /// Offers the folder in which the system was saved, too.
     pub(crate) fn remember(&mut self, folder: Option<String>) {
-        if let Some((scenarios, folder)) = self
-            .scenarios
-            .as_mut()
-            .zip(folder)
-            .filter(|(scenarios, folder)| !scenarios.recent.contains(folder))
+        if let Some(scenarios) = &mut self.scenarios
+            && let Some(folder) = folder
+            && !scenarios.recent.contains(&folder)
         {
             scenarios.recent.insert(0, folder);
         }

@@ -3,9 +3,11 @@
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
 
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, dialog, names, theme};
+use crate::gui::widgets::{controls, dialog};
 use crate::system::consent::Code;
 use crate::text::visible;
 use crate::world::Snapshot;
@@ -24,7 +26,8 @@ pub(crate) fn show(ui: &Ui, snapshot: &Snapshot, outbox: &Outbox) {
     };
     let shown = dialog::show(ui, &title, dialog::SMALL, |ui| {
         ui.label(format!(
-            "A command{} can do everything that you can do on this computer. Run it only if you trust the scenario and its files.",
+            "A command{} can do everything that you can do on this computer. \
+             Run it only if you trust the scenario and its files.",
             if has_plugin { " or a plugin" } else { "" }
         ));
         // The buttons come last, so that no part of a command can hide below them.
@@ -42,12 +45,11 @@ pub(crate) fn show(ui: &Ui, snapshot: &Snapshot, outbox: &Outbox) {
             row.inner
         })
     });
-    match shown.inner {
-        (true, _) => {
-            outbox
-                .send(LiveRequest::Allow(waiting.iter().map(|(_, own)| (*own).clone()).collect()));
-        }
-        (false, declines) if declines || shown.is_closed => outbox.send(LiveRequest::Decline),
-        (false, _) => {}
+    let (allows, declines) = shown.inner;
+    if allows {
+        let launches = waiting.iter().map(|(_, launch)| (*launch).clone());
+        outbox.send(LiveRequest::Allow(launches.collect()));
+    } else if declines || shown.is_closed {
+        outbox.send(LiveRequest::Decline);
     }
 }

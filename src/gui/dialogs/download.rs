@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 /// The user's folder for downloads, or else the one in which the program was started.
 pub(super) fn usual_folder() -> PathBuf {
     let downloads =
-        std::env::home_dir().map(|home| home.join("Downloads")).filter(|own| own.is_dir());
+        std::env::home_dir().map(|home| home.join("Downloads")).filter(|path| path.is_dir());
     downloads.or_else(|| std::env::current_dir().ok()).unwrap_or_default()
 }
 
@@ -13,7 +13,8 @@ pub(super) fn usual_folder() -> PathBuf {
 #[cfg(not(target_arch = "wasm32"))]
 pub(super) fn save(
     folder: &Path,
-    (stem, extension): (&str, &str),
+    stem: &str,
+    extension: &str,
     bytes: &[u8],
 ) -> Result<String, String> {
     use std::io::{ErrorKind, Write};
@@ -38,11 +39,7 @@ pub(super) fn save(
 
 /// The browser chooses the folder, and makes the name unique.
 #[cfg(target_arch = "wasm32")]
-pub(super) fn save(
-    _: &Path,
-    (stem, extension): (&str, &str),
-    bytes: &[u8],
-) -> Result<String, String> {
+pub(super) fn save(_: &Path, stem: &str, extension: &str, bytes: &[u8]) -> Result<String, String> {
     use web_sys::js_sys::{Array, Uint8Array};
     use web_sys::wasm_bindgen::{JsCast, JsValue};
     use web_sys::{Blob, HtmlElement, Url};
@@ -52,8 +49,8 @@ pub(super) fn save(
         let document =
             web_sys::window().and_then(|window| window.document()).ok_or("there is no page")?;
         let blob = Blob::new_with_u8_array_sequence(&Array::of1(&Uint8Array::from(bytes)))?;
-        let (link, address) =
-            (document.create_element("a")?, Url::create_object_url_with_blob(&blob)?);
+        let link = document.create_element("a")?;
+        let address = Url::create_object_url_with_blob(&blob)?;
         link.set_attribute("href", &address)?;
         link.set_attribute("download", &name)?;
         link.unchecked_into::<HtmlElement>().click();

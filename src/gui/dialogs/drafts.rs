@@ -27,23 +27,24 @@ impl Drafts {
         self.all.iter().map(|draft| draft.label.clone()).collect()
     }
 
-    /// Remembers the system that is shown.
+    /// Remembers the system that is shown. Once it was changed, it is listed among the drafts, too.
     pub(crate) fn update(&mut self, folder: &Folder, is_changed: bool) {
         let files = folder.own_files();
-        let Some(old) = self
-            .shown
-            .take_if(|old| old.files != files)
-            .map(|old| old.label)
-            .or(self.shown.is_none().then(String::new))
-        else {
-            return;
+        let old_label = match &self.shown {
+            Some(shown) if shown.files == files => return,
+            Some(shown) => shown.label.clone(),
+            None => String::new(),
         };
-        self.discard(&old);
-        let label = if is_changed || !old.is_empty() { label(folder, &now()) } else { old };
+        self.discard(&old_label);
+        let was_ever_changed = is_changed || !old_label.is_empty();
+        let label = if was_ever_changed { label(folder, &now()) } else { String::new() };
         let is_taken = self.all.iter().any(|draft| draft.label == label);
         let label = if is_taken { format!("{label} ({})", self.all.len() + 1) } else { label };
-        let draft = self.shown.insert(Draft { label, name: folder.name.clone(), files });
-        self.all.splice(..0, (!draft.label.is_empty()).then(|| draft.clone()));
+        let draft = Draft { label, name: folder.name.clone(), files };
+        if !draft.label.is_empty() {
+            self.all.insert(0, draft.clone());
+        }
+        self.shown = Some(draft);
     }
 
     pub(crate) fn discard(&mut self, label: &str) {

@@ -8,17 +8,20 @@ use egui::{Align2, ColorImage, Rect, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::download;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::tokens::{radius, space};
+use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::job::{self, Job};
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::{radius, space};
-use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::report::export;
 use crate::text::joined;
 use crate::world::Snapshot;
 
-/// The dialog has faded after this time, and a picture that has not come after the second one will not come; in seconds.
-const TIMES: (f64, f64) = (0.3, 30.0);
+/// The dialog has faded after this time, so that it is not in the picture; in seconds.
+const FADE_TIME: f64 = 0.3;
+/// A picture that has not come after this time will not come; in seconds.
+const PICTURE_TIMEOUT: f64 = 30.0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -28,6 +31,7 @@ enum Kind {
     Picture,
 }
 
+/// Each kind of file with its icon, its name in the dialog, and its extension.
 const KINDS: [(Kind, Icon, &str, &str); 4] = [
     (Kind::Capture, Icon::Network, "Wireshark capture", "pcapng"),
     (Kind::Report, Icon::FileText, "Report", "html"),
@@ -42,7 +46,7 @@ pub(crate) struct Export {
     error: Option<String>,
     /// The names of the files that the last click has written.
     saved: Vec<String>,
-    /// It writes the files of the last click, except the picture, and returns their names.
+    /// The job that writes the files of the last click, except the picture, and returns their names.
     writing: Option<Job<Result<Vec<String>, String>>>,
     /// Whether the picture is taken after that.
     includes_picture: bool,
@@ -74,7 +78,8 @@ impl Export {
         if self.folder.is_empty() && !IN_BROWSER {
             self.folder = download::usual_folder().display().to_string();
         }
-        (self.is_open, self.error) = (true, None);
+        self.is_open = true;
+        self.error = None;
     }
 
     /// Whether the map must be visible.
@@ -91,14 +96,15 @@ impl Export {
             self.picture = None;
             return Some(Err(why));
         }
-        (!self.is_open && self.picture.is_none() && !self.saved.is_empty()).then(|| {
-            let place = if IN_BROWSER {
-                "your downloads".to_owned()
-            } else {
-                self.folder().display().to_string()
-            };
-            Ok(format!("Saved {} in {place}.", joined(self.saved.drain(..), "and")))
-        })
+        if self.is_open || self.picture.is_some() || self.saved.is_empty() {
+            return None;
+        }
+        let place = if IN_BROWSER {
+            "your downloads".to_owned()
+        } else {
+            self.folder().display().to_string()
+        };
+        Some(Ok(format!("Saved {} in {place}.", joined(self.saved.drain(..), "and"))))
     }
 
     fn show_dialog(&mut self, ui: &Ui, present: &Snapshot) {
@@ -156,9 +162,9 @@ impl Export {
             ),
         );
         for (kind, icon, text, extension) in KINDS {
-            chosen.extend(
-                Button::item(text).icon(icon).remark(extension).clicked(ui).then_some(kind),
-            );
+            if Button::item(text).icon(icon).remark(extension).clicked(ui) {
+                chosen.push(kind);
+            }
         }
         if Button::primary("Export all four").icon(Icon::Download).clicked(ui) {
             chosen = KINDS.map(|(kind, ..)| kind).into();
@@ -179,14 +185,17 @@ impl Export {
             job::show_progress(ui, "Writing the files. Close this dialog to stop.");
             return Vec::new();
         }
-        self.error.iter().for_each(|why| dialog::error(ui, why));
+        if let Some(why) = &self.error {
+            dialog::error(ui, why);
+        }
         chosen
     }
 
     /// If a picture is wanted, this writes its time on the map, and orders a picture of `rect`.
     pub(crate) fn take_picture(&mut self, ui: &Ui, rect: Rect, snapshot: &Snapshot) {
         let Some(picture) = &mut self.picture else { return };
-        let (palette, painter) = (theme::palette(ui), ui.painter());
+        let palette = theme::palette(ui);
+        let painter = ui.painter();
         let galley = text::line(
             painter,
             &export::moment(snapshot),
@@ -196,7 +205,7 @@ impl Export {
         let place = Align2::RIGHT_BOTTOM.anchor_size(rect.max - vec2(space::L, 1.0), galley.size());
         painter.rect_filled(place.expand2(vec2(space::XS, 0.0)), radius::S, palette.window);
         painter.galley(place.min, galley, palette.weak);
-        if picture.ordered.is_none() && ui.input(|input| input.time) > picture.asked + TIMES.0 {
+        if picture.ordered.is_none() && ui.input(|input| input.time) > picture.asked + FADE_TIME {
             let (sender, receiver) = crossbeam_channel::bounded(1);
             // Nobody listens if the picture comes too late.
             ui.ctx().request_screenshot(move |image| drop(sender.send(image)));
@@ -216,7 +225,7 @@ impl Export {
                 self.saved.push(write(Kind::Picture, snapshot, &self.folder(), &bytes)?);
                 Ok(())
             }
-            None if ui.input(|input| input.time) > asked + TIMES.1 => {
+            None if ui.input(|input| input.time) > asked + PICTURE_TIMEOUT => {
                 Err("the window gave no picture of itself".to_owned())
             }
             None => Ok(()),
@@ -245,9 +254,10 @@ async fn write_all(
 
 /// Returns the name of the new file.
 fn write(kind: Kind, snapshot: &Snapshot, folder: &Path, bytes: &[u8]) -> Result<String, String> {
-    let extension = KINDS.iter().find(|row| row.0 == kind).map_or("", |row| row.3);
+    let row = KINDS.iter().find(|(other, ..)| *other == kind);
+    let extension = row.map_or("", |(.., extension)| extension);
     let name = snapshot.system.name.replace(|letter: char| !letter.is_alphanumeric(), "-");
-    download::save(folder, (&name, extension), bytes)
+    download::save(folder, &name, extension, bytes)
 }
 
 /// The pixels in `rect`, as a PNG file.
@@ -260,7 +270,8 @@ fn encode(
         egui::Pos2::ZERO,
         vec2(text::times(image.width()), text::times(image.height())),
     );
-    let (image, mut bytes) = (image.region(&rect.intersect(whole), None), Vec::new());
+    let image = image.region(&rect.intersect(whole), None);
+    let mut bytes = Vec::new();
     let [width, height] = image.size.map(|pixels| u32::try_from(pixels).unwrap_or_default());
     let mut encoder = png::Encoder::new(&mut bytes, width, height);
     encoder.set_color(png::ColorType::Rgb);

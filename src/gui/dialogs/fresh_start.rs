@@ -4,9 +4,10 @@
 use egui::Ui;
 use lucide_icons::Icon;
 
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{dialog, theme};
+use crate::gui::widgets::dialog;
 use crate::system::Command;
 use crate::text::counted;
 use crate::world::Snapshot;
@@ -32,7 +33,10 @@ impl FreshStart {
         let shown = dialog::show(ui, "Stored data", dialog::SMALL, |ui| {
             dialog::scrolled(ui, 0.0, |ui| {
                 show_removed_state(ui, snapshot);
-                ui.label("All brokers and programs can start again without this data. It is archived, and can be restored here.");
+                ui.label(
+                    "All brokers and programs can start again without this data. \
+                     It is archived, and can be restored here.",
+                );
                 let starts = Button::new("Start without data").icon(Icon::Eraser).clicked(ui);
                 if starts {
                     outbox.send(Command::FreshStart);
@@ -40,7 +44,8 @@ impl FreshStart {
                 show_old_states(ui, snapshot, outbox) || starts
             })
         });
-        self.open = !shown.is_closed && !shown.inner;
+        let has_sent_command = shown.inner;
+        self.open = !shown.is_closed && !has_sent_command;
     }
 }
 

@@ -6,9 +6,10 @@ use lucide_icons::Icon;
 use super::chooser::Scenarios;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{controls, dialog, theme};
+use crate::gui::widgets::{controls, dialog};
 
 /// The two halves of the list.
 const HALVES: [&str; 2] = ["One broker", "Bridges between brokers"];
@@ -86,13 +87,17 @@ impl Lessons {
         let afresh = Button::quiet("Forget my progress").icon(Icon::Eraser);
         let afresh = afresh.hint("Delete all answers on this device, for the next learner");
         let in_footer = ui.horizontal(|ui| {
-            let next = next_lesson(&scenarios.lessons_done).filter(|(number, _)| {
-                Button::primary(format!("Start lesson {number}")).icon(Icon::Play).clicked(ui)
-            });
-            afresh
-                .clicked(ui)
-                .then_some(LessonChoice::Afresh)
-                .or(next.map(|(_, name)| LessonChoice::BuiltIn(name)))
+            let mut clicked = None;
+            if let Some((number, name)) = next_lesson(&scenarios.lessons_done) {
+                let start = Button::primary(format!("Start lesson {number}")).icon(Icon::Play);
+                if start.clicked(ui) {
+                    clicked = Some(LessonChoice::BuiltIn(name));
+                }
+            }
+            if afresh.clicked(ui) {
+                clicked = Some(LessonChoice::Afresh);
+            }
+            clicked
         });
         in_footer.inner.or(chosen)
     }
@@ -108,19 +113,25 @@ fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
     if !names.is_empty() {
         ui.label(theme::bold("From your teacher"));
     }
-    let clicked =
-        names.iter().filter(|name| Button::item(*name).icon(Icon::GraduationCap).clicked(ui));
-    clicked.fold(None, |_, name| Some(LessonChoice::Added(name.clone())))
+    let mut chosen = None;
+    for name in names {
+        if Button::item(name).icon(Icon::GraduationCap).clicked(ui) {
+            chosen = Some(LessonChoice::Added(name.clone()));
+        }
+    }
+    chosen
 }
 
 fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> {
     let is_done = |name: &str| done.iter().any(|done| done == name);
     let next = next_lesson(done).map(|(_, name)| name);
-    let (mut chosen, mut is_shown) = (None, false);
+    let mut chosen = None;
+    let mut is_shown = false;
     ui.spacing_mut().item_spacing.y = 0.0;
     for (number, (name, files)) in (1..).zip(builtin::LESSONS) {
-        if let Some((own, subject, _)) = SUBJECTS.iter().find(|(.., first)| first == name) {
-            is_shown = *own == half;
+        if let Some((subject_half, subject, _)) = SUBJECTS.iter().find(|(.., first)| first == name)
+        {
+            is_shown = *subject_half == half;
             if is_shown {
                 ui.add_space(space::M);
                 controls::remark(ui, *subject);
@@ -129,7 +140,7 @@ fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> 
         }
         let text = files.iter().find(|(file, _)| *file == LESSON_FILE).map(|(_, text)| *text);
         let title = text.and_then(|text| text.lines().next()?.strip_prefix("# ")).unwrap_or(name);
-        let terms = TERMS.iter().find(|(own, _)| own == name).map_or("", |(_, terms)| terms);
+        let terms = TERMS.iter().find(|(lesson, _)| lesson == name).map_or("", |(_, terms)| terms);
         let (icon, remark) = match (is_done(name), next == Some(name)) {
             (true, _) => (Icon::CircleCheck, "finished"),
             (false, true) => (Icon::CirclePlay, terms),

@@ -1,4 +1,4 @@
-//! Dialogs that the Lab opens. Each owns what was entered in it. They may use `map` and `widgets`.
+//! Dialogs that the Lab opens. Each owns what was entered in it.
 
 pub(super) mod chooser;
 pub(super) mod consent;

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 
 use egui::{Label, RichText, Ui};
 
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{IN_BROWSER, controls, dialog, theme};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::system::Command;
 use crate::system::run_control::{RunControl, RunStatus, Shared};
 

@@ -13,12 +13,13 @@ use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::folder::{Folder, draft_time};
 use crate::files::save::in_place;
 use crate::gui::map::Picture;
+use crate::gui::style::text::{how_many, times};
+use crate::gui::style::tokens::{radius, space};
+use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::job::{self, Job};
-use crate::gui::widgets::text::{how_many, times};
-use crate::gui::widgets::tokens::{radius, space};
-use crate::gui::widgets::{IN_BROWSER, controls, dialog, text, theme};
+use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::run::lesson;
 use crate::run::slices::end_slice;
 use crate::run::spec::HOST;
@@ -32,7 +33,7 @@ const CARD_WIDTH: f32 = 380.0;
 #[derive(Debug)]
 pub(super) struct Systems {
     cards: Vec<Card>,
-    /// It makes the cards, whose pictures need a world each.
+    /// The job that makes the cards, whose pictures need a world each.
     previews: Option<Job<Vec<Card>>>,
     mode: Mode,
     /// The path that the user has typed.
@@ -41,7 +42,7 @@ pub(super) struct Systems {
     /// The last folders and the unsaved systems, each with the name of an unsaved one.
     recent: Vec<(String, Option<String>)>,
     /// The unsaved system whose *Discard* was clicked once.
-    doomed: Option<String>,
+    to_discard: Option<String>,
     /// Why the folder cannot be opened.
     error: Option<String>,
 }
@@ -90,14 +91,15 @@ impl Systems {
             folder: String::new(),
             picker: FolderPicker::default(),
             recent: recent.collect(),
-            doomed: None,
+            to_discard: None,
             error: None,
         }
     }
 
     /// Shows why a folder cannot be opened.
     pub(super) fn refuse(&mut self, path: &str, why: String) {
-        (self.folder, self.error) = (path.to_owned(), Some(why));
+        path.clone_into(&mut self.folder);
+        self.error = Some(why);
     }
 
     /// Returns what the user chooses. Unsaved systems that the user discards are added to `discarded`.
@@ -124,30 +126,41 @@ impl Systems {
         dialog::scrolled(ui, 0.0, |ui| {
             ui.add_space(space::XS);
             ui.label(theme::bold("Your files"));
-            let own = self.show_own(ui, scenarios).or(self.show_recent(ui, discarded));
+            let folder = self.show_folder_choice(ui, scenarios).or(self.show_recent(ui, discarded));
             if let Some(error) = &self.error {
                 dialog::error(ui, error);
             }
             ui.add_space(space::S);
             ui.label(theme::bold("Built-in systems"));
-            self.cards.extend(job::take_result(&mut self.previews, ui.ctx()).into_iter().flatten());
+            if let Some(cards) = job::take_result(&mut self.previews, ui.ctx()) {
+                self.cards.extend(cards);
+            }
             if self.previews.is_some() {
                 job::show_progress(ui, "Drawing the systems…");
             }
             let built_in = self.show_cards(ui).map(|name| (name.to_owned(), self.mode));
-            let Some(path) = own else { return built_in };
+            let Some(path) = folder else { return built_in };
             if scenarios.choose_folder.is_some() || path == builtin::EMPTY {
                 return Some((path, self.mode));
             }
-            check(scenarios, &path, self.mode).map_err(|why| self.refuse(&path, why)).ok()
+            match check(scenarios, &path, self.mode) {
+                Ok(choice) => Some(choice),
+                Err(why) => {
+                    self.refuse(&path, why);
+                    None
+                }
+            }
         })
     }
 
     /// The ways to a folder, and to an empty system. Returns the path that the user chooses.
-    fn show_own(&mut self, ui: &mut Ui, scenarios: &Scenarios) -> Option<String> {
+    fn show_folder_choice(&mut self, ui: &mut Ui, scenarios: &Scenarios) -> Option<String> {
         let mut chosen = match self.picker.poll() {
             Some(Ok(path)) => Some(path.display().to_string()),
-            Some(Err(why)) => self.error.replace(why).and(None),
+            Some(Err(why)) => {
+                self.error = Some(why);
+                None
+            }
             None => None,
         };
         ui.horizontal_wrapped(|ui| {
@@ -194,23 +207,29 @@ impl Systems {
     fn show_recent(&mut self, ui: &mut Ui, discarded: &mut Vec<String>) -> Option<String> {
         let mut chosen = None;
         for (path, label) in self.recent.clone() {
-            let is_sure = self.doomed.as_ref() == Some(&path);
+            let is_sure = self.to_discard.as_ref() == Some(&path);
             let discard = label.as_ref().map(|label| {
-                let button = Button::new("Discard permanently").icon(Icon::Trash2);
-                if is_sure { button } else { Button::symbol(Icon::Trash2, "Discard") }.of(label)
+                let button = if is_sure {
+                    Button::new("Discard permanently").icon(Icon::Trash2)
+                } else {
+                    Button::symbol(Icon::Trash2, "Discard")
+                };
+                button.of(label)
             });
             ui.horizontal(|ui| {
                 let width = ui.available_width()
-                    - discard.as_ref().map_or(0.0, |own| own.size(ui).x + space::S);
+                    - discard.as_ref().map_or(0.0, |button| button.size(ui).x + space::S);
                 let icon = if label.is_some() { Icon::FilePen } else { Icon::Folder };
                 let item = Button::item(label.as_ref().unwrap_or(&path)).icon(icon);
                 let item = ui.scope(|ui| {
                     ui.set_width(width);
                     item.clicked(ui)
                 });
-                chosen = item.inner.then(|| path.clone()).or(chosen.take());
+                if item.inner {
+                    chosen = Some(path.clone());
+                }
                 if discard.is_some_and(|discard| discard.clicked(ui)) {
-                    self.doomed = Some(path.clone());
+                    self.to_discard = Some(path.clone());
                     if is_sure {
                         in_place::forget(path.as_ref());
                         self.recent.retain(|(other, _)| *other != path);
@@ -224,7 +243,8 @@ impl Systems {
 
     /// Returns the name of the built-in system that is chosen.
     fn show_cards(&self, ui: &mut Ui) -> Option<&'static str> {
-        let (mut chosen, columns) = (None, how_many(ui.available_width(), CARD_WIDTH));
+        let mut chosen = None;
+        let columns = how_many(ui.available_width(), CARD_WIDTH);
         let step = (ui.available_width() - space::S) / times(columns);
         for row in self.cards.chunks(columns) {
             let texts: Vec<_> =
@@ -238,7 +258,9 @@ impl Systems {
                     all.min + vec2(step * times(index), 0.0),
                     vec2(step - space::S, all.height()),
                 );
-                chosen = card.show(ui, rect, text).then_some(card.name).or(chosen);
+                if card.show(ui, rect, text) {
+                    chosen = Some(card.name);
+                }
             }
         }
         chosen
@@ -248,7 +270,9 @@ impl Systems {
 async fn cards() -> Vec<Card> {
     let mut cards = Vec::new();
     for name in builtin::NAMES {
-        cards.extend(Card::new(name));
+        if let Some(card) = Card::new(name) {
+            cards.push(card);
+        }
         end_slice().await;
     }
     cards
@@ -262,7 +286,8 @@ impl Card {
     }
 
     fn description(&self, ui: &Ui, width: f32) -> Arc<egui::Galley> {
-        let (font, colour) = (theme::sizes(ui).small_font(), theme::palette(ui).weak);
+        let font = theme::sizes(ui).small_font();
+        let colour = theme::palette(ui).weak;
         ui.painter().layout(
             self.system.description.clone(),
             font,
@@ -273,7 +298,9 @@ impl Card {
 
     /// Returns whether the user chooses it.
     fn show(&self, ui: &Ui, rect: Rect, description: Arc<egui::Galley>) -> bool {
-        let (palette, sizes, painter) = (theme::palette(ui), theme::sizes(ui), ui.painter());
+        let palette = theme::palette(ui);
+        let sizes = theme::sizes(ui);
+        let painter = ui.painter();
         let response = ui.interact(rect, ui.scope_id().with(self.name), Sense::click());
         response.widget_info(|| {
             WidgetInfo::labeled(Role::Button, true, format!("Open {}", self.system.title))

@@ -4,11 +4,11 @@ use egui::Ui;
 
 use crate::files::discover::{Choices, KnownAddress, UnclearAddress};
 use crate::files::folder::Folder;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
-use crate::gui::widgets::tokens::space;
 
-/// One question for each address.
+/// Asks either where the unclear addresses of bridges lead, or which of several config files each broker uses.
 #[derive(Clone)]
 pub(crate) struct Question {
     unclear: Vec<UnclearAddress>,
@@ -34,7 +34,7 @@ impl Question {
         if project.variants.is_empty() || !chosen.variants.is_empty() {
             let mut question = Self::new(&project.unclear());
             question.answers.variants.clone_from(&chosen.variants);
-            return (!question.unclear.is_empty()).then_some(question);
+            return if question.unclear.is_empty() { None } else { Some(question) };
         }
         let answers = Choices {
             addresses: Vec::new(),

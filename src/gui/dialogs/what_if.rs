@@ -6,11 +6,12 @@ use std::sync::Arc;
 use egui::{Label, RichText, Ui};
 
 use crate::experiment::{Failure, Outcome};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
+use crate::gui::texts::part_text;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::dialog;
 use crate::gui::widgets::job::{self, Job};
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::part_text;
-use crate::gui::widgets::{dialog, theme};
 use crate::run::slices::end_slice;
 use crate::system::command::to_command;
 use crate::system::run_control::{FailureOutcome, RunControl, RunStatus};
@@ -104,7 +105,8 @@ fn show_outcome(ui: &mut Ui, outcome: &FailureOutcome, general: Option<Outcome>)
     let line = |ui: &mut Ui, text: String, colour| {
         ui.add(Label::new(RichText::new(text).color(colour)).wrap());
     };
-    let hint = "Cause this failure in your run, until you repair it. The run after this moment is discarded.";
+    let hint = "Cause this failure in your run, until you repair it. \
+                The run after this moment is discarded.";
     let row = ui.horizontal_top(|ui| {
         let is_clicked = Button::new("Do it").of(&outcome.failure).hint(hint).clicked(ui);
         ui.vertical(|ui| {

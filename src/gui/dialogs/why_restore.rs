@@ -1,5 +1,5 @@
-//! The dialog that explains the last restart, and plays it with and without what brings its states back. It sends no
-//! command.
+//! The dialog that explains the last restart. It simulates that restart twice, with and without the things that bring the
+//! programs' states back (each a [`Support`]), and compares the two runs. It sends no command.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,13 +8,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use egui::{Label, Ui};
 
 use crate::conf::Engine;
+use crate::gui::style::theme;
+use crate::gui::texts::event_text::EventText;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::comparison::Comparison;
-use crate::gui::widgets::event_text::EventText;
 use crate::gui::widgets::job::{self, Job};
-use crate::gui::widgets::{controls, dialog, theme};
+use crate::gui::widgets::{controls, dialog};
+use crate::run::restore_causes::{Restart, Support, is_start, origins};
 use crate::run::story::Story;
-use crate::run::take_away::{Restart, Support, is_start, origins};
 use crate::system::System;
 use crate::text::{capitalized, joined};
 use crate::trace::Entry;
@@ -34,10 +35,10 @@ pub(crate) struct WhyRestore {
 #[derive(Debug)]
 struct Experiment {
     restart: Arc<Restart>,
-    search: Option<Job<Result<Finding, String>>>,
+    search: Option<Job<Result<SearchResult, String>>>,
     /// How many changes the search has tried.
     tried: Arc<AtomicUsize>,
-    finding: Option<Result<Finding, String>>,
+    search_result: Option<Result<SearchResult, String>>,
     /// What the second run lacks.
     without: BTreeSet<Support>,
     second_run: Option<Job<Result<Comparison, String>>>,
@@ -45,7 +46,7 @@ struct Experiment {
 }
 
 #[derive(Debug)]
-struct Finding {
+struct SearchResult {
     /// The restart as it is.
     whole: Arc<Story>,
     /// The sentence about the smallest change that loses a state.
@@ -118,7 +119,7 @@ impl Experiment {
             search: Some(Job::new(search(Arc::clone(&restart), Arc::clone(&tried)))),
             restart,
             tried,
-            finding: None,
+            search_result: None,
             without: BTreeSet::new(),
             second_run: None,
             comparison: None,
@@ -126,14 +127,16 @@ impl Experiment {
     }
 
     fn show(&mut self, ui: &mut Ui) {
-        if let Some(finding) = job::take_result(&mut self.search, ui.ctx()) {
-            self.without.extend(finding.iter().flat_map(|finding| &finding.without));
-            self.finding = Some(finding);
+        if let Some(search_result) = job::take_result(&mut self.search, ui.ctx()) {
+            if let Ok(search_result) = &search_result {
+                self.without.extend(&search_result.without);
+            }
+            self.search_result = Some(search_result);
         }
-        let whole = match &self.finding {
-            Some(Ok(finding)) => {
-                ui.add(Label::new(theme::bold(&finding.conclusion)).wrap());
-                Arc::clone(&finding.whole)
+        let whole = match &self.search_result {
+            Some(Ok(search_result)) => {
+                ui.add(Label::new(theme::bold(&search_result.conclusion)).wrap());
+                Arc::clone(&search_result.whole)
             }
             Some(Err(why)) => return dialog::error(ui, why),
             None => {
@@ -177,7 +180,9 @@ impl Experiment {
             ui.label("Second run without:");
             for support in Support::ALL {
                 if Button::choice(support.words().0, self.without.contains(&support)).clicked(ui) {
-                    self.without = &self.without ^ &BTreeSet::from([support]);
+                    if !self.without.remove(&support) {
+                        self.without.insert(support);
+                    }
                     self.second_run = None;
                     self.comparison = None;
                 }
@@ -187,18 +192,18 @@ impl Experiment {
 }
 
 /// Looks for the smallest change with which the restart loses a state. It counts its runs in `tried`.
-async fn search(restart: Arc<Restart>, tried: Arc<AtomicUsize>) -> Result<Finding, String> {
+async fn search(restart: Arc<Restart>, tried: Arc<AtomicUsize>) -> Result<SearchResult, String> {
     let whole = Arc::new(restart.play(&[]).await?);
     if restart.loses_state(&whole) {
         let conclusion = "This restart loses a state already, without any change.".to_owned();
-        return Ok(Finding { whole, conclusion, without: Vec::new() });
+        return Ok(SearchResult { whole, conclusion, without: Vec::new() });
     }
     let count = || {
         tried.fetch_add(1, Ordering::Relaxed);
     };
     let smallest = restart.smallest_loss(&whole, count).await?;
     let conclusion = conclusion(smallest.as_deref().unwrap_or_default());
-    Ok(Finding { whole, conclusion, without: smallest.unwrap_or(Support::ALL.into()) })
+    Ok(SearchResult { whole, conclusion, without: smallest.unwrap_or(Support::ALL.into()) })
 }
 
 /// Plays the restart without these supports, and compares that with `whole`.
@@ -214,11 +219,20 @@ async fn compare(
 
 /// `smallest` are the fewest supports without which a state is lost.
 fn conclusion(smallest: &[Support]) -> String {
-    let names = joined(smallest.iter().map(|own| own.words().0), "and");
+    let names = joined(smallest.iter().map(|support| support.words().0), "and");
     match smallest {
-        [] => "No change below makes this restart lose a state: the programs that keep running still have all of them.".to_owned(),
+        [] => String::from(
+            "No change below makes this restart lose a state: \
+             the programs that keep running still have all of them.",
+        ),
         [one] => format!("The smallest change that loses a state: {}.", one.words().1),
-        [_, _] => format!("{} can each restore the state alone. It is lost only without both.", capitalized(&names)),
-        _ => format!("{} can each restore the state alone. It is lost only without all of them.", capitalized(&names)),
+        [_, _] => format!(
+            "{} can each restore the state alone. It is lost only without both.",
+            capitalized(&names)
+        ),
+        _ => format!(
+            "{} can each restore the state alone. It is lost only without all of them.",
+            capitalized(&names)
+        ),
     }
 }

@@ -2,11 +2,11 @@
 
 use egui::Ui;
 
+use super::bridge;
 use super::{Editor, RuleEditor};
-use crate::gui::build;
+use crate::gui::context::outbox::Outbox;
 use crate::gui::map::Selection;
 use crate::gui::widgets::controls;
-use crate::gui::widgets::outbox::Outbox;
 use crate::system::BridgeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
@@ -35,15 +35,17 @@ impl RuleEditor {
         selected: Option<&Selection>,
         outbox: &Outbox,
     ) -> Result<Option<BridgeName>, String> {
-        let Some(editor) = self.editor.as_mut().filter(|editor| !editor.is_of_lesson()) else {
+        let Some(editor) = &mut self.editor else { return Ok(None) };
+        if editor.is_of_lesson() {
             return Ok(None);
-        };
+        }
         editor.follow(ui, snapshot, selected);
         let (has_form, is_about_files) = match selected {
             None => (false, true),
             Some(Selection::Host(_)) => (true, true),
             Some(Selection::Cable(name)) => {
-                (snapshot.bridge_of(name).is_some(), snapshot.bridge_of(name).is_some())
+                let is_bridge = snapshot.bridge_of(name).is_some();
+                (is_bridge, is_bridge)
             }
             Some(Selection::Node(_)) => (true, false),
             Some(Selection::Client(_) | Selection::Http(_)) => (false, false),
@@ -77,7 +79,7 @@ impl Editor {
         let result = match (selected, board_of(snapshot, selected)) {
             (Some(Selection::Cable(name)), _) => {
                 let bridge = BridgeName::new(name.as_str());
-                build::bridge::show(ui, snapshot, &bridge, &mut self.files, outbox).map(|()| None)
+                bridge::show(ui, snapshot, &bridge, &mut self.files, outbox).map(|()| None)
             }
             (_, Some(host)) => self.board_form.show(ui, snapshot, host, &mut self.files, outbox),
             (_, None) => Ok(None),

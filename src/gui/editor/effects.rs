@@ -4,9 +4,11 @@
 use egui::{Grid, Label, RichText, TextStyle, Ui};
 
 use super::reading::Loss;
-use crate::gui::widgets::part_text;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, dialog, names, theme};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::names;
+use crate::gui::texts::part_text;
+use crate::gui::widgets::{controls, dialog};
 use crate::lint::Route;
 use crate::mqtt::Topic;
 use crate::system::System;
@@ -79,7 +81,8 @@ pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
     }
     for Loss { row, advice, on_mosquitto } in losses {
         let rules = row.rules.as_ref().map(|rules| format!(" ({rules})")).unwrap_or_default();
-        let outcome = row.outcome.map_or("it forwards nothing".to_owned(), |own| own.to_string());
+        let outcome =
+            row.outcome.map_or("it forwards nothing".to_owned(), |outcome| outcome.to_string());
         let text = RichText::new(format!(
             "{}{rules}: {outcome}",
             part_text::failure(system, &row.failure)

@@ -1,18 +1,31 @@
-//! The editor of a system: a form for the selected part, or the text of a file, and what the
-//! edited system will do. It reads and writes no files.
+//! The editor of a system: a form for the selected part, or the text of a file, and what the edited system will do.
+//! Every edit changes only the system's [`Files`], which keep the history for *Undo*. Only `saving` writes them to the
+//! disk.
 //!
 //! ```text
+//! "Add board", the forms, a bridge drawn on the map ---> Files ---> Command::ChangeSystem
 //! each keystroke ---> Reading: mistakes
 //! a short pause  ---> findings, fixes, where topics go, what a failure loses; the System
 //! Apply          ---> Command::ChangeSystem
 //! ```
 //!
-//! This folder owns the tab *Files*, and the settings in the inspector. It may use `build`, `panels`, `map` and
-//! `widgets`.
+//! This folder owns the tab *Files*, and the settings in the inspector.
 
+mod board;
+mod bridge;
 mod details;
 mod effects;
+mod files;
+mod new_board;
+mod origin;
+pub(crate) mod program;
 mod reading;
+mod save_check;
+mod save_dialog;
+mod saving;
+#[cfg(test)]
+mod saving_tests;
+mod suggestion;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -25,17 +38,25 @@ use egui::{
     WidgetInfo,
 };
 
-use self::reading::Reading;
-use super::build;
-use super::build::{BoardForm, Files, Message, NewBoard, SaveAction, Saving, Source};
+use self::board::{BoardForm, add_bridge};
+
+use self::files::{APPLIED_TEXT, Message};
+pub use self::files::{Disk, Source};
+pub(crate) use self::files::{Files, Step};
+use self::new_board::NewBoard;
+use self::reading::{BridgeIndex, Reading};
+pub(crate) use self::saving::SaveAction;
+use self::saving::Saving;
+pub(crate) use self::suggestion::Suggestion;
+use super::context::outbox::Outbox;
 use super::map::Selection;
+use super::style::theme;
+use super::style::tokens::NARROW;
 use super::widgets::button::Button;
+use super::widgets::dialog;
 use super::widgets::findings::{self, show_findings};
 use super::widgets::job::{self, Job};
-use super::widgets::outbox::Outbox;
 use super::widgets::rule_switch::Switch;
-use super::widgets::tokens::NARROW;
-use super::widgets::{dialog, theme};
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
@@ -54,12 +75,14 @@ const EFFECTS_PART: f32 = 0.45;
 /// How many frames scroll to a bridge: in the first one, the text may not have its final width.
 const SCROLL_FRAMES: u8 = 3;
 
-/// The editor. Without a [`Source`], it only says why there is nothing to edit.
+/// The editor as the Lab sees it. A run may have no [`Source`]. Then there is nothing to edit, and each edit fails with a
+/// sentence that says so.
 #[derive(Debug, Default)]
 pub(crate) struct RuleEditor {
     editor: Option<Editor>,
 }
 
+/// The state of the editor of a run that has files.
 #[derive(Debug)]
 struct Editor {
     files: Files,
@@ -67,14 +90,14 @@ struct Editor {
     board_form: BoardForm,
     saving: Saving,
     reading: Reading,
-    /// The index of the file that is shown, and of the bridge in that file.
-    chosen: (usize, usize),
+    /// The file that is shown, and the bridge in it.
+    chosen: BridgeIndex,
     /// What was last selected on the map.
     selected: Option<Selection>,
     /// How often the user has typed.
     keystrokes: u64,
     /// The line that a lesson is about.
-    place: Option<usize>,
+    lesson_line: Option<usize>,
     /// In how many more frames the text scrolls to the bridge, or to that line.
     scroll_frames: u8,
     /// The line that was changed in the last frame. Its findings must be visible.
@@ -83,7 +106,7 @@ struct Editor {
     topic: String,
     /// When the system is to be built, in the time of egui; none if it is built.
     build_at: Option<f64>,
-    /// It builds the system, and completes the reading.
+    /// The job that builds the system, and completes the reading.
     check: Option<Job<(Reading, BuiltSystem)>>,
     /// None until the typed text is checked.
     system: Option<BuiltSystem>,
@@ -102,10 +125,11 @@ impl RuleEditor {
     /// # Errors
     /// In words, when the system cannot run.
     pub(crate) fn add_client(&mut self, host: &HostName, outbox: &Outbox) -> Result<(), String> {
-        let editor = self.editor()?;
-        let system = editor.files.system()?;
-        let login = system.known_login(host);
-        editor.change("Added a client", outbox, |folder| folder.add_client(host.as_str(), login))
+        self.edit(|files| {
+            let system = files.system()?;
+            let login = system.known_login(host);
+            files.change("Added a client", outbox, |folder| folder.add_client(host.as_str(), login))
+        })
     }
 
     /// Adds a tile for a value of a device.
@@ -113,10 +137,11 @@ impl RuleEditor {
     /// # Errors
     /// In words, when the system cannot run.
     pub(crate) fn add_tile(&mut self, tile: &NewTile, outbox: &Outbox) -> Result<(), String> {
-        let editor = self.editor()?;
-        let system = editor.files.system()?;
-        let login = system.known_login(&HostName::new(&tile.board));
-        editor.change("Added a tile", outbox, |folder| folder.add_tile(tile, login))
+        self.edit(|files| {
+            let system = files.system()?;
+            let login = system.known_login(&HostName::new(&tile.board));
+            files.change("Added a tile", outbox, |folder| folder.add_tile(tile, login))
+        })
     }
 
     /// Adds rules to the bridges with these names, as one change.
@@ -128,15 +153,11 @@ impl RuleEditor {
         rules: &[(String, BridgeRule)],
         outbox: &Outbox,
     ) -> Result<(), String> {
-        self.editor()?.change(
-            &format!("Added {}", counted(rules.len(), "bridge rule")),
-            outbox,
-            |folder| {
-                rules
-                    .iter()
-                    .try_for_each(|(bridge, rule)| folder.change_rule(bridge, None, Some(rule)))
-            },
-        )
+        let what = format!("Added {}", counted(rules.len(), "bridge rule"));
+        let add_all = |folder: &mut Folder| {
+            rules.iter().try_for_each(|(bridge, rule)| folder.change_rule(bridge, None, Some(rule)))
+        };
+        self.edit(|files| files.change(&what, outbox, add_all))
     }
 
     /// Adds a bridge from the broker of a host to that of another one. Returns its name.
@@ -146,13 +167,11 @@ impl RuleEditor {
     pub(crate) fn add_bridge(
         &mut self,
         snapshot: &Snapshot,
-        (from, to): (&HostName, &HostName),
+        from: &HostName,
+        to: &HostName,
         outbox: &Outbox,
     ) -> Result<BridgeName, String> {
-        let editor = self.editor()?;
-        let name = build::add_bridge(snapshot, from, to, &mut editor.files, outbox)?;
-        editor.files_changed();
-        Ok(name)
+        self.edit(|files| add_bridge(snapshot, from, to, files, outbox))
     }
 
     /// Changes the direction or the QoS of a bridge's rule, which is named by its index.
@@ -162,25 +181,22 @@ impl RuleEditor {
     pub(crate) fn switch_rule(
         &mut self,
         bridge: &str,
-        change: (usize, Switch),
+        index: usize,
+        switch: Switch,
         outbox: &Outbox,
     ) -> Result<(), String> {
-        let editor = self.editor()?;
-        build::bridge::switch(bridge, change, &mut editor.files, outbox)?;
-        editor.files_changed();
-        Ok(())
+        self.edit(|files| {
+            bridge::apply(bridge::Change::Switch(index, switch), bridge, files, outbox)
+        })
     }
 
     /// Makes a change that the Lab has suggested.
     pub(crate) fn accept(
         &mut self,
-        suggestion: &build::Suggestion,
+        suggestion: &Suggestion,
         outbox: &Outbox,
     ) -> Result<(), String> {
-        let editor = self.editor()?;
-        suggestion.apply(&mut editor.files, outbox)?;
-        editor.files_changed();
-        Ok(())
+        self.edit(|files| suggestion.apply(files, outbox))
     }
 
     /// Adds what the user has copied: a board, or the text of a `mosquitto.conf`.
@@ -188,7 +204,9 @@ impl RuleEditor {
     /// # Errors
     /// When it is neither.
     pub(crate) fn paste(&mut self, text: &str, outbox: &Outbox) -> Result<(), String> {
-        self.editor()?.change("Pasted a board", outbox, |folder| folder.paste(text).map(drop))
+        self.edit(|files| {
+            files.change("Pasted a board", outbox, |folder| folder.paste(text).map(drop))
+        })
     }
 
     /// The text of a board, for the clipboard.
@@ -214,20 +232,12 @@ impl RuleEditor {
         self.editor()?.files.link()
     }
 
-    /// The last change that can be undone, or done again.
-    pub(crate) fn next_step(&self, is_undo: bool) -> Option<&str> {
-        self.editor.as_ref()?.files.next(is_undo)
-    }
-
     /// Undoes the last change, or does it again.
     ///
     /// # Errors
     /// In words, when the system from then cannot run.
-    pub(crate) fn step(&mut self, is_undo: bool, outbox: &Outbox) -> Result<(), String> {
-        let editor = self.editor()?;
-        editor.files.step(is_undo, outbox)?;
-        editor.files_changed();
-        Ok(())
+    pub(crate) fn step(&mut self, step: Step, outbox: &Outbox) -> Result<(), String> {
+        self.edit(|files| files.step(step, outbox))
     }
 
     /// Returns to the files of the built-in system, or to those that were last saved. Returns whether that changes any.
@@ -241,19 +251,9 @@ impl RuleEditor {
         Ok(has_changed)
     }
 
-    /// Whether the system was opened as unsaved work.
-    pub(crate) fn is_resumed(&self) -> bool {
-        self.editor.as_ref().is_some_and(|editor| editor.files.is_resumed)
-    }
-
-    /// Whether this unsaved work began with the system that is open.
-    pub(crate) fn is_origin_of(&self, draft: &Folder) -> bool {
-        self.editor.as_ref().is_some_and(|editor| editor.files.is_origin_of(draft))
-    }
-
-    /// Whether the user has typed something that does not run yet.
-    pub(crate) fn is_edited(&self) -> bool {
-        self.editor.as_ref().is_some_and(|editor| editor.files.is_edited())
+    /// The files with their history, if this run has files.
+    pub(crate) fn files(&self) -> Option<&Files> {
+        self.editor.as_ref().map(|editor| &editor.files)
     }
 
     /// Says that the system of these files runs. Where the edited ones differ, they are not applied yet.
@@ -263,11 +263,6 @@ impl RuleEditor {
         {
             editor.files.set_running(running.files.clone());
         }
-    }
-
-    /// How many changes can be undone.
-    pub(crate) fn undo_depth(&self) -> usize {
-        self.editor.as_ref().map_or(0, |editor| editor.files.undo_depth())
     }
 
     /// A number that grows with each change of the files, also while the user types.
@@ -322,16 +317,27 @@ impl RuleEditor {
         self.editor.as_mut().ok_or_else(|| "this run has no files that can be changed".to_owned())
     }
 
+    /// Lets `edit` change the files. If that succeeds, the editor shows what the new files do.
+    fn edit<T>(&mut self, edit: impl FnOnce(&mut Files) -> Result<T, String>) -> Result<T, String> {
+        let editor = self.editor()?;
+        let result = edit(&mut editor.files)?;
+        editor.files_changed();
+        Ok(result)
+    }
+
     /// Shows a file of the scenario, at this text.
     pub(crate) fn show_file(&mut self, name: &str, text: &str) {
         let Some(editor) = &mut self.editor else { return };
         editor.files_changed();
         let file = editor.reading.files.iter().position(|file| file.name == name);
-        if let Some(file) = file.filter(|file| *file != editor.chosen.0) {
-            editor.choose((file, 0));
+        if let Some(file) = file
+            && file != editor.chosen.file
+        {
+            editor.choose(BridgeIndex::first_in(file));
         }
         let found = editor.files.source.folder.files.get(name).and_then(|all| all.split_once(text));
-        editor.place = found.map(|(before, _)| before.lines().count().saturating_sub(1).max(1));
+        editor.lesson_line =
+            found.map(|(before, _)| before.lines().count().saturating_sub(1).max(1));
         editor.scroll_frames = SCROLL_FRAMES;
     }
 
@@ -353,7 +359,9 @@ impl RuleEditor {
                 editor.follow(ui, snapshot, selected);
                 editor.show_files(ui, &snapshot.system, outbox);
             }
-            None => drop(ui.label("This run has no files that can be changed.")),
+            None => {
+                ui.label("This run has no files that can be changed.");
+            }
         }
     }
 }
@@ -366,14 +374,14 @@ impl Editor {
         let files = Files::new(source);
         Self {
             saving: Saving::new(&files),
-            chosen: (first.unwrap_or_default(), 0),
+            chosen: BridgeIndex::first_in(first.unwrap_or_default()),
             files,
             new_board: NewBoard::default(),
             board_form: BoardForm::default(),
             reading,
             selected: None,
             keystrokes: 0,
-            place: None,
+            lesson_line: None,
             scroll_frames: SCROLL_FRAMES,
             changed_line: None,
             topic: String::new(),
@@ -394,16 +402,16 @@ impl Editor {
             let found = match selected {
                 Some(Selection::Cable(name)) => self.reading.find(&BridgeName::new(name.as_str())),
                 _ => details::board_of(snapshot, selected).and_then(|host| {
-                    Some((
-                        self.reading
-                            .files
-                            .iter()
-                            .position(|file| file.board == host.name.as_str())?,
-                        0,
-                    ))
+                    let mut files = self.reading.files.iter();
+                    files
+                        .position(|file| file.board == host.name.as_str())
+                        .map(BridgeIndex::first_in)
                 }),
             };
-            if let Some(found) = found.filter(|_| !self.is_of_lesson() || self.place.is_none()) {
+            let stays_at_lesson_line = self.is_of_lesson() && self.lesson_line.is_some();
+            if let Some(found) = found
+                && !stays_at_lesson_line
+            {
                 self.choose(found);
             }
         }
@@ -413,7 +421,7 @@ impl Editor {
     fn show_files(&mut self, ui: &mut Ui, system: &System, outbox: &Outbox) {
         let is_lesson = self.is_of_lesson();
         ui.horizontal_wrapped(|ui| {
-            self.show_bridges(ui);
+            self.show_file_choice(ui);
             // In a lesson, *Try it* runs the files.
             if !is_lesson {
                 self.show_buttons(ui, outbox);
@@ -429,12 +437,12 @@ impl Editor {
         // On a phone and in a lesson, the text needs all the room.
         if is_lesson || ui.ctx().content_rect().width() < NARROW {
             let mistake =
-                self.reading.findings.iter().filter(|_| self.reading.has_mistakes).take(1);
+                if self.reading.has_mistakes { self.reading.findings.first() } else { None };
             Panel::bottom("first mistake")
                 .frame(Frame::new())
                 .show_separator_line(false)
                 .resizable(false)
-                .show(ui, |ui| show_findings(ui, mistake));
+                .show(ui, |ui| show_findings(ui, mistake.into_iter()));
         } else {
             effects.resizable(false).exact_size((size * EFFECTS_PART).round()).show(ui, |ui| {
                 // With a wide table, a panel without a horizontal scroll bar would grow.
@@ -448,17 +456,6 @@ impl Editor {
         CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui, is_lesson));
     }
 
-    fn change(
-        &mut self,
-        what: &str,
-        outbox: &Outbox,
-        edit: impl FnOnce(&mut Folder) -> Result<(), String>,
-    ) -> Result<(), String> {
-        self.files.change(what, outbox, edit)?;
-        self.files_changed();
-        Ok(())
-    }
-
     /// Shows what the new files do.
     fn files_changed(&mut self) {
         self.read();
@@ -466,19 +463,23 @@ impl Editor {
         self.build_at = Some(0.0);
     }
 
-    fn choose(&mut self, chosen: (usize, usize)) {
-        (self.chosen, self.place) = (chosen, None);
+    fn choose(&mut self, chosen: BridgeIndex) {
+        self.chosen = chosen;
+        self.lesson_line = None;
         self.scroll_frames = SCROLL_FRAMES;
     }
 
-    /// The name of the chosen bridge, and its line; none if the text has no such bridge.
-    fn bridge(&self) -> Option<&(BridgeName, usize)> {
-        self.reading.files.get(self.chosen.0)?.bridges.get(self.chosen.1)
+    /// The number of the `connection` line of the chosen bridge; none if the text has no such bridge.
+    fn bridge_line(&self) -> Option<usize> {
+        let (_, line) =
+            self.reading.files.get(self.chosen.file)?.bridges.get(self.chosen.bridge)?;
+        Some(*line)
     }
 
     fn text_changed(&mut self, ui: &Ui) {
         self.read();
-        (self.system, self.keystrokes) = (None, self.keystrokes + 1);
+        self.system = None;
+        self.keystrokes += 1;
         self.build_at = Some(ui.input(|input| input.time) + PAUSE);
     }
 
@@ -519,22 +520,22 @@ impl Editor {
         }
     }
 
-    fn show_bridges(&mut self, ui: &mut Ui) {
+    fn show_file_choice(&mut self, ui: &mut Ui) {
         let files = &self.reading.files;
         let mut chosen = self.chosen;
-        let selected = files.get(chosen.0).map_or("", |file| &file.name);
+        let selected = files.get(chosen.file).map_or("", |file| &file.name);
         let choice = ComboBox::from_id_salt("bridge to edit")
             .selected_text(selected)
             .show_ui(ui, |ui| {
                 for (index, file) in files.iter().enumerate() {
                     for (bridge, (name, _)) in file.bridges.iter().enumerate() {
                         let text = format!("{}: {name}", file.title);
-                        ui.selectable_value(&mut chosen, (index, bridge), text);
+                        ui.selectable_value(&mut chosen, BridgeIndex { file: index, bridge }, text);
                     }
                     // A bridge can also be added to a file that has none.
                     if file.bridges.is_empty() {
                         let text = file.title_without_bridge();
-                        ui.selectable_value(&mut chosen, (index, 0), text);
+                        ui.selectable_value(&mut chosen, BridgeIndex::first_in(index), text);
                     }
                 }
             })
@@ -559,7 +560,7 @@ impl Editor {
         if apply.enabled(system.is_some()).clicked(ui)
             && let Some(system) = system
         {
-            self.files.run(build::TEXT, system, outbox);
+            self.files.run(APPLIED_TEXT, system, outbox);
             self.board_form.forget();
         }
         if Button::new("Revert")
@@ -579,11 +580,11 @@ impl Editor {
         let mut scroll_to = self.changed_line.take().map(|line| (line, None));
         if self.scroll_frames > 0 {
             self.scroll_frames -= 1;
-            let line = self.place.or_else(|| self.bridge().map(|(_, line)| *line));
+            let line = self.lesson_line.or_else(|| self.bridge_line());
             scroll_to = line.map(|line| (line, Some(Align::Min)));
             ui.ctx().request_repaint();
         }
-        let Some(file) = self.reading.files.get(self.chosen.0) else {
+        let Some(file) = self.reading.files.get(self.chosen.file) else {
             ui.label("The files cannot be read.");
             return;
         };
@@ -600,42 +601,48 @@ impl Editor {
         }
     }
 
-    fn cure(&mut self, at: usize, outbox: &Outbox) {
-        let ((finding, fix), files) = (self.reading.cures[at].clone(), self.reading.files.clone());
-        let cured =
-            self.change(&format!("Applied the fix for \"{}\"", finding.id), outbox, |folder| {
-                for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
-                    let file = files.iter().find(|file| file.shown_name == edits[0].file);
-                    let text = file
-                        .and_then(|file| folder.files.get_mut(&file.name))
-                        .ok_or("the file is gone")?;
-                    *text = crate::lint::Edit::apply_all(edits, text);
-                }
-                Ok(())
-            });
-        self.files.error = cured.err().or(self.files.error.take());
+    /// Applies the fix with this index in the reading.
+    fn apply_fix(&mut self, index: usize, outbox: &Outbox) {
+        let (finding, fix) = &self.reading.fixes[index];
+        let what = format!("Applied the fix for \"{}\"", finding.id);
+        let applied = self.files.change(&what, outbox, |folder| {
+            for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
+                let file = self.reading.files.iter().find(|file| file.shown_name == edits[0].file);
+                let text = file
+                    .and_then(|file| folder.files.get_mut(&file.name))
+                    .ok_or("the file is gone")?;
+                *text = crate::lint::Edit::apply_all(edits, text);
+            }
+            Ok(())
+        });
+        match applied {
+            Ok(()) => self.files_changed(),
+            Err(why) => self.files.error = Some(why),
+        }
     }
 
-    /// Beside the text, the findings at its lines are left out, because it has them. Elsewhere, each is folded.
+    /// Lists the findings, first those with a fix. Beside the text of a file, those at its lines are left out, because the
+    /// text shows them. Elsewhere, each finding is folded.
     fn show_findings(&mut self, ui: &mut Ui, is_beside_text: bool, outbox: &Outbox) {
-        let file = self.reading.files.get(self.chosen.0).filter(|_| is_beside_text);
+        let file = if is_beside_text { self.reading.files.get(self.chosen.file) } else { None };
         let shown_file = file.map(|file| &file.shown_name);
-        let cures = self.reading.cures.iter().map(|(finding, _)| finding);
-        let others = self.reading.findings.iter().filter(|found| {
-            cures.clone().all(|own| own != *found)
-                && (found.line.is_none() || Some(&found.file) != shown_file)
+        let fixable = self.reading.fixes.iter().map(|(finding, _)| finding);
+        let others = self.reading.findings.iter().filter(|finding| {
+            let has_fix = fixable.clone().any(|other| other == *finding);
+            let is_in_text = finding.line.is_some() && Some(&finding.file) == shown_file;
+            !has_fix && !is_in_text
         });
         let mut clicked = None;
-        for (at, finding) in cures.clone().chain(others).enumerate() {
-            if is_beside_text || ui.push_id(at, |ui| findings::show_folded(ui, finding)).inner {
+        for (index, finding) in fixable.clone().chain(others).enumerate() {
+            if is_beside_text || ui.push_id(index, |ui| findings::show_folded(ui, finding)).inner {
                 show_findings(ui, [finding].into_iter());
-                clicked = (at < cures.len() && findings::fix_button(ui, finding))
-                    .then_some(at)
-                    .or(clicked);
+                if index < fixable.len() && findings::fix_button(ui, finding) {
+                    clicked = Some(index);
+                }
             }
         }
-        if let Some(at) = clicked {
-            self.cure(at, outbox);
+        if let Some(index) = clicked {
+            self.apply_fix(index, outbox);
         }
         if let Some(Err(why)) = &self.system
             && !self.reading.has_mistakes
@@ -652,10 +659,10 @@ impl Editor {
         if self.is_checking() && !self.reading.has_losses() && !self.reading.has_mistakes {
             return job::show_progress(ui, "Simulating failures…");
         }
-        if let Some(file) =
-            self.reading.files.get(self.chosen.0).filter(|file| !file.board.is_empty())
+        if let Some(file) = self.reading.files.get(self.chosen.file)
+            && !file.board.is_empty()
         {
-            effects::show_losses(ui, system, &self.reading.losses_around(file, self.chosen.1));
+            effects::show_losses(ui, system, &self.reading.losses_around(file, self.chosen.bridge));
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::experiment::{Failure, Outcome};
 use crate::files::folder::Folder;
-use crate::gui::build::Source;
+use crate::gui::editor::Source;
 use crate::lint::losses::{Losses, Row};
 use crate::lint::{self, Finding, Route};
 use crate::mqtt::Topic;
@@ -19,10 +19,25 @@ pub(crate) struct Reading {
     /// The mistakes, and what the linter found; the worst first.
     pub findings: Vec<Finding>,
     /// Findings with their verified fixes.
-    pub cures: Vec<(Finding, lint::Fix)>,
+    pub fixes: Vec<(Finding, lint::Fix)>,
     losses: Vec<Loss>,
     pub has_mistakes: bool,
     pub routes: Vec<Route>,
+}
+
+/// Where a bridge is in a [`Reading`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct BridgeIndex {
+    /// The index in [`Reading::files`].
+    pub file: usize,
+    /// The index in that file's bridges. It is 0 for a file without bridges.
+    pub bridge: usize,
+}
+
+impl BridgeIndex {
+    pub(crate) fn first_in(file: usize) -> Self {
+        Self { file, bridge: 0 }
+    }
 }
 
 /// What a failure loses in the lab.
@@ -52,7 +67,7 @@ pub(crate) struct File {
 }
 
 impl File {
-    /// The text of its choice, if it has no bridge.
+    /// How the list of files names this one if it has no bridge.
     pub(crate) fn title_without_bridge(&self) -> String {
         if self.name == SCENARIO_FILE {
             format!("{} ({SCENARIO_FILE})", self.title)
@@ -65,7 +80,7 @@ impl File {
 impl Reading {
     /// Reads all files again, and finds their mistakes.
     pub(crate) fn update(&mut self, source: &Source) {
-        self.cures.clear();
+        self.fixes.clear();
         self.losses.clear();
         let Source { folder, engines, host, .. } = source;
         let partial = match folder.open_partial(host, engines) {
@@ -73,7 +88,8 @@ impl Reading {
             Err(ConfError { mistakes }) => {
                 // Without a valid `scenario.toml`, the boards are not known. The old list stays.
                 self.findings = lint::check(&lint::System { nodes: Vec::new(), mistakes });
-                (self.has_mistakes, self.routes) = (true, Vec::new());
+                self.has_mistakes = true;
+                self.routes = Vec::new();
                 return;
             }
         };
@@ -102,7 +118,8 @@ impl Reading {
             title: "Programs".to_owned(),
             bridges: Vec::new(),
         });
-        (self.files, self.has_mistakes) = (files, !partial.mistakes.is_empty());
+        self.files = files;
+        self.has_mistakes = !partial.mistakes.is_empty();
         self.findings.retain(|finding| !finding.is_about_a_line());
         let mistakes = lint::System { nodes: Vec::new(), mistakes: partial.mistakes };
         self.findings.splice(0..0, lint::check(&mistakes));
@@ -123,7 +140,7 @@ impl Reading {
         let is_here =
             |edit: &lint::Edit| self.files.iter().any(|file| file.shown_name == edit.file);
         let fixed = found.into_iter().filter_map(|(finding, fix)| Some((finding, fix?)));
-        self.cures = fixed.filter(|(_, fix)| fix.edits.iter().all(is_here)).collect();
+        self.fixes = fixed.filter(|(_, fix)| fix.edits.iter().all(is_here)).collect();
         self.files.iter_mut().for_each(|file| file.remotes.clear());
         for link in system.links() {
             let board = &system.nodes[link.local_node].name;
@@ -142,8 +159,8 @@ impl Reading {
 
     /// The losses of a file's broker, of its bridge with this index, and of the broker at the other end.
     pub(crate) fn losses_around(&self, file: &File, bridge: usize) -> Vec<&Loss> {
-        let (name, remote) =
-            (file.bridges.get(bridge), file.remotes.get(bridge).and_then(Option::as_ref));
+        let name = file.bridges.get(bridge);
+        let remote = file.remotes.get(bridge).and_then(Option::as_ref);
         let is_near = |Loss { row, .. }: &&Loss| match &row.failure {
             Failure::Cut(cut) => name.is_some_and(|(name, _)| name.as_str() == cut),
             _ => row.broker == file.board || Some(&row.broker) == remote,
@@ -154,9 +171,10 @@ impl Reading {
     }
 
     /// The index of a bridge's file, and of the bridge in it.
-    pub(crate) fn find(&self, name: &BridgeName) -> Option<(usize, usize)> {
+    pub(crate) fn find(&self, name: &BridgeName) -> Option<BridgeIndex> {
         self.files.iter().enumerate().find_map(|(index, file)| {
-            Some((index, file.bridges.iter().position(|(bridge, _)| bridge == name)?))
+            let bridge = file.bridges.iter().position(|(bridge, _)| bridge == name)?;
+            Some(BridgeIndex { file: index, bridge })
         })
     }
 }

@@ -10,7 +10,8 @@ use egui::{
     TextBuffer, TextEdit, TextStyle, Ui, UiBuilder, WidgetInfo, pos2,
 };
 
-use crate::gui::widgets::{findings, theme};
+use crate::gui::style::theme;
+use crate::gui::widgets::findings;
 use crate::lint::Finding;
 
 /// The width of the line numbers, in points.
@@ -36,7 +37,8 @@ pub(crate) fn show<'a>(
     }
     let mut layouter = |ui: &Ui, text: &dyn TextBuffer, width: f32| {
         let font = TextStyle::Monospace.resolve(ui.style());
-        let (palette, mut job) = (theme::palette(ui), LayoutJob::default());
+        let palette = theme::palette(ui);
+        let mut job = LayoutJob::default();
         // An empty text needs a format, too, for the height of its cursor.
         for line in text.as_str().split_inclusive('\n').chain([""]) {
             let colour =
@@ -70,24 +72,27 @@ pub(crate) fn show<'a>(
             state.cursor.set_char_range(Some(CCursorRange::one(cursor)));
             state.store(ui.ctx(), edit.response.id);
         }
-        let cursor = edit.cursor_range.filter(|_| edit.response.changed());
+        let is_changed = edit.response.changed();
+        let cursor = if is_changed { edit.cursor_range } else { None };
         let cursor_row = cursor.map(|range| edit.galley.layout_from_cursor(range.primary).row);
-        let mut changed_line = edit.response.changed().then_some(1);
-        let (mut line, mut is_first_row) = (1, true);
+        let mut changed_line = is_changed.then_some(1);
+        // A long line wraps into several rows.
+        let mut line = 1;
+        let mut is_first_row = true;
         for (index, row) in edit.galley.rows.iter().enumerate() {
             let rect = row.rect().translate(edit.galley_pos.to_vec2());
-            let ends = row.ends_with_newline || index + 1 == edit.galley.rows.len();
+            let ends_line = row.ends_with_newline || index + 1 == edit.galley.rows.len();
             let findings = by_line.get(&line).map(Vec::as_slice).unwrap_or_default();
             if is_first_row && ui.is_rect_visible(rect) {
                 show_number(ui, rect, line, findings);
             }
             let mut with_findings = rect;
-            if ends && !findings.is_empty() {
+            if ends_line && !findings.is_empty() {
                 let end = pos2(edit.response.rect.right(), rect.bottom() + FINDINGS_HEIGHT);
                 show_findings(ui, Rect::from_min_max(rect.left_bottom(), end), findings);
                 with_findings.max.y = end.y;
             }
-            if ends
+            if ends_line
                 && let Some((wanted, align)) = scroll_to
                 && wanted == line
             {
@@ -96,8 +101,8 @@ pub(crate) fn show<'a>(
             if cursor_row == Some(index) {
                 changed_line = Some(line);
             }
-            is_first_row = ends;
-            line += usize::from(ends);
+            is_first_row = ends_line;
+            line += usize::from(ends_line);
         }
         changed_line
     })
@@ -110,12 +115,15 @@ fn make_room(galley: &Arc<Galley>, findings: &Findings<'_>) -> Arc<Galley> {
         return Arc::clone(galley);
     }
     let mut galley = Galley::clone(galley);
-    let (mut line, mut room) = (1, 0.0);
+    let mut line = 1;
+    let mut room = 0.0;
     let last = galley.rows.len().saturating_sub(1);
     for (index, row) in galley.rows.iter_mut().enumerate() {
         row.pos.y += room;
         if row.ends_with_newline || index == last {
-            room += if findings.contains_key(&line) { FINDINGS_HEIGHT } else { 0.0 };
+            if findings.contains_key(&line) {
+                room += FINDINGS_HEIGHT;
+            }
             line += 1;
         }
     }
@@ -134,7 +142,8 @@ fn show_number(ui: &Ui, row: Rect, line: usize, findings: &[&Finding]) {
 }
 
 fn show_findings(ui: &mut Ui, place: Rect, findings: &[&Finding]) {
-    let (mut short, mut long) = (Vec::new(), Vec::new());
+    let mut short = Vec::new();
+    let mut long = Vec::new();
     for finding in findings {
         short.push(format!("{}: {}", finding.severity, finding.message));
         long.push(findings::finding_text(finding));

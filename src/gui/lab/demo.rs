@@ -10,15 +10,15 @@ use std::time::Duration;
 use egui::Ui;
 use lucide_icons::Icon;
 
-use super::Now;
+use super::FrameContext;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::conf::scenario::{Condition, Step, StepAction};
+use crate::gui::context::clock::Clock;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
+use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::outbox::Outbox;
 use crate::run::script::{Script, ScriptAction, timeout_in_titles};
 use crate::system::Command;
 use crate::system::command::to_command;
@@ -35,7 +35,8 @@ const READING_TIME: Duration = Duration::from_secs(4);
 const RESULT_TIME: Duration = Duration::from_secs(3);
 const FAILURE_TIME: Duration = Duration::from_secs(2);
 
-/// The Lab has fewer frames than this during steady traffic, and a step should follow its condition soon.
+/// How often the demo looks whether a step may go on. The Lab's own frames are rarer during steady traffic, and a step
+/// should follow its condition soon.
 const LOOK_EVERY: Duration = Duration::from_millis(150);
 
 /// The time between the last step and the result.
@@ -59,18 +60,18 @@ pub(super) enum DemoAction {
 
 impl Demos {
     /// Starts the system again with an empty state, and then the demo: its counts are those of a new run.
-    pub(super) fn play(&mut self, now: Now<'_>) {
-        now.outbox.send(Command::FreshStart);
-        if now.cx.run_status.is_some() {
+    pub(super) fn play(&mut self, frame: FrameContext<'_>) {
+        frame.outbox.send(Command::FreshStart);
+        if frame.cx.run_status.is_some() {
             // At a higher speed, a step would miss what lasts only for a moment.
-            now.outbox.send(Command::RunControl(RunControl::Speed(Speed::Real)));
+            frame.outbox.send(Command::RunControl(RunControl::Speed(Speed::Real)));
         }
-        let mut demo = Demo::new(now.cx);
+        let mut demo = Demo::new(frame.cx);
         // A program that the script stops first must not publish while the window waits for the fresh start.
         if let Some(Step { action: action @ StepAction::Stop(_), at: None, .. }) =
-            now.cx.system.steps.first()
+            frame.cx.system.steps.first()
         {
-            now.outbox.send(to_command(action));
+            frame.outbox.send(to_command(action));
             demo.is_first_sent = true;
         }
         self.demo = Some(demo);
@@ -81,22 +82,28 @@ impl Demos {
     }
 
     /// Lets the demo go on.
-    pub(super) fn advance(&mut self, ui: &Ui, now: Now<'_>) {
+    pub(super) fn advance(&mut self, ui: &Ui, frame: FrameContext<'_>) {
         if let Some(demo) = &mut self.demo {
-            demo.advance(ui, now.cx, now.outbox);
+            demo.advance(ui, frame.cx, frame.outbox);
         }
         // A simulated run that has a script plays it by itself after a fresh start.
-        self.demo.take_if(|_| !can_play(now.cx));
-        // Its last sentence is about a state, which the next command may end.
-        let done = now.cx.commands_done;
-        self.demo.take_if(|demo| {
-            (demo.has_settled || demo.problem.is_some())
-                && *demo.last_command.get_or_insert(done) != done
-        });
+        if !can_play(frame.cx) {
+            self.demo = None;
+        }
+        // The last sentence of a demo is about a state, which the next command may end. So that command closes the demo.
+        if let Some(demo) = &mut self.demo
+            && (demo.has_settled || demo.problem.is_some())
+        {
+            let done_at_end = *demo.commands_done_at_end.get_or_insert(frame.cx.commands_done);
+            if done_at_end != frame.cx.commands_done {
+                self.demo = None;
+            }
+        }
     }
 
-    pub(super) fn act(&mut self, action: DemoAction, Now { cx, .. }: Now<'_>) {
-        let (Some(demo), clock) = (&mut self.demo, cx.clock) else { return };
+    pub(super) fn act(&mut self, action: DemoAction, FrameContext { cx, .. }: FrameContext<'_>) {
+        let Some(demo) = &mut self.demo else { return };
+        let clock = cx.clock;
         match action {
             DemoAction::Play(plays) => demo.set_playing(plays, clock),
             DemoAction::Step => {
@@ -137,7 +144,7 @@ impl Demos {
                     .of("of the demo")
                     .hint("Do only the next step");
                 Notice::new(Level::Normal, sentence)
-                    .titled(progress(demo.script.steps(), demo.told))
+                    .titled(progress(demo.script.steps(), demo.sentence_step))
                     .with(
                         Button::quiet(text).icon(icon).of("the demo"),
                         Action::Demo(DemoAction::Play(!demo.is_playing)),
@@ -153,10 +160,9 @@ impl Demos {
         let plays = snapshot.run_status.as_ref().is_some_and(|run| run.script.is_some());
         let played = std::mem::replace(&mut self.played_script, plays);
         if played && !plays {
-            let mut expected = snapshot.system.expectations.iter();
-            self.concluded_at = expected
-                .all(|own| holds(&own.condition, snapshot))
-                .then_some(snapshot.commands_done);
+            let mut expectations = snapshot.system.expectations.iter();
+            let is_as_expected = expectations.all(|expected| holds(&expected.condition, snapshot));
+            self.concluded_at = is_as_expected.then_some(snapshot.commands_done);
         }
         played
     }
@@ -165,14 +171,19 @@ impl Demos {
     /// command.
     pub(super) fn script_notice(&self, snapshot: &Snapshot) -> Option<Notice> {
         let steps = &snapshot.system.steps;
-        let end = (self.concluded_at == Some(snapshot.commands_done))
-            .then_some((steps.len(), steps.len()));
-        let (done, all) = snapshot.run_status.as_ref()?.script.or(end)?;
+        let (done, all) = match snapshot.run_status.as_ref()?.script {
+            Some(progress) => progress,
+            None if self.concluded_at == Some(snapshot.commands_done) => (steps.len(), steps.len()),
+            None => return None,
+        };
         let reached = if is_result(steps, done) { done } else { done + 1 };
-        let told = steps.iter().take(reached).rposition(|step| step.say.is_some())?;
-        let title =
-            if done == all { "The demo is over.".to_owned() } else { progress(steps, told) };
-        Some(Notice::new(Level::Normal, steps[told].say.clone()?).titled(title))
+        let sentence_step = steps.iter().take(reached).rposition(|step| step.say.is_some())?;
+        let title = if done == all {
+            "The demo is over.".to_owned()
+        } else {
+            progress(steps, sentence_step)
+        };
+        Some(Notice::new(Level::Normal, steps[sentence_step].say.clone()?).titled(title))
     }
 }
 
@@ -187,16 +198,18 @@ fn has_sentences(steps: &[Step]) -> bool {
     steps.iter().any(|step| step.say.is_some())
 }
 
-/// "Step 2 of 12." The steps that belong to one sentence count as one. `told` is the index of the last one that has one.
-fn progress(steps: &[Step], told: usize) -> String {
+/// "Step 2 of 12." The steps that belong to one sentence count as one. `sentence_step` is the index of the step whose
+/// sentence is shown.
+fn progress(steps: &[Step], sentence_step: usize) -> String {
     let count = |steps: &[Step]| steps.iter().filter(|step| step.say.is_some()).count().max(1);
-    format!("Step {} of {}.", count(&steps[..=told]), count(steps))
+    format!("Step {} of {}.", count(&steps[..=sentence_step]), count(steps))
 }
 
 /// How many numbers the programs have published and received.
 fn counts(snapshot: &Snapshot) -> String {
-    let sum =
-        |name| snapshot.programs().filter_map(|(_, own)| own.state.shown.number(name)).sum::<u64>();
+    let sum = |name| {
+        snapshot.programs().filter_map(|(_, program)| program.state.shown.number(name)).sum::<u64>()
+    };
     match sum("published") {
         0 => String::new(),
         published => format!(
@@ -217,6 +230,7 @@ pub(super) fn can_play(snapshot: &Snapshot) -> bool {
 #[derive(Debug)]
 struct Demo {
     script: Script,
+    /// Whether the command of the first step was sent already, together with the fresh start.
     is_first_sent: bool,
     /// The number of commands and the newest archived state before the fresh start, until that is done.
     starting: Option<(u64, Option<PathBuf>)>,
@@ -229,15 +243,16 @@ struct Demo {
     paused_since: Option<Duration>,
     sentence: String,
     /// The index of the step that has this sentence.
-    told: usize,
-    /// When the last step was done, and whether its messages have had time to arrive.
+    sentence_step: usize,
+    /// When the last step was done.
     ended: Option<Duration>,
+    /// Whether the messages of the last step have had time to arrive.
     has_settled: bool,
     /// When the next sentence may be shown, and when the next command may be sent; in the time of the demo.
-    next_at: Duration,
-    command_at: Duration,
+    next_sentence_at: Duration,
+    next_command_at: Duration,
     /// How many commands were done when it was over or had stopped.
-    last_command: Option<u64>,
+    commands_done_at_end: Option<u64>,
     /// Why it cannot continue.
     problem: Option<String>,
 }
@@ -255,13 +270,13 @@ impl Demo {
             paused_since: None,
             starting: Some((snapshot.commands_done, snapshot.archived_states.first().cloned())),
             sentence: "The script is playing.".to_owned(),
-            told: 0,
+            sentence_step: 0,
             is_first_sent: false,
             ended: None,
             has_settled: false,
-            next_at: Duration::ZERO,
-            command_at: Duration::ZERO,
-            last_command: None,
+            next_sentence_at: Duration::ZERO,
+            next_command_at: Duration::ZERO,
+            commands_done_at_end: None,
             problem: None,
         }
     }
@@ -310,21 +325,30 @@ impl Demo {
 
     /// Shows the sentence of the next step if that is due. Returns when the step may begin.
     fn begin_step(&mut self, snapshot: &Snapshot, now: Duration) -> Duration {
-        let (steps, (next, _)) = (self.script.steps(), self.script.progress());
+        let steps = self.script.steps();
+        let (next, _) = self.script.progress();
         let Some(step) = steps.get(next) else { return now };
-        let is_true = matches!(&step.action, StepAction::WaitUntil { condition, .. } if holds(condition, snapshot));
-        let say = step
-            .say
-            .as_ref()
-            .filter(|say| **say != self.sentence && (is_true || !is_result(steps, next)));
+        let has_waited_enough = match &step.action {
+            StepAction::WaitUntil { condition, .. } => holds(condition, snapshot),
+            _ => false,
+        };
+        let may_speak = has_waited_enough || !is_result(steps, next);
+        let say = match &step.say {
+            Some(say) if may_speak && *say != self.sentence => Some(say),
+            _ => None,
+        };
         let due = match (say, &step.action) {
             _ if self.does_one_step => now,
-            (Some(_), _) => self.next_at,
+            (Some(_), _) => self.next_sentence_at,
             (None, StepAction::Wait(_) | StepAction::WaitUntil { .. }) => now,
-            (None, _) => self.command_at,
+            (None, _) => self.next_command_at,
         };
-        if let Some(say) = say.filter(|_| now >= due) {
-            (self.sentence, self.told, self.next_at) = (say.clone(), next, now + READING_TIME);
+        if let Some(say) = say
+            && now >= due
+        {
+            self.sentence.clone_from(say);
+            self.sentence_step = next;
+            self.next_sentence_at = now + READING_TIME;
         }
         due
     }
@@ -337,14 +361,14 @@ impl Demo {
             StepAction::Wait(_)
             | StepAction::WaitUntil { condition: Condition::Published { .. }, .. } => {}
             action => {
-                self.next_at = self.next_at.max(now + RESULT_TIME);
+                self.next_sentence_at = self.next_sentence_at.max(now + RESULT_TIME);
                 if has_sentences(steps)
                     && matches!(
                         action,
                         StepAction::Kill(_) | StepAction::PowerOff(_) | StepAction::Stop(_)
                     )
                 {
-                    self.command_at = now + FAILURE_TIME;
+                    self.next_command_at = now + FAILURE_TIME;
                 }
             }
         }
@@ -354,8 +378,9 @@ impl Demo {
     fn set_playing(&mut self, plays: bool, clock: Clock) {
         self.is_playing = plays;
         if plays {
-            let since = self.paused_since.take();
-            self.paused += since.map_or(Duration::ZERO, |since| clock.now().saturating_sub(since));
+            if let Some(since) = self.paused_since.take() {
+                self.paused += clock.now().saturating_sub(since);
+            }
         } else {
             self.paused_since.get_or_insert(clock.now());
         }
@@ -378,25 +403,26 @@ mod tests {
         let mut timeline =
             Timeline::new(Arc::new(spec.to_system().expect("a system")), spec).expect("a run");
         timeline.play_until(Duration::from_secs(30));
-        let (mut controller, mut demos) = (Controller::new(timeline), Demos::default());
+        let mut controller = Controller::new(timeline);
+        let mut demos = Demos::default();
         let (sender, commands) = crossbeam_channel::unbounded();
-        let (ctx, (outbox, _requests)) =
-            (egui::Context::default(), Outbox::new(&egui::Context::default(), sender));
-        for frame in 0..2_000 {
+        let ctx = egui::Context::default();
+        let (outbox, _requests) = Outbox::new(&egui::Context::default(), sender);
+        for frame_number in 0..2_000 {
             let snapshot = controller.snapshot();
-            let now = Now {
+            let frame = FrameContext {
                 cx: &crate::gui::fixtures::context(&snapshot),
                 outbox: &outbox,
                 is_one_window: true,
             };
             ctx.run_ui(egui::RawInput::default(), |ui| {
-                if frame == 0 { demos.play(now) } else { demos.advance(ui, now) }
+                if frame_number == 0 { demos.play(frame) } else { demos.advance(ui, frame) }
             })
             .textures_delta
             .clear();
             let notice = demos.notice(&snapshot, "fine").expect("a demo");
-            assert_eq!(frame == 0, notice.title == "The demo begins.");
-            if frame > 0 && !notice.title.starts_with("Step ") {
+            assert_eq!(frame_number == 0, notice.title == "The demo begins.");
+            if frame_number > 0 && !notice.title.starts_with("Step ") {
                 return (notice, snapshot);
             }
             assert!(controller.handle(commands.try_iter()).is_continue());
@@ -414,7 +440,7 @@ mod tests {
                 .system
                 .expectations
                 .iter()
-                .filter(|own| !holds(&own.condition, &snapshot))
+                .filter(|expected| !holds(&expected.condition, &snapshot))
                 .collect();
             assert!(unmet.is_empty(), "{name}: {unmet:?}");
             if *name == "primary-backup" {
@@ -428,7 +454,8 @@ mod tests {
 
     #[test]
     fn the_demo_of_a_folder_ends_with_its_counts() {
-        let bridge = "listener 1884\nallow_anonymous true\nconnection up\naddress localhost:1883\ntopic a/# out 1\n";
+        let bridge = "listener 1884\nallow_anonymous true\n\
+                      connection up\naddress localhost:1883\ntopic a/# out 1\n";
         let files = [("edge.conf", bridge), ("hub.conf", "listener 1883\nallow_anonymous true\n")];
         let files = files.map(|(name, text)| (name.to_owned(), text.to_owned())).into();
         let (notice, _) = play(Folder::from_files("site", &files, &[]).expect("a folder"));

@@ -5,12 +5,13 @@ use egui::{Align2, Key, Rect, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::tabs::Tab;
-use super::{Lab, Now};
+use super::{FrameContext, Lab};
 use crate::gui::map::{Request, Selection};
 use crate::gui::panels::inspector::{self, Section};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::controls;
 use crate::system::CableName;
 
 /// In points.
@@ -26,23 +27,24 @@ impl Lab {
     }
 
     /// The selected part, if the system still has it.
-    pub(super) fn inspected(&self, now: Now<'_>) -> Option<Selection> {
-        self.map.selected.clone().filter(|part| inspector::exists(now.cx, part))
+    pub(super) fn inspected(&self, frame: FrameContext<'_>) -> Option<Selection> {
+        self.map.selected.clone().filter(|part| inspector::exists(frame.cx, part))
     }
 
-    pub(super) fn inspector_pane(&mut self, ui: &mut Ui, rect: Rect, now: Now<'_>) {
+    pub(super) fn inspector_pane(&mut self, ui: &mut Ui, rect: Rect, frame: FrameContext<'_>) {
         let palette = theme::palette(ui);
         ui.painter().rect_filled(rect, 0.0, palette.card);
         ui.painter().vline(rect.left() + 0.5, rect.y_range(), (1.0, palette.edge));
         let is_busy = ui.ctx().text_edit_focused()
             || ui.ctx().any_popup_open()
-            || ui.memory(|own| own.top_modal_layer().is_some());
+            || ui.memory(|memory| memory.top_modal_layer().is_some());
         let inner = rect.shrink2(vec2(space::L, 0.0)).with_min_y(rect.top() + space::S);
         controls::show_in(ui, "inspector", inner, |ui| {
             ui.set_clip_rect(rect);
-            self.details(ui, now);
+            self.details(ui, frame);
         });
-        // In a field, this key only leaves the field, which has lost the focus by now.
+        // Escape closes the inspector, unless it has just left a field or a menu. These have lost the focus by now, so the
+        // last frame counts, too.
         let was_busy = std::mem::replace(&mut self.is_inspector_busy, is_busy);
         if !is_busy && !was_busy && ui.input(|input| input.key_pressed(Key::Escape)) {
             self.map.selected = None;
@@ -50,23 +52,25 @@ impl Lab {
     }
 
     /// The state and the buttons of the selected part, with its settings.
-    pub(super) fn details(&mut self, ui: &mut Ui, now: Now<'_>) {
-        let selected = self.inspected(now);
+    pub(super) fn details(&mut self, ui: &mut Ui, frame: FrameContext<'_>) {
+        let selected = self.inspected(frame);
         // Each part has its own place in the scroll area, and its own open sections.
         let area =
             ScrollArea::vertical().id_salt(&selected).auto_shrink(false).min_scrolled_height(0.0);
         area.show(ui, |ui| {
             ui.set_max_width(ui.available_width().min(MAX_WIDTH));
-            ui.push_id(&selected, |ui| self.column(ui, selected.as_ref(), now));
+            ui.push_id(&selected, |ui| self.column(ui, selected.as_ref(), frame));
             ui.add_space(space::S);
         });
     }
 
-    fn column(&mut self, ui: &mut Ui, selected: Option<&Selection>, now: Now<'_>) {
-        let (Now { cx, outbox, .. }, mut next) = (now, None);
+    fn column(&mut self, ui: &mut Ui, selected: Option<&Selection>, frame: FrameContext<'_>) {
+        let FrameContext { cx, outbox, .. } = frame;
+        // The part that a click in the inspector selects.
+        let mut next = None;
         if let Some(part) = selected {
-            let (close, corner) =
-                (Button::symbol(Icon::X, "Close the inspector"), ui.max_rect().right_top());
+            let close = Button::symbol(Icon::X, "Close the inspector");
+            let corner = ui.max_rect().right_top();
             let place = Align2::RIGHT_TOP.anchor_size(corner, close.size(ui));
             if self.has_inspector_pane
                 && close.show_at(ui, ui.scope_id().with("close"), place).clicked()
@@ -74,30 +78,31 @@ impl Lab {
                 self.map.selected = None;
             }
             next = inspector::show(ui, cx, (part, Section::Main), outbox);
-            self.slow_motion(ui, part, now);
-            self.testing.show(ui, part, now);
+            self.slow_motion(ui, part, frame);
+            self.testing.show(ui, part, frame);
             next = inspector::show(ui, cx, (part, Section::More), outbox).or(next);
         } else {
             controls::remark(ui, "Click a board, a broker, a program or a bridge on the map.");
         }
         match self.rules.show_details(ui, cx, selected, outbox) {
-            Ok(bridge) => {
-                next = bridge.map(|own| Selection::Cable(CableName::new(own.as_str()))).or(next);
-            }
+            Ok(None) => {}
+            Ok(Some(bridge)) => next = Some(Selection::Cable(CableName::new(bridge.as_str()))),
             Err(why) => self.line.failure = Some(why),
         }
-        self.map.selected = next.or(self.map.selected.take());
+        if next.is_some() {
+            self.map.selected = next;
+        }
     }
 
-    /// A wire has no room for the button that an open card has.
-    fn slow_motion(&mut self, ui: &mut Ui, part: &Selection, now: Now<'_>) {
+    /// Shows the button *Slow motion* of a bridge that the map draws as a plain wire, which has no room for it.
+    fn slow_motion(&mut self, ui: &mut Ui, part: &Selection, frame: FrameContext<'_>) {
         let Selection::Cable(cable) = part else { return };
         let is_slow = self.map.is_slow(cable);
         let button =
             Button::choice("Slow motion", is_slow).icon(Icon::Snail).of(&format!("on {cable}"));
         let button = button.hint("Show each packet on its way, so that you can click it");
-        if self.map.has_wires() && now.cx.bridge_of(cable).is_some() && button.clicked(ui) {
-            self.request(ui, Request::SlowMotion(cable.clone(), !is_slow), now);
+        if self.map.has_wires() && frame.cx.bridge_of(cable).is_some() && button.clicked(ui) {
+            self.handle_map_request(ui, Request::SlowMotion(cable.clone(), !is_slow), frame);
         }
     }
 }

@@ -7,13 +7,14 @@ use lucide_icons::Icon;
 
 use super::notice::Notice;
 use super::notice_line::Action;
-use super::{Lab, Now};
+use super::{FrameContext, Lab};
+use crate::gui::context::truth::{USUAL_DELAY, lasts};
+use crate::gui::context::view::ViewContext;
 use crate::gui::map::{Callout, Request, Selection};
+use crate::gui::style::text;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::truth::{USUAL_DELAY, lasts};
-use crate::gui::widgets::{scene_text, text};
 use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::{CableName, NodeName};
@@ -21,47 +22,48 @@ use crate::trace::names;
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::is_at_rest;
-use crate::world::truth::Tile;
+use crate::world::reading::truth::Tile;
 
 /// The trace is read again at most this often, in seconds.
 const READ_EVERY: f64 = 0.2;
 
+/// What has become of the messages that the user probably wants to know about.
 #[derive(Debug, Default)]
 pub(super) struct Fates {
     /// The last click, and the sensor of the first wrong tile.
     subjects: [Option<Subject>; 2],
     known: Vec<Fate>,
-    /// The last trace entry and the number of held packets when the trace was read, and the time of that frame.
-    read: ((u64, usize), f64),
-    /// When that began whose callout the user has closed.
+    /// The number of the last trace entry, and how many packets were held, when the trace was last read.
+    read_state: (u64, usize),
+    /// When the trace was last read, in the time of egui.
+    read_at: f64,
+    /// The fates whose callouts the user has closed, each by the time at which it began.
     closed: Vec<Duration>,
 }
 
 impl Fates {
     /// The sensor of the last click, or of a wrong tile.
     pub(super) fn sensor(&self) -> Option<&Subject> {
-        self.subjects.iter().flatten().find(|own| !matches!(own, Subject::Message(_)))
+        self.subjects.iter().flatten().find(|subject| !matches!(subject, Subject::Message(_)))
     }
 
-    fn update(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>, wrong: &[Tile<'_>]) {
-        let sensors = cx
-            .programs()
-            .flat_map(|(_, own)| own.state.own_sensors.iter().map(move |sensor| (own, sensor)));
-        let clicks = sensors.filter_map(|(program, sensor)| match sensor.origin? {
-            (Origin::Clicked, at) => {
-                Some((at, Subject::Sensor(program.name.clone(), sensor.name.clone())))
-            }
-            _ => None,
-        });
-        let click = clicks.max_by_key(|(at, _)| *at).map(|(_, subject)| subject);
-        let click = outbox.publisher().clone().map(Subject::Message).or(click);
-        let mut wrong = wrong.iter().map(Subject::of);
-        let subjects = [click.clone(), wrong.find(|own| Some(own) != click.as_ref())];
-        let (state, now) =
-            ((cx.entries.last_number(), cx.lab.held.len()), ui.input(|input| input.time));
-        if subjects == self.subjects && state == self.read.0 {
+    /// Chooses the subjects, and reads their fates from the trace if something has changed.
+    fn update(
+        &mut self,
+        ui: &Ui,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+        wrong: &[Tile<'_>],
+    ) {
+        let publisher = outbox.publisher().clone();
+        let click = publisher.map(Subject::Message).or_else(|| last_clicked_sensor(cx));
+        let wrong = wrong.iter().map(Subject::of).find(|subject| Some(subject) != click.as_ref());
+        let subjects = [click, wrong];
+        let state = (cx.entries.last_number(), cx.lab.held.len());
+        let time = ui.input(|input| input.time);
+        if subjects == self.subjects && state == self.read_state {
             return;
-        } else if subjects[0] == self.subjects[0] && now < self.read.1 + READ_EVERY {
+        }
+        if subjects[0] == self.subjects[0] && time < self.read_at + READ_EVERY {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(READ_EVERY));
         }
         self.known = subjects
@@ -72,19 +74,35 @@ impl Fates {
         // One cause needs one callout.
         self.known.dedup_by(|one, other| one.caption == other.caption);
         self.closed.retain(|began| self.known.iter().any(|fate| fate.began == *began));
-        (self.subjects, self.read) = (subjects, (state, now));
+        self.subjects = subjects;
+        self.read_state = state;
+        self.read_at = time;
     }
+}
+
+/// Of the sensors whose state comes from a click, the one that was clicked last.
+fn last_clicked_sensor(snapshot: &Snapshot) -> Option<Subject> {
+    let sensors = snapshot.programs().flat_map(|(_, program)| {
+        program.state.own_sensors.iter().map(move |sensor| (program, sensor))
+    });
+    let clicks = sensors.filter_map(|(program, sensor)| match sensor.origin? {
+        (Origin::Clicked, at) => {
+            Some((at, Subject::Sensor(program.name.clone(), sensor.name.clone())))
+        }
+        _ => None,
+    });
+    clicks.max_by_key(|(at, _)| *at).map(|(_, subject)| subject)
 }
 
 impl Lab {
     /// Gives the map its callouts.
-    pub(super) fn follow_fates(&mut self, ui: &Ui, now: Now<'_>, wrong: &[Tile<'_>]) {
-        let Now { cx, .. } = now;
+    pub(super) fn follow_fates(&mut self, ui: &Ui, frame: FrameContext<'_>, wrong: &[Tile<'_>]) {
+        let FrameContext { cx, .. } = frame;
         if self.demos.is_open() {
             // Its messages are no clicks.
-            *now.outbox.publisher() = None;
+            *frame.outbox.publisher() = None;
         }
-        self.fates.update(ui, now, wrong);
+        self.fates.update(ui, frame, wrong);
         let last_command = cx.lab.history.last_command.as_ref().map(|entry| entry.at);
         let mut callouts = loop_callout(cx).into_iter().collect::<Vec<_>>();
         for index in 0..self.fates.subjects.len() {
@@ -93,11 +111,12 @@ impl Lab {
             let is_open = fate.is_some_and(|fate| fate.caption.tone != Tone::Delivered);
             // Each message is on its way for a moment.
             let is_lasting = lasts(ui, ui.scope_id().with(("fate", index)), is_open, USUAL_DELAY);
-            let Some(fate) = fate
-                .filter(|fate| if is_open { is_lasting } else { last_command <= Some(fate.since) })
-            else {
+            let Some(fate) = fate else { continue };
+            // The callout of a delivered message stays until the next command.
+            let is_shown = if is_open { is_lasting } else { last_command <= Some(fate.since) };
+            if !is_shown {
                 continue;
-            };
+            }
             let mut callout = callout(fate);
             let waited = cx.clock.now().saturating_sub(fate.since).as_secs();
             if fate.caption.tone == Tone::Waits && waited > 0 {
@@ -105,11 +124,8 @@ impl Lab {
             }
             if is_open && cx.clock.is_real_time() {
                 // The timeline counts the seconds, too.
-                ui.ctx().request_repaint_after(Duration::from_secs(if waited < 120 {
-                    1
-                } else {
-                    60
-                }));
+                let seconds = if waited < 120 { 1 } else { 60 };
+                ui.ctx().request_repaint_after(Duration::from_secs(seconds));
             }
             callouts.push(callout);
         }
@@ -160,15 +176,22 @@ impl Lab {
         } else {
             Selection::Cable(CableName::new(&place))
         });
-        (self.map.scrolls_to, self.covers_map, self.split.is_large) = (Some(place), false, false);
+        self.map.scrolls_to = Some(place);
+        self.covers_map = false;
+        self.split.is_large = false;
     }
 
     /// Carries out what a button on the map asks for.
-    pub(super) fn request(&mut self, ui: &Ui, request: Request, Now { cx, outbox, .. }: Now<'_>) {
+    pub(super) fn handle_map_request(
+        &mut self,
+        ui: &Ui,
+        request: Request,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+    ) {
         match self.map.carry_out(ui, request, outbox) {
             Some(Request::Switch(bridge, index, switch)) => {
                 self.line.failure =
-                    self.rules.switch_rule(bridge.as_str(), (index, switch), outbox).err();
+                    self.rules.switch_rule(bridge.as_str(), index, switch, outbox).err();
             }
             Some(Request::ReplayLoop) => self.map.replay(ui, cx, None),
             Some(Request::Close(began)) => self.fates.closed.push(began),

@@ -5,18 +5,19 @@ use std::collections::BTreeSet;
 
 use egui::{Align2, Label, Rect, RichText, Ui};
 
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{Palette, space};
+use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::event_text::Level;
 use crate::gui::widgets::findings::{colour, show_mistake};
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::{Palette, space};
 use crate::lint::{Finding, Severity};
 use crate::text::counted;
 use crate::world::Snapshot;
 
 /// Shows the button at the left edge of `room`, if there are findings.
 pub(super) fn show(ui: &Ui, room: Rect, snapshot: &Snapshot) {
-    let (findings, mistakes) = (&*snapshot.system.findings, &*snapshot.lab.mistakes);
+    let findings = &*snapshot.system.findings;
+    let mistakes = &*snapshot.lab.mistakes;
     let severities = findings.iter().map(|finding| finding.severity);
     let level = match severities.chain(mistakes.iter().map(|_| Severity::Warning)).max() {
         None => return,
@@ -24,11 +25,14 @@ pub(super) fn show(ui: &Ui, room: Rect, snapshot: &Snapshot) {
         Some(Severity::Warning) => Level::Warn,
         Some(Severity::Error) => Level::Bad,
     };
-    let titles = [
-        (!mistakes.is_empty()).then(|| counted(mistakes.len(), "client mistake")),
-        (!findings.is_empty()).then(|| title(findings)),
-    ];
-    let title = titles.into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let mut titles = Vec::new();
+    if !mistakes.is_empty() {
+        titles.push(counted(mistakes.len(), "client mistake"));
+    }
+    if !findings.is_empty() {
+        titles.push(title(findings));
+    }
+    let title = titles.join(", ");
     let badge = |text: String| Button::badge(text, level).named(&title);
     let short = badge(counted(findings.len() + mistakes.len(), "finding"));
     let mut all = [badge(title.clone()), short.clone()].into_iter();

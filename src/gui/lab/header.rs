@@ -1,18 +1,20 @@
 //! The header of the Lab: the title, the verdict, the main buttons, and the menu with all others.
 
-use egui::{Align2, Rect, ThemePreference, Ui};
+use egui::{Align2, Id, Rect, ThemePreference, Ui};
 use lucide_icons::Icon;
 
 use super::notice_line::Action;
 use super::regions::paint_bar;
-use super::{Lab, LabRequest, Now, demo, findings};
-use crate::gui::build::SaveAction;
+use super::{FrameContext, Lab, LabRequest, demo, findings};
+use crate::gui::context::outbox::AppRequest;
 use crate::gui::dialogs::why_restore::{self, WhyRestore};
+use crate::gui::editor::{SaveAction, Step};
+use crate::gui::style::tokens::{NARROW, space};
+use crate::gui::style::{text, theme};
+use crate::gui::widgets::IN_BROWSER;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::outbox::AppRequest;
-use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{IN_BROWSER, text, theme};
 use crate::text::{shortened, visible};
+use crate::world::Snapshot;
 
 /// The room that the verdict needs at most, in points. The buttons lose their words before they come nearer.
 const VERDICT_WIDTH: f32 = 230.0;
@@ -30,7 +32,7 @@ enum Entry {
     Export,
     Lessons,
     Enlarge,
-    Undo(bool),
+    UndoOrRedo(Step),
     Save(SaveAction),
     Share,
     Why,
@@ -41,61 +43,101 @@ enum Entry {
     Help,
 }
 
-/// An entry with its icon, its text, and its hint or its key.
-type Item = (Entry, Icon, &'static str, &'static str);
+/// An entry as the user sees it.
+#[derive(Debug, Clone, Copy)]
+struct Item {
+    entry: Entry,
+    icon: Icon,
+    text: &'static str,
+    /// The tooltip of a button in the header, or the key of an item in the menu.
+    hint: &'static str,
+}
+
+impl Item {
+    fn new(entry: Entry, icon: Icon, text: &'static str, hint: &'static str) -> Self {
+        Self { entry, icon, text, hint }
+    }
+}
+
+/// Which buttons of the header show their text beside their icon.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Labelled {
+    All,
+    MostImportant,
+    None,
+}
+
+/// The buttons for `items`, and last that of the menu. They lose their texts until they fit into `width`.
+fn fitting_buttons(
+    ui: &Ui,
+    items: &[Item],
+    can_play_demo: bool,
+    width: f32,
+) -> Vec<Button<'static>> {
+    let buttons = |labelled: Labelled| -> Vec<_> {
+        let all = items.iter().map(|item| {
+            let button = Button::quiet(item.text).hint(item.hint);
+            let button = match item.entry {
+                // Its text is as small as an icon.
+                Entry::Enlarge => button,
+                Entry::Open | Entry::Export | Entry::Lessons => {
+                    button.icon(item.icon).with_text(labelled == Labelled::All)
+                }
+                _ => button.icon(item.icon).with_text(labelled != Labelled::None),
+            };
+            button.enabled(item.entry != Entry::Demo || can_play_demo)
+        });
+        all.chain([Button::symbol(Icon::Menu, "Menu")]).collect()
+    };
+    [Labelled::All, Labelled::MostImportant]
+        .into_iter()
+        .map(buttons)
+        .find(|all| button::row_width(ui, all) <= width)
+        .unwrap_or_else(|| buttons(Labelled::None))
+}
+
+/// Shows the system's title at the left edge of `room`, at most `width` points wide. Returns its place.
+fn show_title(ui: &Ui, id: Id, room: Rect, width: f32, snapshot: &Snapshot) -> Rect {
+    let font = theme::sizes(ui).heading_font();
+    let colour = theme::palette(ui).text;
+    let title = text::line(ui.painter(), &snapshot.system.title, font, width);
+    let place = text::put(ui.painter(), room.left_center(), Align2::LEFT_CENTER, title, colour);
+    let hint = match &snapshot.run_status {
+        None => format!("Data folder: {}", snapshot.data.display()),
+        Some(run) => format!("Simulated time, seed {}: no data is saved", run.seed),
+    };
+    ui.interact(place, id, egui::Sense::hover()).on_hover_text(hint);
+    place
+}
 
 impl Lab {
-    pub(super) fn header(&mut self, ui: &Ui, rect: Rect, now: Now<'_>) -> Option<LabRequest> {
-        let (palette, sizes, snapshot) = (theme::palette(ui), theme::sizes(ui), now.cx);
+    /// Shows the header in `rect`, and carries out the button that was clicked.
+    pub(super) fn header(
+        &mut self,
+        ui: &Ui,
+        rect: Rect,
+        frame: FrameContext<'_>,
+    ) -> Option<LabRequest> {
+        let palette = theme::palette(ui);
+        let sizes = theme::sizes(ui);
+        let snapshot = frame.cx;
         paint_bar(ui, rect, palette.card, rect.bottom() - 0.5);
-        let (id, is_narrow) = (ui.scope_id().with("header"), rect.width() < NARROW);
+        let id = ui.scope_id().with("header");
+        let is_narrow = rect.width() < NARROW;
         let room = rect.with_min_x(rect.left() + space::L).with_max_x(rect.right() - space::S);
         let title =
             text::line(ui.painter(), &snapshot.system.title, sizes.heading_font(), f32::INFINITY);
-        let mut shown = self.main_items(ui, now);
+        let mut shown = self.main_items(ui, frame);
         let hidden =
-            shown.extract_if(.., |(entry, ..)| is_narrow && *entry != Entry::Lessons).collect();
-        // The buttons with the lowest ranks are the first to lose their words.
-        let buttons = |least_rank: u8| -> Vec<_> {
-            let all = shown.iter().map(|(entry, icon, text, hint)| {
-                let button = Button::quiet(*text).hint(*hint);
-                let button = match entry {
-                    // Its text is as small as an icon.
-                    Entry::Enlarge => button,
-                    Entry::Open | Entry::Export | Entry::Lessons => {
-                        button.icon(*icon).with_text(least_rank == 0)
-                    }
-                    _ => button.icon(*icon).with_text(least_rank <= 1),
-                };
-                button.enabled(*entry != Entry::Demo || demo::can_play(snapshot))
-            });
-            all.chain([Button::symbol(Icon::Menu, "Menu")]).collect()
-        };
+            shown.extract_if(.., |item| is_narrow && item.entry != Entry::Lessons).collect();
         let badges = if self.is_teaching() { 0.0 } else { VERDICT_WIDTH };
         let free = room.width() - title.size().x - badges - UNDO_WIDTH - space::XL;
-        let buttons = (0..2)
-            .map(buttons)
-            .find(|all| button::row_width(ui, all) <= free)
-            .unwrap_or_else(|| buttons(2));
+        let buttons = fitting_buttons(ui, &shown, demo::can_play(snapshot), free);
         let mut left = room.with_max_x(room.right() - button::row_width(ui, &buttons) - space::S);
         // On a phone, the verdict matters more than the title.
         if !is_narrow || self.is_teaching() {
             let width = (left.width() - badges).max(left.width() / 3.0);
-            let title =
-                text::line(ui.painter(), &snapshot.system.title, sizes.heading_font(), width);
-            let place = text::put(
-                ui.painter(),
-                left.left_center(),
-                Align2::LEFT_CENTER,
-                title,
-                palette.text,
-            );
-            ui.interact(place, id.with("title"), egui::Sense::hover()).on_hover_text(
-                match &snapshot.run_status {
-                    None => format!("Data folder: {}", snapshot.data.display()),
-                    Some(run) => format!("Simulated time, seed {}: no data is saved", run.seed),
-                },
-            );
+            let place = show_title(ui, id.with("title"), left, width, snapshot);
             left.min.x = place.right() + space::L;
         }
         let undo = self.undo_button(ui, left.width() - badges).map(|button| {
@@ -103,7 +145,7 @@ impl Lab {
             left.max.x = place.left();
             (button, place)
         });
-        // They would tell a lesson's result before the messages do, and in other words.
+        // The verdict and the findings would tell a lesson's result before the messages do, and in other words.
         if !self.is_teaching() {
             let for_findings =
                 if snapshot.system.findings.is_empty() && snapshot.lab.mistakes.is_empty() {
@@ -117,20 +159,23 @@ impl Lab {
         }
         if undo.is_some_and(|(button, place)| button.show_at(ui, id.with("undo"), place).clicked())
         {
-            self.step(ui, true, now);
+            self.step(ui, Step::Undo, frame);
         }
         let responses = button::row_at_right(ui, id, room, buttons);
         let clicked = shown.iter().zip(&responses).find(|(_, response)| response.clicked());
         let in_menu = responses
             .last()
-            .and_then(|menu| button::menu(menu, MENU_WIDTH, |ui| self.menu(ui, hidden, now)));
-        let entry = clicked.map(|((entry, ..), _)| *entry).or(in_menu.flatten())?;
-        self.carry_out(ui, entry, now)
+            .and_then(|menu| button::menu(menu, MENU_WIDTH, |ui| self.menu(ui, hidden, frame)));
+        let entry = clicked.map(|(item, _)| item.entry).or(in_menu.flatten())?;
+        self.carry_out(ui, entry, frame)
     }
 
-    /// It names the change in as many letters as fit into `width`.
+    /// The button *Undo*, if there is a change to undo. It names the change in as many letters as fit into `width`.
     fn undo_button(&self, ui: &Ui, width: f32) -> Option<Button<'static>> {
-        let what = visible(self.next_step(true).filter(|_| !self.is_teaching())?);
+        if self.is_teaching() {
+            return None;
+        }
+        let what = visible(self.next_step(Step::Undo)?);
         let button = |letters| {
             Button::quiet(format!("Undo: {}", shortened(&what, letters)))
                 .icon(Icon::Undo2)
@@ -143,117 +188,112 @@ impl Lab {
     }
 
     /// The buttons that are in the header if it has room.
-    fn main_items(&self, ui: &Ui, now: Now<'_>) -> Vec<Item> {
-        let (is_lab, can_open) = (!self.is_teaching(), self.chooser.is_available());
-        let (size_icon, size_text) = if theme::is_enlarged(ui.ctx()) {
-            (Icon::AArrowDown, "A−")
-        } else {
-            (Icon::AArrowUp, "A+")
-        };
-        let reset = "Return to the original files, state and layout. This can be undone.";
-        let all = [
-            (
-                is_lab && !now.cx.system.steps.is_empty(),
-                (
-                    Entry::Demo,
-                    Icon::Play,
-                    "Play demo",
-                    "Start from an empty state, and play the scenario's script step by step",
-                ),
-            ),
-            (is_lab, (Entry::Reset, Icon::RotateCcw, "Reset", reset)),
-            (is_lab && self.rules.can_build(), (Entry::AddBoard, Icon::Plus, "Add board", "")),
-            (
-                can_open,
-                (Entry::Open, Icon::FolderOpen, "Open", "Open another system instead of this one"),
-            ),
-            (
-                is_lab,
-                (
-                    Entry::Export,
-                    Icon::Download,
-                    "Export",
-                    "Save the packets, a report, the messages or a picture",
-                ),
-            ),
-            (
-                can_open,
-                (
-                    Entry::Lessons,
-                    Icon::GraduationCap,
-                    "Lessons",
-                    "Short lessons about MQTT and bridges",
-                ),
-            ),
-            (
-                theme::can_enlarge(ui.ctx()),
-                (
-                    Entry::Enlarge,
-                    size_icon,
-                    size_text,
-                    "Enlarge everything for a projector, or return to the normal size",
-                ),
-            ),
-        ];
-        all.into_iter().filter_map(|(is_shown, item)| is_shown.then_some(item)).collect()
+    fn main_items(&self, ui: &Ui, frame: FrameContext<'_>) -> Vec<Item> {
+        let is_lab = !self.is_teaching();
+        let can_open = self.chooser.is_available();
+        let mut items = Vec::new();
+        let mut add = |entry, icon, text, hint| items.push(Item::new(entry, icon, text, hint));
+        if is_lab && !frame.cx.system.steps.is_empty() {
+            let hint = "Start from an empty state, and play the scenario's script step by step";
+            add(Entry::Demo, Icon::Play, "Play demo", hint);
+        }
+        if is_lab {
+            let hint = "Return to the original files, state and layout. This can be undone.";
+            add(Entry::Reset, Icon::RotateCcw, "Reset", hint);
+        }
+        if is_lab && self.rules.can_build() {
+            add(Entry::AddBoard, Icon::Plus, "Add board", "");
+        }
+        if can_open {
+            add(Entry::Open, Icon::FolderOpen, "Open", "Open another system instead of this one");
+        }
+        if is_lab {
+            let hint = "Save the packets, a report, the messages or a picture";
+            add(Entry::Export, Icon::Download, "Export", hint);
+        }
+        if can_open {
+            let hint = "Short lessons about MQTT and bridges";
+            add(Entry::Lessons, Icon::GraduationCap, "Lessons", hint);
+        }
+        if theme::can_enlarge(ui.ctx()) {
+            let hint = "Enlarge everything for a projector, or return to the normal size";
+            if theme::is_enlarged(ui.ctx()) {
+                add(Entry::Enlarge, Icon::AArrowDown, "A−", hint);
+            } else {
+                add(Entry::Enlarge, Icon::AArrowUp, "A+", hint);
+            }
+        }
+        items
     }
 
-    /// The groups of the menu.
-    fn menu_items(&self, now: Now<'_>) -> [Vec<Item>; 2] {
+    /// The group of the menu that is about the system's files.
+    fn file_items(&self, frame: FrameContext<'_>) -> Vec<Item> {
+        if self.is_teaching() {
+            return Vec::new();
+        }
+        let mut items = vec![
+            Item::new(Entry::UndoOrRedo(Step::Undo), Icon::Undo2, "Undo", "Ctrl+Z"),
+            Item::new(Entry::UndoOrRedo(Step::Redo), Icon::Redo2, "Redo", "Ctrl+Y"),
+        ];
+        if self.rules.can_build() {
+            let share = if frame.cx.run_status.is_some() { "Save run…" } else { "Copy link" };
+            items.extend([
+                Item::new(Entry::Save(SaveAction::Save), Icon::Save, "Save", "Ctrl+S"),
+                Item::new(Entry::Save(SaveAction::SaveAs), Icon::FolderPlus, "Save as…", ""),
+                Item::new(Entry::Save(SaveAction::Machines), Icon::Server, "Real machines…", ""),
+                Item::new(Entry::Share, Icon::Link, share, ""),
+            ]);
+        }
+        items
+    }
+
+    /// The last group of the menu.
+    fn other_items(&self, frame: FrameContext<'_>) -> Vec<Item> {
         let is_lab = !self.is_teaching();
-        let (can_build, has_windows) = (is_lab && self.rules.can_build(), is_lab && !IN_BROWSER);
-        let windows = if now.is_one_window { "Separate windows" } else { "One window" };
-        let share = if now.cx.run_status.is_some() { "Save run…" } else { "Copy link" };
-        let files = vec![
-            (is_lab, (Entry::Undo(true), Icon::Undo2, "Undo", "Ctrl+Z")),
-            (is_lab, (Entry::Undo(false), Icon::Redo2, "Redo", "Ctrl+Y")),
-            (can_build, (Entry::Save(SaveAction::Save), Icon::Save, "Save", "Ctrl+S")),
-            (can_build, (Entry::Save(SaveAction::SaveAs), Icon::FolderPlus, "Save as…", "")),
-            (can_build, (Entry::Save(SaveAction::Machines), Icon::Server, "Real machines…", "")),
-            (can_build, (Entry::Share, Icon::Link, share, "")),
-        ];
-        let others = vec![
-            (
-                is_lab && WhyRestore::fits(&now.cx.system),
-                (Entry::Why, Icon::Lightbulb, why_restore::TITLE, ""),
-            ),
-            (now.cx.run_status.is_none(), (Entry::StoredData, Icon::Database, "Stored data…", "")),
-            (is_lab, (Entry::ArrangeMap, Icon::LayoutGrid, "Arrange the map", "")),
-            (has_windows, (Entry::ToggleWindows, Icon::AppWindow, windows, "F9")),
-            (
-                has_windows && !now.is_one_window,
-                (Entry::ArrangeWindows, Icon::LayoutDashboard, "Arrange the windows", ""),
-            ),
-            (true, (Entry::Help, Icon::Keyboard, "Help and keys", "?")),
-        ];
-        [files, others].map(|all| {
-            all.into_iter().filter_map(|(is_shown, item)| is_shown.then_some(item)).collect()
-        })
+        let mut items = Vec::new();
+        let mut add = |entry, icon, text, key| items.push(Item::new(entry, icon, text, key));
+        if is_lab && WhyRestore::fits(&frame.cx.system) {
+            add(Entry::Why, Icon::Lightbulb, why_restore::TITLE, "");
+        }
+        if frame.cx.run_status.is_none() {
+            add(Entry::StoredData, Icon::Database, "Stored data…", "");
+        }
+        if is_lab {
+            add(Entry::ArrangeMap, Icon::LayoutGrid, "Arrange the map", "");
+        }
+        if is_lab && !IN_BROWSER {
+            if frame.is_one_window {
+                add(Entry::ToggleWindows, Icon::AppWindow, "Separate windows", "F9");
+            } else {
+                add(Entry::ToggleWindows, Icon::AppWindow, "One window", "F9");
+                add(Entry::ArrangeWindows, Icon::LayoutDashboard, "Arrange the windows", "");
+            }
+        }
+        add(Entry::Help, Icon::Keyboard, "Help and keys", "?");
+        items
     }
 
     /// Shows the menu. `hidden` are the main buttons for which the header has no room.
-    fn menu(&self, ui: &mut Ui, hidden: Vec<Item>, now: Now<'_>) -> Option<Entry> {
+    fn menu(&self, ui: &mut Ui, hidden: Vec<Item>, frame: FrameContext<'_>) -> Option<Entry> {
         let mut chosen = None;
-        let hidden =
-            hidden.into_iter().map(|(entry, icon, text, _)| (entry, icon, text, "")).collect();
-        for group in
-            [hidden].into_iter().chain(self.menu_items(now)).filter(|own: &Vec<_>| !own.is_empty())
-        {
-            for (entry, icon, text, key) in group {
-                let item = Button::item(text).icon(icon).remark(if theme::sizes(ui).is_touch() {
-                    ""
-                } else {
-                    key
-                });
+        // Their hints are tooltips, and no keys.
+        let hidden = hidden.into_iter().map(|item| Item { hint: "", ..item }).collect();
+        let groups: [Vec<Item>; 3] = [hidden, self.file_items(frame), self.other_items(frame)];
+        for group in groups.into_iter().filter(|group| !group.is_empty()) {
+            for Item { entry, icon, text, hint } in group {
+                let key = if theme::sizes(ui).is_touch() { "" } else { hint };
+                let item = Button::item(text).icon(icon).remark(key);
                 let item = match entry {
-                    Entry::Undo(is_undo) => {
-                        let what = self.next_step(is_undo);
+                    Entry::UndoOrRedo(step) => {
+                        let what = self.next_step(step);
                         item.enabled(what.is_some()).hint(what.unwrap_or_default().to_owned())
                     }
-                    Entry::Demo => item.enabled(demo::can_play(now.cx)),
+                    Entry::Demo => item.enabled(demo::can_play(frame.cx)),
                     _ => item,
                 };
-                chosen = item.clicked(ui).then_some(entry).or(chosen);
+                if item.clicked(ui) {
+                    chosen = Some(entry);
+                }
             }
             ui.add(egui::Separator::default().spacing(space::S));
         }
@@ -273,29 +313,29 @@ impl Lab {
         chosen
     }
 
-    fn carry_out(&mut self, ui: &Ui, entry: Entry, now: Now<'_>) -> Option<LabRequest> {
-        let Now { cx, outbox, .. } = now;
+    fn carry_out(&mut self, ui: &Ui, entry: Entry, frame: FrameContext<'_>) -> Option<LabRequest> {
+        let FrameContext { cx, outbox, .. } = frame;
         match entry {
-            Entry::Demo => self.play_demo(now),
-            Entry::Reset => self.reset(ui, now),
+            Entry::Demo => self.play_demo(frame),
+            Entry::Reset => self.reset(ui, frame),
             Entry::AddBoard => self.rules.open_new_board(),
             Entry::Open => self.chooser.open(),
             Entry::Export => self.export.open(outbox),
             Entry::Lessons => self.chooser.open_lessons(),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
-            Entry::Undo(is_undo) => self.step(ui, is_undo, now),
+            Entry::UndoOrRedo(step) => self.step(ui, step, frame),
             Entry::Save(action) => self.rules.save(action),
             Entry::Share if cx.run_status.is_some() => self.save_run.open(outbox),
-            Entry::Share => {
-                match self.rules.link() {
-                    Ok(link) => {
-                        ui.ctx().copy_text(link);
-                        self.line.confirm(ui, "Copied a link that opens this system in a browser, without its passwords.");
-                    }
-                    Err(why) => self.line.failure = Some(why),
+            Entry::Share => match self.rules.link() {
+                Ok(link) => {
+                    ui.ctx().copy_text(link);
+                    let text = "Copied a link that opens this system in a browser, \
+                                without its passwords.";
+                    self.line.confirm(ui, text);
                 }
-            }
-            Entry::Why => self.act(ui, Action::Why, now),
+                Err(why) => self.line.failure = Some(why),
+            },
+            Entry::Why => self.act(ui, Action::Why, frame),
             Entry::StoredData => self.fresh_start.open(),
             Entry::ArrangeMap => {
                 self.map.rearrange(None);

@@ -2,7 +2,8 @@
 
 use egui::{Label, Ui};
 
-use crate::gui::widgets::{IN_BROWSER, dialog, theme};
+use crate::gui::style::theme;
+use crate::gui::widgets::{IN_BROWSER, dialog};
 use crate::system::System;
 
 const KEYS: [(&str, &str); 9] = [
@@ -28,9 +29,8 @@ pub(super) fn show(ui: &Ui, system: &System) -> bool {
         dialog::scrolled(ui, 0.0, |ui| {
             ui.add(Label::new(&system.description).wrap());
             ui.separator();
-            for (key, text) in
-                KEYS.into_iter().chain(DESKTOP_KEYS.into_iter().filter(|_| !IN_BROWSER))
-            {
+            let desktop_keys: &[_] = if IN_BROWSER { &[] } else { &DESKTOP_KEYS };
+            for &(key, text) in KEYS.iter().chain(desktop_keys) {
                 ui.horizontal_top(|ui| {
                     ui.scope(|ui| {
                         ui.set_width(theme::sizes(ui).text * 6.0);

@@ -7,10 +7,10 @@ use super::demo::can_play;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::cable::CableCommand;
+use crate::gui::style::text::capitalized;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
-use crate::gui::widgets::text::capitalized;
 use crate::gui::{map, parts};
 use crate::program::Origin;
 use crate::trace::Event;
@@ -43,7 +43,9 @@ pub(super) enum Hint {
 impl Hints {
     /// Offers the unsaved work of an earlier start, until the user begins to work with this system.
     pub(super) fn offer(&mut self, snapshot: &Snapshot) -> Option<Notice> {
-        self.draft.take_if(|_| snapshot.hosts.is_empty() || snapshot.commands_done > 0);
+        if snapshot.hosts.is_empty() || snapshot.commands_done > 0 {
+            self.draft = None;
+        }
         let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
         let notice = Notice::new(
             Level::Normal,
@@ -63,15 +65,7 @@ impl Hints {
     pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         self.tells_of_one_window &= snapshot.commands_done == 0;
         if self.has_copies {
-            let mut lines = snapshot.system.description.lines();
-            let ends: Vec<_> = [lines.next(), lines.next_back()].into_iter().flatten().collect();
-            let more = Button::quiet("More…").icon(Icon::Info).of("about the copies");
-            let mut notice = Notice::new(Level::Normal, ends.join(" ")).with(more, Action::Help);
-            if can_play(snapshot) {
-                notice = notice
-                    .with(Button::primary("Send messages").icon(Icon::Play), Action::PlayDemo);
-            }
-            return Some(notice.closable("Close what was found", Action::Close(Hint::Copies)));
+            return Some(copies_notice(snapshot));
         }
         let next = if self.are_done { None } else { next_hint(snapshot, &mut self.has_tried) };
         self.are_done = next.is_none();
@@ -100,7 +94,20 @@ impl Hints {
     }
 }
 
-/// What the user has not tried yet; none if all was tried.
+/// Says what was found in the user's folder: the first and the last line of the system's description.
+fn copies_notice(snapshot: &Snapshot) -> Notice {
+    let mut lines = snapshot.system.description.lines();
+    let ends: Vec<_> = [lines.next(), lines.next_back()].into_iter().flatten().collect();
+    let more = Button::quiet("More…").icon(Icon::Info).of("about the copies");
+    let mut notice = Notice::new(Level::Normal, ends.join(" ")).with(more, Action::Help);
+    if can_play(snapshot) {
+        notice = notice.with(Button::primary("Send messages").icon(Icon::Play), Action::PlayDemo);
+    }
+    notice.closable("Close what was found", Action::Close(Hint::Copies))
+}
+
+/// The hint about what the user has not tried yet: first to cause a message, and then to cut a bridge. `None` if all was
+/// tried.
 fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     if snapshot.hosts.is_empty() {
         return Some(
@@ -145,6 +152,12 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     if !*has_tried {
         return Some(first);
     }
+    bridge_hint(snapshot, again)
+}
+
+/// The hint to cut a bridge, or to mend it. `again` says how to cause another message meanwhile. `None` without bridges,
+/// and once one was mended.
+fn bridge_hint(snapshot: &Snapshot, again: &str) -> Option<String> {
     let has_bridges = snapshot.brokers().any(|(_, broker)| {
         !broker.bridges.is_empty() && !parts::remote::is_remote(snapshot, broker)
     });

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use super::notice::Notice;
 use super::notice_line::Action;
+use crate::gui::context::view::ViewContext;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
 use crate::program::SensorName;
 use crate::program::sensor::list;
 use crate::system::{NodeName, System, Target};
 use crate::text::{capitalized, counted, visible};
-use crate::world::truth::lost_states::{LossReason, LostState};
+use crate::world::reading::lost_states::{LossReason, LostState};
 
 /// More sensors than these are counted, not named.
 const MAX_NAMES: usize = 6;
@@ -102,7 +102,9 @@ fn reason(system: &System, losses: &[&LostState], has_draft: bool) -> String {
                     .to_owned();
             }
             if losses.iter().any(|loss| loss.reason != losses[0].reason) {
-                return "The brokers have no persistence, so they forgot their retained messages when they ended.".to_owned();
+                let text = "The brokers have no persistence, so they forgot their retained \
+                            messages when they ended.";
+                return text.to_owned();
             }
             format!(
                 "{} has no persistence, so it forgot its retained messages when it ended.",

@@ -1,7 +1,7 @@
 //! Finds a message that is missing or came twice although no promise was broken.
 
 use crate::broker::event::DropReason;
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::mqtt::QoS;
 use crate::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Receiver, Refusal};
 use crate::world::snapshot::ProgramView;
@@ -12,7 +12,8 @@ const MAX_JOURNEYS: usize = 5_000;
 /// The number of the entry with the last PUBLISH of the newest message that the header counts; none if the trace does not
 /// have it any more. A missing message comes before a duplicate.
 pub(super) fn last_packet(cx: &ViewContext) -> Option<u64> {
-    let (follower, first) = (cx.follower(), cx.entries.first_number());
+    let follower = cx.follower();
+    let first = cx.entries.first_number();
     let newest =
         cx.lab.journeys.since(first).rev().filter(Beginning::is_message).take(MAX_JOURNEYS);
     let counts = &cx.verdict.counts;
@@ -52,13 +53,12 @@ fn is_counted_as_missing(cx: &ViewContext, hop: &Hop, is_any_tally_short: bool) 
 
 /// Whether the receiver of a hop has got the message twice. With QoS 2, it recognizes a repeated PUBLISH.
 fn is_repeated(journey: &Journey, hop: &Hop) -> bool {
-    let same = journey
-        .hops
-        .iter()
-        .filter(|own| own.to == hop.to && own.state == HopState::Delivered && !own.is_retained);
-    let arrivals = |own: &Hop| match own.qos {
+    let deliveries = journey.hops.iter().filter(|delivery| {
+        delivery.to == hop.to && delivery.state == HopState::Delivered && !delivery.is_retained
+    });
+    let arrivals = |delivery: &Hop| match delivery.qos {
         QoS::ExactlyOnce => 1,
-        _ => own.publishes().filter(|(_, packet)| packet.outcome.arrived()).count(),
+        _ => delivery.publishes().filter(|(_, packet)| packet.outcome.arrived()).count(),
     };
-    same.map(arrivals).sum::<usize>() > 1
+    deliveries.map(arrivals).sum::<usize>() > 1
 }

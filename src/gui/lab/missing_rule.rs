@@ -5,25 +5,28 @@ use std::collections::BTreeSet;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::conf::mosquitto::rule_line;
+use crate::gui::context::view::ViewContext;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
 use crate::text::{joined, shortened, visible};
 
 /// The most characters of a topic or a rule in the notice.
 const MAX_CHARS: usize = 80;
 
-/// About the first such tile. `declined` are the titles of the notices that the user has closed.
+/// The notice about the first tile that lacks a rule. `declined` are the titles of the notices that the user has closed.
 pub(super) fn notice(cx: &ViewContext, declined: &BTreeSet<String>) -> Option<Notice> {
     let short = |text: &str| visible(shortened(text, MAX_CHARS));
     let mut tiles = cx
         .programs()
         .flat_map(|(_, viewer)| viewer.setup.tiles.iter().map(move |tile| (viewer, tile)));
     tiles.find_map(|(viewer, tile)| {
-        let (to, of) =
-            (cx.broker_of(viewer)?, tile.sensor.of.as_deref().filter(|_| tile.is_of_device)?);
-        let (from, _) = cx.brokers().find(|(host, _)| host.name.as_str() == of)?;
+        if !tile.is_of_device {
+            return None;
+        }
+        let to = cx.broker_of(viewer)?;
+        let device_board = tile.sensor.of.as_deref()?;
+        let (from, _) = cx.brokers().find(|(host, _)| host.name.as_str() == device_board)?;
         if cx.crossings().brings(&from.name, (to, tile.topic())) {
             return None;
         }
@@ -33,8 +36,10 @@ pub(super) fn notice(cx: &ViewContext, declined: &BTreeSet<String>) -> Option<No
             short(tile.topic().as_str()),
             from.title
         );
+        if declined.contains(&title) {
+            return None;
+        }
         let notice = match cx.crossings().route((&from.name, tile.topic()), to) {
-            _ if declined.contains(&title) => return None,
             None => Notice::new(Level::Warn, "Add a bridge between these boards first."),
             Some(route) if route.topic != *tile.topic() => {
                 let text = format!(

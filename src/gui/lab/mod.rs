@@ -39,7 +39,8 @@ use self::reset::BeforeReset;
 use self::tabs::Tab;
 use self::testing::Testing;
 use self::verdict::Verdict;
-use super::build::Source;
+use super::context::outbox::Outbox;
+use super::context::truth;
 use super::dialogs::chooser::{Choice, Chooser, Scenarios};
 use super::dialogs::consent;
 use super::dialogs::export::Export;
@@ -48,25 +49,27 @@ use super::dialogs::save_run::SaveRun;
 use super::dialogs::what_if::WhatIf;
 use super::dialogs::why_restore::WhyRestore;
 use super::editor::RuleEditor;
+use super::editor::Source;
 use super::lesson::{Answers, LessonPage};
 use super::map::{Arranged, Grid, Map, Selection};
 use super::panels::console::Console;
 use super::panels::ladder::LadderView;
 use super::panels::timeline::Timeline;
 use super::panels::topics::Topics;
-use super::widgets::outbox::Outbox;
-use super::widgets::{controls, theme, truth};
-use crate::gui::widgets::context::ViewContext;
+use super::style::theme;
+use super::widgets::controls;
+use crate::gui::context::view::ViewContext;
 use crate::system::{CableName, HostName, NodeName};
 
 /// What the Lab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Lab {
     tab: Tab,
-    /// Whether a Lab in which the map is one of the tabs shows another one.
+    /// In a small window the map is one of the tabs. This says that `tab` is shown there, and not the map.
     covers_map: bool,
-    /// Whether the window has room for the inspector beside the tabs, and whether a field or a menu was in use there.
+    /// Whether the window has room for the inspector beside the tabs.
     has_inspector_pane: bool,
+    /// Whether a field, a menu or a dialog was in use in the last frame of the inspector.
     is_inspector_busy: bool,
     split: Split,
     topics: Topics,
@@ -75,8 +78,10 @@ pub(crate) struct Lab {
     fates: Fates,
     ladder: LadderView,
     console: Console,
+    /// The editor of the system's files: of its bridge rules, and of everything else.
     pub rules: RuleEditor,
     map: Map,
+    /// The line at the bottom, for hints and errors.
     line: Line,
     pub hints: Hints,
     demos: Demos,
@@ -85,7 +90,7 @@ pub(crate) struct Lab {
     lesson: Option<LessonPage>,
     /// Whether a part of the map was clicked in the last frame.
     is_selection_new: bool,
-    /// By the titles of the lessons.
+    /// The learner's answers, by the titles of the lessons.
     answers: BTreeMap<String, Answers>,
     pub chooser: Chooser,
     fresh_start: FreshStart,
@@ -98,7 +103,7 @@ pub(crate) struct Lab {
 
 /// What all parts of the Lab get in one frame.
 #[derive(Clone, Copy)]
-pub(crate) struct Now<'a> {
+pub(crate) struct FrameContext<'a> {
     pub cx: &'a ViewContext,
     pub outbox: &'a Outbox,
     /// Whether the programs have no windows of their own.
@@ -139,7 +144,8 @@ impl Lab {
         let Saved { grid, knows_hints, declined_draft, answers, console_buttons } =
             saved.unwrap_or_default();
         let mut lab = Self { answers, ..Self::default() };
-        (lab.hints.are_done, lab.hints.declined_draft) = (knows_hints, declined_draft);
+        lab.hints.are_done = knows_hints;
+        lab.hints.declined_draft = declined_draft;
         lab.map.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
@@ -159,14 +165,15 @@ impl Lab {
     /// Lets the user open one of these scenarios, and offers the newest unsaved work on this system.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
         self.chooser.offer(scenarios);
-        self.hints.draft = self
-            .chooser
-            .newest_draft(|draft| self.rules.is_origin_of(draft))
-            .filter(|_| !self.rules.is_resumed());
-        if self.rules.is_resumed() {
-            // New work on it is offered again.
-            self.hints.declined_draft.clear();
-        }
+        self.hints.draft = match self.rules.files() {
+            None => None,
+            Some(files) if files.is_resumed => {
+                // The unsaved work is open already. If the user changes it further, the next start offers it again.
+                self.hints.declined_draft.clear();
+                None
+            }
+            Some(files) => self.chooser.newest_draft(|draft| files.is_origin_of(draft)),
+        };
     }
 
     /// The names of the lessons that were finished.
@@ -191,31 +198,31 @@ impl Lab {
 
     /// Lets the user edit these files.
     pub(crate) fn edit_rules(&mut self, source: Source) {
-        // It says what was found, and how the lab differs from the real system.
+        // For copies of the user's files, a hint says what was found, and how the lab differs from the real system.
         self.hints.has_copies = source.folder.project.is_some();
         self.rules = RuleEditor::new(source);
     }
 
     /// Shows the Lab in all of `ui`. Its parts come in reading order, which is the order of the Tab key.
-    pub(crate) fn show(&mut self, ui: &mut Ui, now: Now<'_>) -> Option<LabRequest> {
+    pub(crate) fn show(&mut self, ui: &mut Ui, frame: FrameContext<'_>) -> Option<LabRequest> {
         theme::adapt_to_screen(ui);
-        let Now { cx, outbox, .. } = now;
-        self.demos.advance(ui, now);
-        self.testing.advance(ui, now);
+        let FrameContext { cx, outbox, .. } = frame;
+        self.demos.advance(ui, frame);
+        self.testing.advance(ui, frame);
         let wrong = truth::wrong_tiles(ui, cx);
         self.judge(ui, cx, &wrong);
         if !self.is_teaching() {
-            self.follow_fates(ui, now, &wrong);
+            self.follow_fates(ui, frame, &wrong);
         }
-        let notice = self.notice(ui, now);
+        let notice = self.notice(ui, frame);
         let old_failure = self.line.failure.take();
-        let has_time =
-            cx.run_status.is_some() && self.lesson.as_ref().is_none_or(|own| own.shows_time);
-        let mut bars = regions::bars(ui, notice.as_ref(), has_time);
-        let request = self.header(ui, bars.header, now);
-        self.show_lesson(ui, &mut bars, now);
-        self.show_body(ui, &bars, now);
-        if let Some(status) = cx.run_status.as_ref().filter(|_| has_time) {
+        let has_time_bar =
+            cx.run_status.is_some() && self.lesson.as_ref().is_none_or(|lesson| lesson.shows_time);
+        let mut bars = regions::bars(ui, notice.as_ref(), has_time_bar);
+        let request = self.header(ui, bars.header, frame);
+        self.show_lesson(ui, &mut bars, frame);
+        self.show_body(ui, &bars, frame);
+        if has_time_bar && let Some(status) = &cx.run_status {
             match time_bar::show(ui, bars.time, status, outbox) {
                 None => {}
                 Some(time_bar::Dialog::SaveRun) => self.save_run.open(outbox),
@@ -223,16 +230,20 @@ impl Lab {
             }
         }
         if let Some(action) = notice.and_then(|notice| notice.show(ui, bars.line)) {
-            self.act(ui, action, now);
+            self.act(ui, action, frame);
         }
-        self.keys(ui, now);
-        let choice = self.show_dialogs(ui, now);
+        self.keys(ui, frame);
+        let choice = self.show_dialogs(ui, frame);
         self.line.keep_failure(ui, old_failure);
         choice.map(LabRequest::Open).or(request)
     }
 
     /// Returns the scenario that the user wants to open.
-    fn show_dialogs(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>) -> Option<Choice> {
+    fn show_dialogs(
+        &mut self,
+        ui: &Ui,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+    ) -> Option<Choice> {
         if let Some(status) = &cx.run_status {
             self.what_if.show(ui, &cx.system, status, outbox);
             self.save_run.show(ui, status, outbox);
@@ -246,31 +257,39 @@ impl Lab {
             Some(Err(why)) => self.line.failure = Some(why),
         }
         if self.export.wants_picture() {
-            (self.covers_map, self.split.is_large) = (false, false);
+            self.covers_map = false;
+            self.split.is_large = false;
         }
-        self.why_restore.take_if(|dialog| !dialog.show(ui));
+        if let Some(dialog) = &mut self.why_restore {
+            let stays_open = dialog.show(ui);
+            if !stays_open {
+                self.why_restore = None;
+            }
+        }
         if let Some(board) = self.rules.show_dialogs(ui, outbox) {
             self.select(Selection::Host(board));
         }
-        self.line.failure = self.rules.take_error().or(self.line.failure.take());
+        if let Some(why) = self.rules.take_error() {
+            self.line.failure = Some(why);
+        }
         self.chooser.remember(self.rules.place());
         self.chooser.open_dropped(ui, cx.run_status.is_some());
         self.chooser.show(ui)
     }
 
-    fn show_map(&mut self, ui: &mut Ui, rect: Rect, arranged: Arranged, now: Now<'_>) {
-        let Now { cx, outbox, .. } = now;
+    fn show_map(&mut self, ui: &mut Ui, rect: Rect, arranged: Arranged, frame: FrameContext<'_>) {
+        let FrameContext { cx, outbox, .. } = frame;
         let request = controls::show_in(ui, "map", rect, |ui| {
             ui.set_clip_rect(rect);
             self.map.show(ui, cx, arranged, self.ladder.way(), outbox)
         });
         if let Some(request) = request {
-            self.request(ui, request, now);
+            self.handle_map_request(ui, request, frame);
         }
         // The picture has the header, too.
         self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), cx);
         if let Some((from, to)) = self.map.new_bridge.drawn.take() {
-            match self.rules.add_bridge(cx, (&from, &to), outbox) {
+            match self.rules.add_bridge(cx, &from, &to, outbox) {
                 Ok(bridge) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
                 Err(why) => self.line.failure = Some(why),
             }
@@ -283,7 +302,8 @@ impl Lab {
             && !(self.tab == Tab::Files && is_cable)
         {
             // In a lesson, a click may be an answer, and the map then shows the result.
-            (self.tab, self.covers_map) = (Tab::Details, !self.is_teaching());
+            self.tab = Tab::Details;
+            self.covers_map = !self.is_teaching();
         }
     }
 }

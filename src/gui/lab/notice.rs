@@ -8,10 +8,11 @@ use lucide_icons::Icon;
 
 use super::notice_line::Action;
 use super::regions::{bar_height, paint_bar};
+use crate::gui::style::tokens::{NARROW, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{controls, text, theme};
+use crate::gui::widgets::controls;
 
 #[derive(Debug, Default)]
 pub(super) struct Notice {
@@ -51,13 +52,13 @@ impl Notice {
         self.with(Button::symbol(Icon::X, name.into()), action)
     }
 
-    /// The line has room for the usual texts, so that nothing above it moves.
+    /// The least height of the line. It has room for the usual texts, so that nothing above it moves when they change.
     pub(super) fn usual_height(ui: &Ui, width: f32) -> f32 {
         let lines = if width < NARROW { 3.0 } else { 2.0 };
         bar_height(ui).max(lines * (theme::sizes(ui).text * 1.25).ceil() + space::S + 2.0)
     }
 
-    /// For a longer text it grows.
+    /// The height that this notice needs: the usual one, or more for a long text.
     pub(super) fn height(&self, ui: &Ui, width: f32) -> f32 {
         self.parts(ui, width).height
     }
@@ -72,18 +73,19 @@ impl Notice {
     }
 
     fn parts(&self, ui: &Ui, width: f32) -> Parts {
-        let (sizes, colour) = (theme::sizes(ui), theme::palette(ui).text);
+        let sizes = theme::sizes(ui);
+        let colour = theme::palette(ui).text;
         let buttons = self.buttons.iter().map(|(button, _)| button.clone());
         let buttons: Vec<_> =
-            buttons.map(|own| if width < NARROW { own.compact() } else { own }).collect();
-        let (room, beside) =
-            (width - Self::indent(ui, width) - space::M, button::row_width(ui, &buttons));
-        let are_below = beside > room * 0.45;
+            buttons.map(|button| if width < NARROW { button.compact() } else { button }).collect();
+        let room = width - Self::indent(ui, width) - space::M;
+        let buttons_width = button::row_width(ui, &buttons);
+        let are_below = buttons_width > room * 0.45;
         let mut job = LayoutJob::default();
         job.append(&self.title, 0.0, TextFormat::simple(sizes.bold_font(), colour));
         let gap = if self.title.is_empty() { 0.0 } else { space::XS };
         job.append(&self.text, gap, TextFormat::simple(sizes.font(), colour));
-        job.wrap.max_width = if are_below { room } else { room - beside - space::XS };
+        job.wrap.max_width = if are_below { room } else { room - buttons_width - space::XS };
         let text = ui.painter().layout_job(job);
         let needed =
             text.size().y + space::S + if are_below { sizes.control + space::XS } else { 0.0 };
@@ -92,8 +94,9 @@ impl Notice {
 
     /// Shows it in `rect`. Returns the action of the button that was clicked.
     pub(super) fn show(self, ui: &Ui, rect: Rect) -> Option<Action> {
-        let (palette, sizes, id) =
-            (theme::palette(ui), theme::sizes(ui), ui.scope_id().with("notice"));
+        let palette = theme::palette(ui);
+        let sizes = theme::sizes(ui);
+        let id = ui.scope_id().with("notice");
         let (fill, colour) = match self.level {
             None => (palette.card, palette.weak),
             Some(Level::Normal) => (palette.accent_fill, palette.accent),
@@ -108,8 +111,8 @@ impl Notice {
             (row, row)
         };
         if rect.width() >= NARROW && !text.text().is_empty() {
-            let (font, icon) =
-                (sizes.icon_font(), self.level.map_or(Icon::Activity, event_text::icon));
+            let font = sizes.icon_font();
+            let icon = self.level.map_or(Icon::Activity, event_text::icon);
             let centre = above.left_center() + vec2(space::L + font.size / 2.0, 0.0);
             text::icon(ui.painter(), centre, icon, font, colour);
         }
@@ -119,10 +122,10 @@ impl Notice {
             text.size(),
         );
         ui.painter().with_clip_rect(above).galley(place.min, text, palette.text);
-        for (index, words) in
-            [&self.title, &self.text].into_iter().enumerate().filter(|(_, own)| !own.is_empty())
-        {
-            controls::name_painted(ui, id.with(("text", index)), place, words);
+        for (index, words) in [&self.title, &self.text].into_iter().enumerate() {
+            if !words.is_empty() {
+                controls::name_painted(ui, id.with(("text", index)), place, words);
+            }
         }
         let responses = button::row_at_right(ui, id, row, buttons);
         let clicked = responses.iter().position(egui::Response::clicked)?;

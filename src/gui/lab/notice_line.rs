@@ -12,18 +12,18 @@ use super::demo::DemoAction;
 use super::hints::Hint;
 use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
-use super::{Lab, Now, missing_rule};
-use crate::gui::build::Suggestion;
+use super::{FrameContext, Lab, missing_rule};
+use crate::gui::context::outbox::AppRequest;
+use crate::gui::context::view::ViewContext;
 use crate::gui::dialogs::why_restore::WhyRestore;
+use crate::gui::editor::Suggestion;
 use crate::gui::map::Map;
-use crate::gui::map::{Callout, Request};
+use crate::gui::map::Request;
+use crate::gui::texts::event_text::{EventText, Level};
+use crate::gui::texts::names;
+use crate::gui::texts::restore_text::Restore;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::{EventText, Level};
 use crate::gui::widgets::findings::mistake_text;
-use crate::gui::widgets::names;
-use crate::gui::widgets::outbox::AppRequest;
-use crate::gui::widgets::restore_text::Restore;
 use crate::mqtt::BridgeRule;
 use crate::run::story::Tone;
 use crate::system::{self, Command, NodeName};
@@ -89,7 +89,7 @@ pub(super) enum Action {
     CloseLosses,
     Start(NodeName),
     CloseStopped,
-    /// Each with the name of its bridge.
+    /// Adds these rules, each to the bridge with the name beside it.
     AddRules(Vec<(String, BridgeRule)>),
     DeclineRule(String),
     Replay,
@@ -124,9 +124,14 @@ impl Line {
     /// Explains something for a while.
     pub(super) fn explain(&mut self, ui: &Ui, title: impl Into<String>, text: String) {
         self.confirm(ui, text);
-        if let Some(own) = &mut self.confirmation {
-            (own.title, own.until) = (Some(title.into()), own.until + 2.0 * CONFIRMATION_TIME);
+        if let Some(confirmation) = &mut self.confirmation {
+            confirmation.title = Some(title.into());
+            confirmation.until += 2.0 * CONFIRMATION_TIME;
         }
+    }
+
+    fn has_suggestion(&self) -> bool {
+        self.confirmation.as_ref().is_some_and(|shown| shown.suggestion.is_some())
     }
 
     /// Ends an explanation, because its state has ended.
@@ -146,8 +151,9 @@ impl Line {
 
     /// The first of these errors or notes that the user has not dismissed.
     fn error(&self, all: &[(Kind, String)]) -> Option<Notice> {
-        let mut left = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
-        let ((kind, text), more) = (left.next()?, left.count());
+        let mut undismissed = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
+        let (kind, text) = undismissed.next()?;
+        let more = undismissed.count();
         let level = match kind {
             Kind::Note | Kind::Port => Level::Warn,
             Kind::Error | Kind::NotPossible | Kind::Failed(_) => Level::Bad,
@@ -158,11 +164,14 @@ impl Line {
         Some(notice.closable(format!("Dismiss {}", kind.title()), Action::Dismiss(text.clone())))
     }
 
+    /// The notice about what the user has just done. `sent` is how many requests the windows have sent so far.
     fn confirmation(&mut self, ui: &Ui, sent: u64) -> Option<Notice> {
-        self.confirmation.take_if(|own| {
-            *own.sent.get_or_insert(sent) != sent
-                || own.suggestion.is_none() && !is_before(ui, own.until)
-        });
+        let shown = self.confirmation.as_mut()?;
+        let has_sent_more = *shown.sent.get_or_insert(sent) != sent;
+        // A confirmation with a suggestion does not run out.
+        if has_sent_more || (shown.suggestion.is_none() && !is_before(ui, shown.until)) {
+            self.confirmation = None;
+        }
         let Confirmation { title, text, suggestion, .. } = self.confirmation.as_ref()?;
         let level = if title.is_some() { Level::Normal } else { Level::Good };
         let mut notice =
@@ -178,10 +187,10 @@ impl Line {
 
     /// The first mistake of a client that the user has not dismissed.
     fn mistake(&mut self, snapshot: &Snapshot) -> Option<Notice> {
-        let key = |own: &Diagnosis| (own.cause, own.session.clone());
+        let key = |mistake: &Diagnosis| (mistake.cause, mistake.session.clone());
         let all = &snapshot.lab.mistakes;
-        self.known_mistakes.retain(|known| all.iter().any(|own| key(own) == *known));
-        let mistake = all.iter().find(|own| !self.known_mistakes.contains(&key(own)))?;
+        self.known_mistakes.retain(|known| all.iter().any(|mistake| key(mistake) == *known));
+        let mistake = all.iter().find(|mistake| !self.known_mistakes.contains(&key(mistake)))?;
         let fix =
             mistake.fix.map(|fix| format!(" Fix: {}.", names::unquoted(&snapshot.system, fix)));
         let notice =
@@ -217,7 +226,10 @@ impl Line {
         if self.command.as_ref().is_none_or(|(known, _)| known != last) {
             self.command = Some((Arc::clone(last), ui.input(|input| input.time) + COMMAND_TIME));
         }
-        self.command.as_ref().filter(|(_, until)| is_before(ui, *until))?;
+        let (_, until) = self.command.as_ref()?;
+        if !is_before(ui, *until) {
+            return None;
+        }
         let EventText { subject, text, .. } = EventText::of(snapshot, &last.event);
         Some(format!("{subject}: {text}."))
     }
@@ -234,12 +246,12 @@ fn is_before(ui: &Ui, time: f64) -> bool {
 
 impl Lab {
     /// What the line shows now. A lesson has the line only for errors.
-    pub(super) fn notice(&mut self, ui: &Ui, now: Now<'_>) -> Option<Notice> {
-        let snapshot = now.cx;
+    pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
+        let snapshot = frame.cx;
         let failure = self.line.failure.iter().map(|text| (Kind::NotPossible, text.clone()));
         let all: Vec<_> = failure.chain(errors(snapshot)).collect();
         // If an error goes away and comes again, it is shown again.
-        self.line.dismissed.retain(|text| all.iter().any(|(_, now)| now == text));
+        self.line.dismissed.retain(|text| all.iter().any(|(_, current)| current == text));
         if self.is_teaching() {
             return self.line.error(&all);
         }
@@ -251,50 +263,80 @@ impl Lab {
                 confirmation.suggestion = message.suggestion;
             }
         }
-        let (restored, command) = (self.restored(snapshot), self.line.command(ui, snapshot));
-        // A new callout that has no room on the map matters more than the last confirmation.
-        let unplaced = self.map.unplaced.as_ref().map(|own| (own.place.clone(), own.tone));
-        let has_suggestion =
-            self.line.confirmation.as_ref().is_some_and(|shown| shown.suggestion.is_some());
-        if unplaced.is_some() && self.line.unplaced != unplaced && !has_suggestion {
-            self.line.confirmation.take_if(|own| own.since + 1.0 < ui.input(|input| input.time));
-        }
-        self.line.unplaced = unplaced;
-        let drawing = self.map.new_bridge.is_open().then(|| {
-            Notice::new(Level::Normal, "Click the board to which the new bridge should connect.")
-        });
-        let urgent = (self.line.error(&errors).or(drawing))
-            .or_else(|| missing_rule::notice(snapshot, &self.line.declined_rules))
-            // A suggestion is made only once, and the warning can wait.
-            .or_else(|| if has_suggestion { None } else { self.republish_notice(snapshot) })
-            .or_else(|| self.line.confirmation(ui, now.outbox.sent()))
-            .or_else(|| self.lost_state_notice(snapshot))
-            .or_else(|| self.line.mistake(snapshot))
-            .or_else(|| self.unplaced(false))
-            .or_else(|| self.line.stopped(snapshot))
-            .or_else(|| self.demos.notice(snapshot, &self.verdict.text));
+        let restored = self.restored(snapshot);
+        let command = self.line.command(ui, snapshot);
+        self.make_way_for_callout(ui);
+        let urgent = self.urgent_notice(ui, frame, &errors);
         if self.line.confirmation.is_some() {
             self.hints.draft = None;
         }
         if let Some(urgent) = urgent.or_else(|| self.hints.offer(snapshot)) {
             return Some(urgent);
         }
-        // In slow motion, the commands are those of the map.
-        let command = command.filter(|_| !self.map.has_slow_motion());
         let hint = self.hints.notice(snapshot);
-        let plain = |text: String| Notice { text, ..Notice::default() };
-        let mut notice =
-            (self.line.error(&ports).filter(|_| snapshot.commands_done == 0).or(restored))
-                .or_else(|| self.demos.script_notice(snapshot))
-                .or_else(|| command.map(plain))
-                .or_else(|| self.line.error(&ports).or(hint).or(self.unplaced(true)))
-                .unwrap_or_default();
+        // Other ports are news until the first command. After that, they wait behind what the user does.
+        let new_ports = if snapshot.commands_done == 0 { self.line.error(&ports) } else { None };
+        // In slow motion, the commands are those of the map.
+        let command = if self.map.has_slow_motion() { None } else { command };
+        let mut notice = new_ports
+            .or(restored)
+            .or_else(|| self.demos.script_notice(snapshot))
+            .or_else(|| command.map(|text| Notice { text, ..Notice::default() }))
+            .or_else(|| self.line.error(&ports))
+            .or(hint)
+            .or_else(|| self.unplaced_callout(Callouts::All))
+            .unwrap_or_default();
         if Map::can_replay(snapshot, self.line.start.as_deref()) {
             let hint = "Show the packets of the last start, click, message or loop again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
             notice.buttons.insert(0, (replay, Action::Replay));
         }
         Some(notice)
+    }
+
+    /// Ends the last confirmation, after a second, if a new callout has no room on the map. That callout matters more.
+    fn make_way_for_callout(&mut self, ui: &Ui) {
+        let unplaced =
+            self.map.unplaced.as_ref().map(|callout| (callout.place.clone(), callout.tone));
+        let is_new = unplaced.is_some() && self.line.unplaced != unplaced;
+        if is_new && !self.line.has_suggestion() {
+            let time = ui.input(|input| input.time);
+            self.line.confirmation.take_if(|shown| shown.since + 1.0 < time);
+        }
+        self.line.unplaced = unplaced;
+    }
+
+    /// The most important of the notices that come before all hints.
+    fn urgent_notice(
+        &mut self,
+        ui: &Ui,
+        frame: FrameContext<'_>,
+        errors: &[(Kind, String)],
+    ) -> Option<Notice> {
+        let snapshot = frame.cx;
+        if let Some(error) = self.line.error(errors) {
+            return Some(error);
+        }
+        if self.map.new_bridge.is_open() {
+            let text = "Click the board to which the new bridge should connect.";
+            return Some(Notice::new(Level::Normal, text));
+        }
+        if let Some(notice) = missing_rule::notice(snapshot, &self.line.declined_rules) {
+            return Some(notice);
+        }
+        // A suggestion is made only once, and this warning can wait.
+        if !self.line.has_suggestion()
+            && let Some(notice) = self.republish_notice(snapshot)
+        {
+            return Some(notice);
+        }
+        self.line
+            .confirmation(ui, frame.outbox.sent())
+            .or_else(|| self.lost_state_notice(snapshot))
+            .or_else(|| self.line.mistake(snapshot))
+            .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
+            .or_else(|| self.line.stopped(snapshot))
+            .or_else(|| self.demos.notice(snapshot, &self.verdict.text))
     }
 
     fn lost_state_notice(&mut self, cx: &ViewContext) -> Option<Notice> {
@@ -306,21 +348,24 @@ impl Lab {
         lost_state::notice(&cx.system, &losses, self.hints.draft.is_some())
     }
 
-    /// The callout for which the map has no room. One about a delivery, or one during a demo, is not urgent.
-    fn unplaced(&self, shows_all: bool) -> Option<Notice> {
-        let is_urgent = |own: &Callout| own.tone != Tone::Delivered && !self.demos.is_open();
-        let callout = self.map.unplaced.clone().filter(|own| shows_all || is_urgent(own))?;
+    /// The callout for which the map has no room, as a notice.
+    fn unplaced_callout(&self, wanted: Callouts) -> Option<Notice> {
+        let callout = self.map.unplaced.clone()?;
+        let is_urgent = callout.tone != Tone::Delivered && !self.demos.is_open();
+        if wanted == Callouts::OnlyUrgent && !is_urgent {
+            return None;
+        }
         let level = match callout.tone {
             Tone::Step | Tone::Normal => Level::Normal,
             Tone::Delivered => Level::Good,
             Tone::Waits | Tone::Ends => Level::Warn,
             Tone::Lost => Level::Bad,
         };
-        let notice = Notice::new(level, callout.text.replace('\n', " "))
+        let mut notice = Notice::new(level, callout.text.replace('\n', " "))
             .titled(format!("{}.", callout.title));
-        let buttons = callout.buttons.into_iter();
-        let notice = buttons
-            .fold(notice, |notice, (button, request)| notice.with(button, Action::Map(request)));
+        for (button, request) in callout.buttons {
+            notice = notice.with(button, Action::Map(request));
+        }
         Some(match callout.close {
             Some(request) => notice.closable("Close the explanation", Action::Map(request)),
             None => notice,
@@ -334,14 +379,17 @@ impl Lab {
         line.start = start;
         // A script has sentences of its own for what it starts.
         line.restore.is_dismissed |= self.demos.follow_script(snapshot);
-        let text = text.filter(|_| !line.restore.is_dismissed)?;
+        if line.restore.is_dismissed {
+            return None;
+        }
+        let text = text?;
         let why = Button::quiet("Why?").icon(Icon::Lightbulb);
         let notice = Notice::new(Level::Normal, text).with(why, Action::Why);
         Some(notice.closable("Close what came back", Action::CloseRestore))
     }
 
-    pub(super) fn act(&mut self, ui: &Ui, action: Action, now: Now<'_>) {
-        let Now { cx, outbox, .. } = now;
+    pub(super) fn act(&mut self, ui: &Ui, action: Action, frame: FrameContext<'_>) {
+        let FrameContext { cx, outbox, .. } = frame;
         match action {
             Action::Dismiss(text) => {
                 self.line.dismissed.insert(text);
@@ -366,18 +414,21 @@ impl Lab {
             Action::AddRules(rules) => {
                 self.line.failure = self.rules.add_rules(&rules, outbox).err();
             }
-            Action::DeclineRule(title) => drop(self.line.declined_rules.insert(title)),
+            Action::DeclineRule(title) => {
+                self.line.declined_rules.insert(title);
+            }
             Action::Replay => {
                 self.map.replay(ui, cx, self.line.start.as_deref());
-                (self.covers_map, self.split.is_large) = (false, false);
+                self.covers_map = false;
+                self.split.is_large = false;
             }
             Action::Why => {
                 let told = self.line.restore.explanation(cx);
                 self.why_restore = Some(WhyRestore::new(cx, told));
             }
             Action::CloseRestore => self.line.restore.is_dismissed = true,
-            Action::PlayDemo => self.play_demo(now),
-            Action::Demo(action) => self.demos.act(action, now),
+            Action::PlayDemo => self.play_demo(frame),
+            Action::Demo(action) => self.demos.act(action, frame),
             Action::Help => self.shows_help = true,
             Action::OpenDraft => {
                 if let Some((path, _)) = self.hints.draft.take() {
@@ -386,16 +437,26 @@ impl Lab {
             }
             Action::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
             Action::Close(hint) => self.hints.close(hint),
-            Action::Map(request) => self.request(ui, request, now),
+            Action::Map(request) => self.handle_map_request(ui, request, frame),
         }
         ui.ctx().request_repaint();
     }
 
-    pub(super) fn play_demo(&mut self, now: Now<'_>) {
-        self.forget_old_reset(now.cx);
-        self.demos.play(now);
-        (self.hints.are_done, self.line.confirmation, self.covers_map) = (true, None, false);
+    pub(super) fn play_demo(&mut self, frame: FrameContext<'_>) {
+        self.forget_old_reset(frame.cx);
+        self.demos.play(frame);
+        self.hints.are_done = true;
+        self.line.confirmation = None;
+        self.covers_map = false;
     }
+}
+
+/// Which callouts of the map the line shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Callouts {
+    All,
+    /// A callout about a delivery, or one during a demo, is not urgent.
+    OnlyUrgent,
 }
 
 /// What an error or a note is about.
@@ -437,17 +498,19 @@ fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
     }
     let is_listed = |text: &String| {
         all.iter().any(|(_, reason)| reason == text)
-            || snapshot.lab.console.last().is_some_and(|own| own.has_error(text))
+            || snapshot.lab.console.last().is_some_and(|line| line.has_error(text))
     };
     if let Some(text) = snapshot.last_error.as_ref().filter(|text| !is_listed(text)) {
         all.insert(0, (Kind::Error, text.clone()));
     }
-    let note = snapshot.run_status.as_ref().and_then(|status| status.note.as_ref());
-    all.extend(note.map(|text| (Kind::Note, text.to_string())));
-    let left_out = snapshot.run_status.as_ref().and_then(|_| snapshot.system.left_out());
-    all.extend(
-        left_out.map(|text| (Kind::Note, format!("{}.", names::unquoted(&snapshot.system, &text)))),
-    );
+    if let Some(status) = &snapshot.run_status {
+        if let Some(text) = &status.note {
+            all.push((Kind::Note, text.to_string()));
+        }
+        if let Some(text) = snapshot.system.left_out() {
+            all.push((Kind::Note, format!("{}.", names::unquoted(&snapshot.system, &text))));
+        }
+    }
     all.extend(snapshot.lab.notes.iter().map(|text| (Kind::Port, text.clone())));
     if !crate::IS_OPTIMIZED && snapshot.verdict.counts.missed > 0 {
         all.push((Kind::Note, crate::SLOW_BUILD.to_owned()));

@@ -14,10 +14,10 @@ use egui::{Color32, Rangef, Rect, Ui, Vec2};
 
 use super::notice::Notice;
 use super::tabs::Tab;
-use super::{Lab, Now};
+use super::{FrameContext, Lab};
 use crate::gui::map::Room;
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::{NARROW, space};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, space};
 
 /// The least size of the map, and of the tabs with their names; in points.
 pub(super) const MIN_MAP: Vec2 = egui::vec2(400.0, 150.0);
@@ -47,19 +47,27 @@ pub(super) struct Split {
     pub is_large: bool,
 }
 
+/// Where the tabs are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum TabsPlace {
+    BelowMap,
+    BesideMap,
+}
+
 /// The height of a bar with one row of buttons.
 pub(super) fn bar_height(ui: &Ui) -> f32 {
     let sizes = theme::sizes(ui);
     sizes.control + if sizes.is_touch() { space::XS } else { space::M }
 }
 
-pub(super) fn bars(ui: &Ui, notice: Option<&Notice>, has_time: bool) -> Bars {
+/// Divides all of `ui` into the bars and the body.
+pub(super) fn bars(ui: &Ui, notice: Option<&Notice>, has_time_bar: bool) -> Bars {
     let all = ui.available_rect_before_wrap();
     let usual = notice.map_or(0.0, |_| Notice::usual_height(ui, all.width()));
     let needed = notice.map_or(0.0, |notice| notice.height(ui, all.width()));
     let (header, rest) = all.split_top_bottom_at_y(all.top() + bar_height(ui).max(2.0 * space::XL));
     let (rest, line) = rest.split_top_bottom_at_y(rest.bottom() - needed.min(rest.height() / 2.0));
-    let time = if has_time { bar_height(ui) } else { 0.0 };
+    let time = if has_time_bar { bar_height(ui) } else { 0.0 };
     let (body, time) = rest.split_top_bottom_at_y(rest.bottom() - time);
     Bars { header, body, time, line, borrowed: line.height() - usual }
 }
@@ -72,7 +80,7 @@ pub(super) fn paint_bar(ui: &Ui, rect: Rect, fill: Color32, y: f32) {
 
 impl Lab {
     /// Shows the map, the tabs and the inspector.
-    pub(super) fn show_body(&mut self, ui: &mut Ui, bars: &Bars, now: Now<'_>) {
+    pub(super) fn show_body(&mut self, ui: &mut Ui, bars: &Bars, frame: FrameContext<'_>) {
         let size = bars.body.size() + egui::vec2(0.0, bars.borrowed);
         self.map.can_build = self.rules.can_build() && !self.is_teaching();
         let is_beside = size.x >= 1150.0 && size.x > 2.9 * size.y;
@@ -82,67 +90,72 @@ impl Lab {
         if self.has_inspector_pane && self.tab == Tab::Details {
             self.tab = Tab::default();
         }
-        self.show_map_and_tabs(ui, (bars.body, size.y), (is_small, is_beside), now);
+        if is_small {
+            self.show_map_as_tab(ui, bars.body, size.y, frame);
+        } else {
+            let place = if is_beside { TabsPlace::BesideMap } else { TabsPlace::BelowMap };
+            self.show_map_and_tabs(ui, bars.body, size.y, place, frame);
+        }
     }
 
-    /// Shows the tabs below the map or beside it. In a small window, the map is one of the tabs. The map is arranged for
-    /// `height`.
+    /// In a small window, the map is one of the tabs. It is arranged for a body of this `height`.
+    fn show_map_as_tab(&mut self, ui: &mut Ui, body: Rect, height: f32, frame: FrameContext<'_>) {
+        let (names, content) = body.split_top_bottom_at_y(body.top() + bar_height(ui));
+        self.tab_names(ui, names, true, None);
+        let room = Room { width: body.width(), heights: Rangef::point(height - names.height()) };
+        let arranged = self.map.arrange(ui, frame.cx, room);
+        if self.covers_map {
+            self.map.unplaced = None;
+            self.tab_content(ui, content, frame);
+        } else {
+            self.show_map(ui, content, arranged, frame);
+        }
+    }
+
+    /// Shows the map and the tabs at the same time. The map is arranged for a body of this `height`.
     fn show_map_and_tabs(
         &mut self,
         ui: &mut Ui,
-        (body, height): (Rect, f32),
-        (is_small, is_beside): (bool, bool),
-        now: Now<'_>,
+        body: Rect,
+        height: f32,
+        place: TabsPlace,
+        frame: FrameContext<'_>,
     ) {
         let size = egui::vec2(body.width(), height);
         let room = |width, heights| Room { width, heights };
-        if is_small {
-            let (names, content) = body.split_top_bottom_at_y(body.top() + bar_height(ui));
-            self.tab_names(ui, names, true, None);
-            let height = Rangef::point(size.y - names.height());
-            let arranged = self.map.arrange(ui, now.cx, room(size.x, height));
-            if self.covers_map {
-                self.map.unplaced = None;
-                self.tab_content(ui, content, now);
-            } else {
-                self.show_map(ui, content, arranged, now);
-            }
-            return;
-        }
+        let is_beside = place == TabsPlace::BesideMap;
         self.covers_map = false;
+        // The axis along which the room is divided: 0 for x, 1 for y.
         let axis = usize::from(!is_beside);
         let most = (size[axis] - MIN_TABS[axis]).max(MIN_MAP[axis]);
         let chosen =
             self.split.part.map(|part| (part * size[axis]).clamp(MIN_MAP[axis], most).round());
         let usual = chosen.unwrap_or((MAP_PART * size[axis]).min(most).round());
         let (arranged, (map, tabs)) = if is_beside {
-            let arranged = self.map.arrange(ui, now.cx, room(usual, Rangef::point(size.y)));
+            let arranged = self.map.arrange(ui, frame.cx, room(usual, Rangef::point(size.y)));
             (arranged, body.split_left_right_at_x(body.left() + usual))
         } else {
             let heights =
                 Rangef::new(chosen.unwrap_or((usual * 1.1).min(most)), chosen.unwrap_or(most));
-            let arranged = self.map.arrange(ui, now.cx, room(size.x, heights));
+            let arranged = self.map.arrange(ui, frame.cx, room(size.x, heights));
             let height = arranged.height.clamp(usual, heights.max.max(usual));
             (arranged, body.split_top_bottom_at_y(body.top() + height))
         };
         let tabs = if self.split.is_large { body } else { tabs };
         if !self.split.is_large {
-            self.show_map(ui, map, arranged, now);
+            self.show_map(ui, map, arranged, frame);
         }
-        let is_inspecting = self.has_inspector_pane && self.inspected(now).is_some();
-        let (left, inspector) = tabs.split_left_right_at_x(if is_inspecting {
-            tabs.center().x.round()
-        } else {
-            tabs.right()
-        });
+        let is_inspecting = self.has_inspector_pane && self.inspected(frame).is_some();
+        let inspector_left = if is_inspecting { tabs.center().x.round() } else { tabs.right() };
+        let (left, inspector) = tabs.split_left_right_at_x(inspector_left);
         let (names, content) = left.split_top_bottom_at_y(tabs.top() + bar_height(ui));
         let dragged = self.tab_names(ui, names, false, Some(axis));
         if dragged != 0.0 && !self.split.is_large {
             self.split.part = Some((map.size()[axis] + dragged) / size[axis]);
         }
-        self.tab_content(ui, content, now);
+        self.tab_content(ui, content, frame);
         if is_inspecting {
-            self.inspector_pane(ui, inspector, now);
+            self.inspector_pane(ui, inspector, frame);
             if self.map.selected.is_none() {
                 ui.ctx().request_repaint();
             }

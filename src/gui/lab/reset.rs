@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use egui::Ui;
 
 use super::demo::DemoAction;
-use super::{Lab, Now};
+use super::{FrameContext, Lab};
+use crate::gui::editor::{Files, Step};
 use crate::gui::map::Grid;
 use crate::run::timeline::MAX_ARCHIVED;
 use crate::system::Command;
@@ -26,26 +27,33 @@ pub(super) struct BeforeReset {
 
 impl Lab {
     /// Returns the system to its original files, to an empty state, and to its first layout.
-    pub(super) fn reset(&mut self, ui: &Ui, now: Now<'_>) {
+    pub(super) fn reset(&mut self, ui: &Ui, frame: FrameContext<'_>) {
         // A second click must not replace what the first one has archived.
         let is_repeated = self.is_reset_last()
             && self.map.custom_grid().is_none()
-            && self.before_reset.as_ref().is_some_and(|before| before.sent == now.outbox.sent());
-        if is_repeated && now.cx.run_status.is_none() {
+            && self.before_reset.as_ref().is_some_and(|before| before.sent == frame.outbox.sent());
+        if is_repeated && frame.cx.run_status.is_none() {
             // Clients from outside may have published since.
-            now.outbox.send(Command::FreshStart);
-            self.before_reset.iter_mut().for_each(|before| before.sent += 1);
-        } else if !is_repeated && let Err(why) = self.archive_and_reset(now) {
+            frame.outbox.send(Command::FreshStart);
+            if let Some(before) = &mut self.before_reset {
+                before.sent += 1;
+            }
+        } else if !is_repeated && let Err(why) = self.archive_and_reset(frame) {
             return self.command_failed(why);
         }
         self.map.rearrange(None);
-        self.demos.act(DemoAction::End, now);
-        (self.map.selected, self.line.failure, self.line.closed) = (None, None, None);
+        self.demos.act(DemoAction::End, frame);
+        self.map.selected = None;
+        self.line.failure = None;
+        self.line.closed = None;
         self.rules.take_message();
         self.line.confirm(ui, "Reset the system to its original files, state and layout.");
     }
 
-    fn archive_and_reset(&mut self, Now { cx, outbox, .. }: Now<'_>) -> Result<(), String> {
+    fn archive_and_reset(
+        &mut self,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+    ) -> Result<(), String> {
         // A simulated run is archived with its system. Real brokers must not keep anything from the old one.
         let is_simulated = cx.run_status.is_some();
         if is_simulated {
@@ -60,7 +68,7 @@ impl Lab {
             grid: self.map.custom_grid().cloned(),
             archived: cx.archived_states.first().cloned(),
             has_changed_files,
-            depth: self.rules.undo_depth(),
+            depth: self.rules.files().map_or(0, Files::undo_depth),
             sent: outbox.sent(),
         });
         Ok(())
@@ -72,36 +80,49 @@ impl Lab {
             let newer = snapshot
                 .archived_states
                 .iter()
-                .take_while(|own| Some(*own) != before.archived.as_ref());
+                .take_while(|state| Some(*state) != before.archived.as_ref());
             snapshot.run_status.is_some() && newer.count() >= MAX_ARCHIVED
         });
     }
 
+    /// Whether a reset is the last thing that has changed the system.
     fn is_reset_last(&self) -> bool {
-        let depth = self.before_reset.as_ref().map(|before| before.depth);
-        depth == Some(self.rules.undo_depth()) && !self.rules.is_edited()
+        let Some(before) = &self.before_reset else { return false };
+        let files = self.rules.files();
+        before.depth == files.map_or(0, Files::undo_depth) && !files.is_some_and(Files::is_edited)
     }
 
     /// The last change that can be undone, or done again.
-    pub(super) fn next_step(&self, is_undo: bool) -> Option<&str> {
-        if is_undo && self.is_reset_last() { Some("Reset") } else { self.rules.next_step(is_undo) }
+    pub(super) fn next_step(&self, step: Step) -> Option<&str> {
+        if step == Step::Undo && self.is_reset_last() {
+            return Some("Reset");
+        }
+        self.rules.files()?.next_step(step)
     }
 
     /// Undoes the last change of the system, or does it again.
-    pub(super) fn step(&mut self, ui: &Ui, is_undo: bool, Now { cx, outbox, .. }: Now<'_>) {
-        let reset = self.before_reset.as_ref().filter(|_| is_undo && self.is_reset_last());
-        let undoes_reset = reset.is_some();
-        if reset.is_none_or(|before| before.has_changed_files) {
-            if let Err(why) = self.rules.step(is_undo, outbox) {
+    pub(super) fn step(
+        &mut self,
+        ui: &Ui,
+        step: Step,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+    ) {
+        let undoes_reset = step == Step::Undo && self.is_reset_last();
+        let changes_files = match &self.before_reset {
+            Some(before) if undoes_reset => before.has_changed_files,
+            _ => true,
+        };
+        if changes_files {
+            if let Err(why) = self.rules.step(step, outbox) {
                 return self.command_failed(why);
             }
             self.line.failure = None;
         }
-        let Some(BeforeReset { grid, archived, .. }) = self.before_reset.take_if(|_| undoes_reset)
-        else {
+        if !undoes_reset {
             return;
-        };
-        let newer = cx.archived_states.iter().take_while(|own| Some(*own) != archived.as_ref());
+        }
+        let Some(BeforeReset { grid, archived, .. }) = self.before_reset.take() else { return };
+        let newer = cx.archived_states.iter().take_while(|state| Some(*state) != archived.as_ref());
         if let Some(aside) = newer.last() {
             outbox.send(Command::RestoreState { aside: aside.clone() });
         }

@@ -4,10 +4,11 @@ use egui::{CursorIcon, Rect, Sense, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::regions::paint_bar;
-use super::{Lab, Now};
+use super::{FrameContext, Lab};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::controls;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Tab {
@@ -38,7 +39,8 @@ const TABS: [(Tab, &str, &str); 6] = [
 ];
 
 impl Lab {
-    /// Shows the names of the tabs in `rect`. If the bar can be dragged along an `axis`, this returns how far that was.
+    /// Shows the names of the tabs in `rect`. `has_map` makes the map one of them. With an `axis` (0 for x, 1 for y), the
+    /// bar can be dragged along it, and this returns how far it was dragged.
     pub(super) fn tab_names(
         &mut self,
         ui: &Ui,
@@ -52,14 +54,22 @@ impl Lab {
             let cursor = [CursorIcon::ResizeHorizontal, CursorIcon::ResizeVertical][axis];
             ui.interact(rect, id, Sense::DRAG).on_hover_cursor(cursor).drag_delta()[axis]
         });
-        let shown = (self.covers_map || !has_map).then_some(self.tab);
-        let map = has_map.then(|| (None, Button::tab("Map", shown.is_none())));
-        let tabs = TABS
-            .map(|(tab, text, hint)| (Some(tab), Button::tab(text, shown == Some(tab)).hint(hint)));
-        let mut all: Vec<_> = map.into_iter().chain(tabs).collect();
-        all.retain(|(tab, _)| !self.has_inspector_pane || *tab != Some(Tab::Details));
+        // `None` stands for the map, here and in `all`.
+        let shown = if has_map && !self.covers_map { None } else { Some(self.tab) };
+        let mut all = Vec::new();
+        if has_map {
+            all.push((None, Button::tab("Map", shown.is_none())));
+        }
+        for (tab, text, hint) in TABS {
+            if tab == Tab::Details && self.has_inspector_pane {
+                continue;
+            }
+            all.push((Some(tab), Button::tab(text, shown == Some(tab)).hint(hint)));
+        }
         let needed: f32 = all.iter().map(|(_, button)| button.size(ui).x).sum();
-        let room = rect.width() - axis.map_or(0.0, |_| theme::sizes(ui).control + space::M);
+        let for_size_button =
+            if axis.is_some() { theme::sizes(ui).control + space::M } else { 0.0 };
+        let room = rect.width() - for_size_button;
         let gap = ((room - needed) / 8.0).clamp(0.0, space::M);
         let mut left = rect.left() + gap;
         for (index, (tab, button)) in all.into_iter().enumerate() {
@@ -67,11 +77,12 @@ impl Lab {
                 Rect::from_min_size(pos2(left, rect.top()), vec2(button.size(ui).x, rect.height()));
             left = place.right() + gap;
             if button.show_at(ui, id.with(index), place).clicked() {
-                (self.tab, self.covers_map) = (tab.unwrap_or(self.tab), tab.is_some());
-                // Their tables need the whole width.
-                self.map.selected.take_if(|_| {
-                    self.has_inspector_pane && matches!(tab, Some(Tab::Topics | Tab::Packets))
-                });
+                self.tab = tab.unwrap_or(self.tab);
+                self.covers_map = tab.is_some();
+                // The tables of these tabs need the whole width, so the inspector closes.
+                if self.has_inspector_pane && matches!(tab, Some(Tab::Topics | Tab::Packets)) {
+                    self.map.selected = None;
+                }
             }
         }
         if axis.is_some() {
@@ -81,25 +92,29 @@ impl Lab {
                 Button::symbol(Icon::Maximize2, "Give the tabs the whole window")
             };
             let room = rect.with_max_x(rect.right() - space::M);
-            self.split.is_large ^=
-                button::row_at_right(ui, id.with("size"), room, vec![button])[0].clicked();
+            if button::row_at_right(ui, id.with("size"), room, vec![button])[0].clicked() {
+                self.split.is_large = !self.split.is_large;
+            }
         }
         dragged
     }
 
     /// Shows the chosen tab in `rect`.
-    pub(super) fn tab_content(&mut self, ui: &mut Ui, rect: Rect, now: Now<'_>) {
-        let Now { cx, outbox, .. } = now;
+    pub(super) fn tab_content(&mut self, ui: &mut Ui, rect: Rect, frame: FrameContext<'_>) {
+        let FrameContext { cx, outbox, .. } = frame;
         ui.painter().rect_filled(rect, 0.0, theme::palette(ui).card);
         let side = if rect.width() < NARROW { space::M } else { space::L };
         let inner = rect.shrink2(vec2(side, 0.0)).with_min_y(rect.top() + space::S);
         controls::show_in(ui, "tab", inner, |ui| {
             ui.set_clip_rect(rect);
             match self.tab {
-                Tab::Details => self.details(ui, now),
+                Tab::Details => self.details(ui, frame),
                 Tab::Topics => {
-                    let folder = self.rules.folder().filter(|_| !self.is_teaching());
-                    if let Some(hops) = self.topics.show(ui, cx, folder.map(|own| own.0), outbox) {
+                    let folder = match self.rules.folder() {
+                        Some((folder, _)) if !self.is_teaching() => Some(folder),
+                        _ => None,
+                    };
+                    if let Some(hops) = self.topics.show(ui, cx, folder, outbox) {
                         self.map.show_hops(ui, &hops);
                     }
                     if let Some(tile) = self.topics.new_tile.take() {

@@ -4,13 +4,14 @@ use egui::{Ui, vec2};
 
 use super::regions::{Bars, MIN_MAP};
 use super::tabs::Tab;
-use super::{Lab, Now};
+use super::{FrameContext, Lab};
 use crate::conf::scenario::lesson::Lesson;
 use crate::files::folder::Folder;
 use crate::gui::lesson::{Answers, LessonPage, PageRequest, Surroundings};
 use crate::gui::map::Selection;
-use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{controls, theme};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, space};
+use crate::gui::widgets::controls;
 use crate::run::course::Course;
 use crate::run::story::HANDSHAKE;
 
@@ -24,25 +25,18 @@ impl Lab {
         if packets().any(|decisive| HANDSHAKE.contains(&decisive.packet)) {
             self.ladder.show_each_packet();
         }
-        let folder = self
-            .rules
-            .folder()
-            .ok_or_else(|| "a lesson needs the files of its scenario".to_owned());
-        match folder {
-            Ok((folder, _)) => {
-                let mut extras = crate::run::lesson::course(folder)
-                    .map(|course| course.extras)
-                    .unwrap_or_default();
-                extras.resize_with(lesson.parts.len(), Default::default);
-                let answers = self.answers.get(&lesson.title).cloned().unwrap_or_default();
-                self.lesson = Some(LessonPage::new(
-                    Course { folder: folder.clone(), lesson, extras },
-                    answers,
-                ));
-            }
-            Err(why) => self.line.failure = Some(why),
+        if let Some((folder, _)) = self.rules.folder() {
+            let course = crate::run::lesson::course(folder);
+            let mut extras = course.map(|course| course.extras).unwrap_or_default();
+            extras.resize_with(lesson.parts.len(), Default::default);
+            let answers = self.answers.get(&lesson.title).cloned().unwrap_or_default();
+            let course = Course { folder: folder.clone(), lesson, extras };
+            self.lesson = Some(LessonPage::new(course, answers));
+        } else {
+            self.line.failure = Some("a lesson needs the files of its scenario".to_owned());
         }
-        (self.tab, self.map.is_of_lesson) = (Tab::Packets, true);
+        self.tab = Tab::Packets;
+        self.map.is_of_lesson = true;
     }
 
     #[cfg(test)]
@@ -67,8 +61,8 @@ impl Lab {
             self.begin_lesson_again();
         }
         let Some(page) = &self.lesson else { return is_afresh };
-        self.answers.insert(page.course.lesson.title.clone(), page.answers.clone()).as_ref()
-            != Some(&page.answers)
+        let before = self.answers.insert(page.course.lesson.title.clone(), page.answers.clone());
+        before.as_ref() != Some(&page.answers)
     }
 
     fn begin_lesson_again(&mut self) {
@@ -82,14 +76,18 @@ impl Lab {
         &mut self,
         ui: &mut Ui,
         bars: &mut Bars,
-        Now { cx, outbox, .. }: Now<'_>,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
     ) {
         let Some((lesson, files)) = self.lesson.as_mut().zip(self.rules.folder_mut()) else {
             return;
         };
-        let clicked =
-            self.map.selected.as_ref().map(Selection::name).filter(|_| self.is_selection_new);
-        let (body, palette) = (bars.body, theme::palette(ui));
+        let clicked = if self.is_selection_new {
+            self.map.selected.as_ref().map(Selection::name)
+        } else {
+            None
+        };
+        let body = bars.body;
+        let palette = theme::palette(ui);
         // While the messages move, the map of a small window gets the room.
         let (page, edge) = if body.width() < NARROW || lesson.is_playing() && body.width() < WIDE {
             let height = if lesson.is_playing() {
@@ -117,19 +115,23 @@ impl Lab {
         let mut lab = Surroundings { snapshot: cx, clicked, files, outbox };
         let requests =
             controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
-        (self.map.hides_arrows, self.map.scenes, self.is_selection_new) =
-            (lesson.is_asking(), lesson.scenes(cx), false);
+        self.map.hides_arrows = lesson.is_asking();
+        self.map.scenes = lesson.scenes(cx);
+        self.is_selection_new = false;
         for request in requests {
             match request {
                 PageRequest::ShowMap(packet) => {
-                    (self.tab, self.covers_map, self.map.selected) = (Tab::Packets, false, None);
+                    self.tab = Tab::Packets;
+                    self.covers_map = false;
+                    self.map.selected = None;
                     match packet {
                         Some(number) => self.ladder.show_entry(number),
                         None => self.ladder.hide_entry(),
                     }
                 }
                 PageRequest::ShowEditor(solution) => {
-                    (self.tab, self.covers_map) = (Tab::Files, true);
+                    self.tab = Tab::Files;
+                    self.covers_map = true;
                     self.rules.show_file(&solution.file, &solution.old);
                 }
                 PageRequest::Finished => {

@@ -3,13 +3,13 @@
 use egui::Ui;
 use lucide_icons::Icon;
 
-use super::Now;
+use super::FrameContext;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
+use crate::gui::texts::clients::OutsideClient;
+use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clients::OutsideClient;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{controls, findings};
 use crate::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
 
@@ -26,7 +26,7 @@ impl Testing {
     }
 
     /// Lets the test go on.
-    pub(super) fn advance(&mut self, ui: &Ui, Now { cx, outbox, .. }: Now<'_>) {
+    pub(super) fn advance(&mut self, ui: &Ui, FrameContext { cx, outbox, .. }: FrameContext<'_>) {
         let Some(tester) = self.0.as_mut().filter(|tester| !tester.is_done()) else { return };
         match tester.next(cx, cx.clock.now()) {
             Next::Send(step) => outbox.send(step.request(&tester.plan.subject)),
@@ -37,30 +37,46 @@ impl Testing {
     }
 
     /// Shows the button and the results for a part, if it can be tested.
-    pub(super) fn show(&mut self, ui: &mut Ui, part: &Selection, Now { cx, outbox, .. }: Now<'_>) {
+    pub(super) fn show(
+        &mut self,
+        ui: &mut Ui,
+        part: &Selection,
+        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+    ) {
         let Some(subject) = subject(cx, part) else { return };
         let is_playing = self.is_playing();
-        let is_own = self.0.as_ref().is_some_and(|tester| tester.plan.subject == subject);
-        if is_playing && is_own {
-            if Button::new("Stop the test").icon(Icon::Square).clicked(ui) && let Some(tester) = self.0.take() {
+        let is_of_this_part = self.0.as_ref().is_some_and(|tester| tester.plan.subject == subject);
+        if is_playing && is_of_this_part {
+            let stop = Button::new("Stop the test").icon(Icon::Square);
+            if stop.clicked(ui)
+                && let Some(tester) = self.0.take()
+            {
                 repair(&tester, outbox);
             }
-        } else if Button::new("Test")
-            .icon(Icon::FlaskConical)
-            .of(&format!("the client {}", part.name()))
-            .hint("Cut its cable, restart its broker, and see whether it recovers. That takes a few minutes.")
-            .enabled(!is_playing)
-            .clicked(ui)
-        {
-            // The board keeps its data, and a real device gets no bad payloads.
-            let is_harmless = |trial: &Trial| !matches!(trial, Trial::EmptyDisk | Trial::Restore) && (*trial != Trial::Payloads || subject.program().is_some());
-            let trials: Vec<_> = Trial::ALL.into_iter().filter(is_harmless).collect();
-            self.0 = Some(Tester::new(Plan { is_in_lab: true, ..Plan::new(subject, trials) }));
+        } else {
+            let hint = "Cut its cable, restart its broker, and see whether it recovers. \
+                        That takes a few minutes.";
+            let test = Button::new("Test").icon(Icon::FlaskConical);
+            let test = test.of(&format!("the client {}", part.name())).hint(hint);
+            if test.enabled(!is_playing).clicked(ui) {
+                let trials = harmless_trials(&subject);
+                self.0 = Some(Tester::new(Plan { is_in_lab: true, ..Plan::new(subject, trials) }));
+            }
         }
-        if let Some(tester) = self.0.as_ref().filter(|_| is_own) {
+        if is_of_this_part && let Some(tester) = &self.0 {
             show_results(ui, tester, cx);
         }
     }
+}
+
+/// The trials that may be played in the lab: the board keeps its data, and a real device gets no bad payloads.
+fn harmless_trials(subject: &Subject) -> Vec<Trial> {
+    let is_harmless = |trial: &Trial| match trial {
+        Trial::EmptyDisk | Trial::Restore => false,
+        Trial::Payloads => subject.program().is_some(),
+        _ => true,
+    };
+    Trial::ALL.into_iter().filter(is_harmless).collect()
 }
 
 /// The client that a part is, if that connects to a broker which the lab can restart.
@@ -81,6 +97,7 @@ fn subject(cx: &ViewContext, part: &Selection) -> Option<Subject> {
     is_native.then(|| Subject { board: board.clone(), who })
 }
 
+/// Undoes the faults that the test has left.
 fn repair(tester: &Tester, outbox: &Outbox) {
     tester.repairs().for_each(|step| outbox.send(step.request(&tester.plan.subject)));
 }
@@ -113,6 +130,9 @@ fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
     match &results.failure {
         Some(why) => controls::status(ui, Level::Bad, &visible(format!("{why}."))),
         None if tester.is_done() => controls::remark(ui, visible(results.summary())),
-        None => controls::remark(ui, format!("{}…", capitalized(&tester.progress(cx.clock.now())))),
+        None => {
+            let progress = capitalized(&tester.progress(cx.clock.now()));
+            controls::remark(ui, format!("{progress}…"))
+        }
     };
 }

@@ -9,16 +9,17 @@ use egui::{
 use lucide_icons::Icon;
 
 use super::regions::paint_bar;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::space;
 use crate::system::Command;
 use crate::system::run_control::{MarkKind, RunControl, RunStatus, Speed};
 
-/// From the first width on, the bar has the steps and the dialogs, and from the second one on the speeds and all words.
-/// The rest is in a menu. In points.
-const WIDE: (f32, f32) = (640.0, 1100.0);
+/// From this width on, the bar has the buttons that step; in points. A narrower one has them in a menu.
+const WIDTH_FOR_STEPS: f32 = 640.0;
+/// From this width on, the bar also has the speeds and the texts of all buttons; in points.
+const WIDTH_FOR_ALL: f32 = 1100.0;
 
 /// The warning on everything that goes back in time.
 const BRANCH_HINT: &str = "If you go back and then click something, the run continues from there, and its later \
@@ -77,13 +78,17 @@ const DIALOGS: [(Icon, &str, Dialog, &str); 2] = [
 pub(super) fn show(ui: &mut Ui, rect: Rect, status: &RunStatus, outbox: &Outbox) -> Option<Dialog> {
     let send = |control| outbox.send(Command::RunControl(control));
     paint_bar(ui, rect, theme::palette(ui).card, rect.top() + 0.5);
-    let (has_steps, has_all) = (rect.width() >= WIDE.0, rect.width() >= WIDE.1);
-    let (room, id) = (rect.shrink2(vec2(space::S, 0.0)), ui.scope_id().with("time bar"));
+    let has_steps = rect.width() >= WIDTH_FOR_STEPS;
+    let has_all = rect.width() >= WIDTH_FOR_ALL;
+    let room = rect.shrink2(vec2(space::S, 0.0));
+    let id = ui.scope_id().with("time bar");
     let dialogs = DIALOGS.map(|(icon, text, _, hint)| {
         Button::quiet(text).of("").icon(icon).hint(hint).with_text(has_all)
     });
-    let more = Button::symbol(Icon::Ellipsis, "More about the time");
-    let right: Vec<_> = dialogs.into_iter().chain((!has_all).then_some(more)).collect();
+    let mut right = Vec::from(dialogs);
+    if !has_all {
+        right.push(Button::symbol(Icon::Ellipsis, "More about the time"));
+    }
     let left = room.with_max_x(room.right() - button::row_width(ui, &right) - space::S);
     let mut row =
         ui.new_child(UiBuilder::new().max_rect(left).layout(Layout::left_to_right(Align::Center)));
@@ -162,15 +167,12 @@ fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl 
     }
     let behind = status.is_behind();
     let colour = if behind { palette.warn } else { palette.text };
-    let time = ui.label(
-        RichText::new(if is_exact && !status.playing {
-            time_text(status)
-        } else {
-            format!("{:.1} s", status.at.as_secs_f64())
-        })
-        .monospace()
-        .color(colour),
-    );
+    let text = if is_exact && !status.playing {
+        time_text(status)
+    } else {
+        format!("{:.1} s", status.at.as_secs_f64())
+    };
+    let time = ui.label(RichText::new(text).monospace().color(colour));
     let mut hint =
         format!("Step {} of {}, seed {}", status.position, status.known_position, status.seed);
     if let Some((done, all)) = status.script {
@@ -184,10 +186,14 @@ fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl 
 
 /// Marks the clicks, faults and broken promises below the slider. Their heights differ, too.
 fn show_marks(ui: &Ui, slider: Rect, status: &RunStatus) {
-    let (palette, known) = (theme::palette(ui), status.known_until.as_secs_f32());
-    // The handle of the slider cannot leave it.
+    let palette = theme::palette(ui);
+    let known = status.known_until.as_secs_f32();
+    if status.known_until.is_zero() {
+        return;
+    }
+    // The handle stays inside the slider, so its middle does not reach the ends.
     let range = slider.x_range().shrink(slider.height() / 2.5);
-    for mark in status.marks.iter().filter(|_| known > 0.0) {
+    for mark in &*status.marks {
         let (colour, height) = match mark.kind {
             MarkKind::Click => (palette.accent, 4.0),
             MarkKind::Fault => (palette.warn, 7.0),
@@ -201,6 +207,7 @@ fn show_marks(ui: &Ui, slider: Rect, status: &RunStatus) {
 
 /// "12.345678 s of 60.000 s".
 fn time_text(status: &RunStatus) -> String {
-    let (at, known) = (status.at.as_secs_f64(), status.known_until.as_secs_f64());
+    let at = status.at.as_secs_f64();
+    let known = status.known_until.as_secs_f64();
     if status.is_behind() { format!("{at:.6} s of {known:.3} s") } else { format!("{at:.6} s") }
 }

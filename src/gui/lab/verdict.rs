@@ -8,24 +8,25 @@ use egui::{Align2, Rect, Ui};
 use super::tabs::Tab;
 use super::{Lab, lost_state, missing};
 use crate::conf::scenario::BreachKind;
+use crate::gui::context::truth::lasts;
+use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
 use crate::gui::parts::remote;
 use crate::gui::parts::standby::Replication;
+use crate::gui::style::text;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::truth::lasts;
-use crate::gui::widgets::{names, text};
 use crate::run::story::Subject;
 use crate::system::CableName;
 use crate::system::NodeName;
 use crate::system::Target;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
-use crate::verdict::Cause as Finding;
+use crate::verdict::Cause;
+use crate::world::reading::lost_states::LostState;
+use crate::world::reading::truth::Tile;
 use crate::world::snapshot::{CableState, RunState};
-use crate::world::truth::Tile;
-use crate::world::truth::lost_states::LostState;
 use crate::world::{Snapshot, is_at_rest};
 
 /// In real time, programs and cables report one after the other. What they show is a fault only after this time, in
@@ -42,12 +43,12 @@ pub(crate) struct Verdict {
     /// For a narrow header.
     short: String,
     pub level: Level,
-    cause: Cause,
+    evidence: Evidence,
 }
 
 /// What a click on the verdict shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Cause {
+enum Evidence {
     /// The callout on the map that says why a tile is wrong.
     WrongTile,
     Node(NodeName),
@@ -71,14 +72,16 @@ impl Verdict {
             without_reason: None,
             short: short.into(),
             level,
-            cause: Cause::Timeline,
+            evidence: Evidence::Timeline,
         }
     }
 
-    fn leading_to(self, cause: Cause) -> Self {
-        Self { cause, ..self }
+    fn leading_to(self, evidence: Evidence) -> Self {
+        Self { evidence, ..self }
     }
 
+    /// Judges a snapshot: the worst thing that it shows decides.
+    ///
     /// `wrong` are the tiles that are marked, and `losses` the lost states that the user has not dismissed.
     /// `lasts` says whether a condition with this name has been true for [`SETTLE_TIME`].
     pub(crate) fn of(
@@ -90,8 +93,11 @@ impl Verdict {
         let tiles = cx.tiles();
         let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
-        let has_found = lasts("found", !cx.lab.breaches.is_empty());
-        let breach = cx.verdict.breaches.first().or(cx.lab.breaches.first().filter(|_| has_found));
+        let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
+        let mut breach = cx.verdict.breaches.first();
+        if breach.is_none() && has_lasting_breach {
+            breach = cx.lab.breaches.first();
+        }
         if let Some(crash) = Self::of_crash(cx) {
             return crash;
         }
@@ -116,30 +122,30 @@ impl Verdict {
         if !wrong.iter().all(is_lost) {
             return Self::of_wrong(cx, wrong, stays_wrong || breach.is_some());
         }
-        let counts = &cx.verdict.counts;
-        let incomplete = (counts.missed > 0).then(|| {
-            Self::new(
-                Level::Warn,
-                format!("Incomplete: {} not seen", counted(counts.missed, "packet")),
-                "Incomplete",
-            )
-        });
-        (breach.map(|breach| Self::of_breach(cx, breach)).or(incomplete))
-            .or_else(|| Self::of_losses(losses))
+        if let Some(breach) = breach {
+            return Self::of_breach(cx, breach);
+        }
+        let missed = cx.verdict.counts.missed;
+        if missed > 0 {
+            let text = format!("Incomplete: {} not seen", counted(missed, "packet"));
+            return Self::new(Level::Warn, text, "Incomplete");
+        }
+        Self::of_losses(losses)
             .or_else(|| Self::of_dropped_lines(cx))
             .or_else(|| Self::of_remote(cx, tiles))
             .or_else(|| Self::of_unknown(cx, tiles))
             .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
     }
 
-    /// A wrong tile is marked only after a moment. A warning must not turn green for that moment.
+    /// Whether this verdict must not replace `before` yet. A wrong tile is marked only after a moment, and a warning
+    /// must not turn green for that moment.
     fn is_premature_after(&self, before: &Self, cx: &ViewContext) -> bool {
         self.level == Level::Good
             && matches!(before.level, Level::Warn | Level::Bad)
             && cx.tiles().iter().any(Tile::is_wrong)
     }
 
-    /// A broker has ended by itself, and was not started again.
+    /// The verdict if a broker has ended by itself, and was not started again.
     fn of_crash(snapshot: &Snapshot) -> Option<Self> {
         let (_, broker) = snapshot.brokers().find(|(host, broker)| {
             matches!(broker.run, RunState::Failed(_))
@@ -147,9 +153,10 @@ impl Verdict {
         })?;
         let name = names::part(&snapshot.system, broker.name.as_str());
         let verdict = Self::new(Level::Bad, format!("{name} has crashed"), "Broker crashed");
-        Some(verdict.leading_to(Cause::Node(broker.name.clone())))
+        Some(verdict.leading_to(Evidence::Node(broker.name.clone())))
     }
 
+    /// The verdict if a primary and its standby both serve clients.
     fn of_split(snapshot: &Snapshot) -> Option<Self> {
         let mut links =
             snapshot.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
@@ -158,19 +165,20 @@ impl Verdict {
         })?;
         let verdict =
             Self::new(Level::Bad, "Split brain: both machines serve clients", "Split brain");
-        Some(verdict.explained_by(snapshot, Finding::SplitBrain))
+        Some(verdict.explained_by(snapshot, Cause::SplitBrain))
     }
 
+    /// The verdict if another client at a remote broker has the id of one of the lab's programs.
     fn of_takeovers(snapshot: &Snapshot) -> Option<Self> {
         let cause =
             remote::programs(snapshot).find_map(|program| remote::takeovers(snapshot, program))?;
         let id = visible(shortened(cause.session.client.as_str(), MAX_NAME));
         let verdict =
             Self::new(Level::Warn, format!("The client id {id} is in use elsewhere"), "Id in use");
-        Some(verdict.leading_to(Cause::Breach(cause.to_string(), None)))
+        Some(verdict.leading_to(Evidence::Breach(cause.to_string(), None)))
     }
 
-    /// A remote broker is not reached, or says that its bridge is down. If the lab only listens there, it cannot know
+    /// The verdict if a remote broker is not reached, or says that its bridge is down. If the lab only listens there, it cannot know
     /// what is lost.
     fn of_remote(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
         let programs: Vec<_> = remote::programs(snapshot).collect();
@@ -179,7 +187,7 @@ impl Verdict {
             let name = names::part(&snapshot.system, offline.name.as_str());
             let verdict =
                 Self::new(Level::Warn, format!("{name} is not connected"), "Not connected");
-            return Some(verdict.leading_to(Cause::Node(offline.name.clone())));
+            return Some(verdict.leading_to(Evidence::Node(offline.name.clone())));
         }
         if programs.iter().any(|program| matches!(program.state.bridge, Some((false, _)))) {
             return Some(Self::new(Level::Warn, "The bridge is not connected", "Bridge is down"));
@@ -196,7 +204,7 @@ impl Verdict {
     fn of_losses(losses: &[&LostState]) -> Option<Self> {
         let program = losses.first()?.program.clone();
         let verdict = Self::new(Level::Warn, lost_state::title(losses), "State lost");
-        Some(verdict.leading_to(Cause::Node(program)))
+        Some(verdict.leading_to(Evidence::Node(program)))
     }
 
     fn of_dropped_lines(snapshot: &Snapshot) -> Option<Self> {
@@ -205,19 +213,19 @@ impl Verdict {
         let text = format!("The standby has dropped {}", counted(count, "text line"));
         Some(
             Self::new(Level::Warn, text, format!("{count} dropped"))
-                .explained_by(snapshot, Finding::LinesDropped),
+                .explained_by(snapshot, Cause::LinesDropped),
         )
     }
 
     /// A click shows this finding with its fix, if the ledger has it.
-    fn explained_by(self, snapshot: &Snapshot, finding: Finding) -> Self {
-        match snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == finding) {
-            Some(diagnosis) => self.leading_to(Cause::Breach(diagnosis.to_string(), None)),
+    fn explained_by(self, snapshot: &Snapshot, cause: Cause) -> Self {
+        match snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == cause) {
+            Some(diagnosis) => self.leading_to(Evidence::Breach(diagnosis.to_string(), None)),
             None => self,
         }
     }
 
-    /// All is not well while a broker is down, even if nothing is lost. A spare board may be switched off.
+    /// Turns a good verdict into a warning while a broker is down, even if nothing is lost. A spare board may be switched off.
     fn unless_down(self, snapshot: &Snapshot) -> Self {
         let down = snapshot.brokers().filter(|(host, broker)| {
             broker.run != RunState::Running
@@ -239,10 +247,11 @@ impl Verdict {
             ""
         };
         let verdict = Self::new(Level::Warn, format!("{what}{rest}"), "A broker is down");
-        Self { without_reason: Some(what), ..verdict }.leading_to(Cause::Node(down[0].clone()))
+        Self { without_reason: Some(what), ..verdict }.leading_to(Evidence::Node(down[0].clone()))
     }
 
-    /// `is_final` says that no message is going to correct the tiles, or that a promise is broken anyway.
+    /// The verdict about wrong tiles. `is_final` says that no message is going to correct them, or
+    /// that a promise is broken anyway.
     fn of_wrong(snapshot: &Snapshot, wrong: &[Tile<'_>], is_final: bool) -> Self {
         let viewers: BTreeSet<_> = wrong.iter().map(|tile| &tile.viewer.name).collect();
         let (who, is, shows) = match viewers.len() {
@@ -259,7 +268,7 @@ impl Verdict {
             let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
             Self { without_reason: Some(behind), ..verdict }
         };
-        verdict.leading_to(Cause::WrongTile)
+        verdict.leading_to(Evidence::WrongTile)
     }
 
     fn of_breach(snapshot: &Snapshot, breach: &Breach) -> Self {
@@ -294,32 +303,32 @@ impl Verdict {
         for fix in fixes {
             more += &format!(". Fix: {fix}");
         }
-        let cause = Cause::Breach(
+        let evidence = Evidence::Breach(
             breach.description.clone() + &more,
             breach.entries.first().map(|entry| entry.number),
         );
         let is_loss = matches!(breach.kind, BreachKind::Lost | BreachKind::Forgot);
         let why = match causes().map(|diagnosis| diagnosis.cause).collect::<Vec<_>>()[..] {
-            [Finding::NoDisk] if is_loss => ": rumqttd has no disk",
-            [Finding::NoDisk, ..] if breach.kind == BreachKind::Forgot => ": rumqttd has no disk",
-            [Finding::CutHandshake] => ": a handshake of rumqttd was cut",
+            [Cause::NoDisk] if is_loss => ": rumqttd has no disk",
+            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => ": rumqttd has no disk",
+            [Cause::CutHandshake] => ": a handshake of rumqttd was cut",
             _ => "",
         };
         let verdict = Self::new(Level::Bad, format!("{text}{why}"), short);
-        Self { without_reason: Some(text), ..verdict }.leading_to(cause)
+        Self { without_reason: Some(text), ..verdict }.leading_to(evidence)
     }
 
-    /// No tile is wrong, but one cannot be seen or compared.
+    /// The verdict if no tile is wrong, but one cannot be seen or compared.
     fn of_unknown(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
         let mut programs =
             tiles.iter().flat_map(|tile| tile.owner.program().into_iter().chain([tile.viewer]));
-        if let Some(down) = programs
-            .find(|own| own.run != RunState::Running && !snapshot.system.is_spare(&own.name))
-        {
+        if let Some(down) = programs.find(|program| {
+            program.run != RunState::Running && !snapshot.system.is_spare(&program.name)
+        }) {
             let text = why_down(snapshot, &down.name, "does not run");
             return Some(
                 Self::new(Level::Warn, text, "A program is down")
-                    .leading_to(Cause::Node(down.name.clone())),
+                    .leading_to(Evidence::Node(down.name.clone())),
             );
         }
         if let Some(device) = tiles.iter().find_map(|tile| tile.offline_device(snapshot)) {
@@ -328,7 +337,8 @@ impl Verdict {
             return Some(Self::new(Level::Warn, text, "Device offline"));
         }
         let tile = tiles.iter().find(|tile| {
-            tile.truth.state.is_none() && tile.owner.program().is_none_or(|own| own.run.is_alive())
+            tile.truth.state.is_none()
+                && tile.owner.program().is_none_or(|owner| owner.run.is_alive())
         })?;
         let name = text::capitalized(&tile.truth.name.title());
         let (text, place) = match tile.owner.program() {
@@ -337,11 +347,12 @@ impl Verdict {
         };
         Some(
             Self::new(Level::Warn, text, "State unknown")
-                .leading_to(Cause::Node(place.name.clone())),
+                .leading_to(Evidence::Node(place.name.clone())),
         )
     }
 
-    /// No promise is broken. `has_tiles` says that there are displays, which all show the truth.
+    /// The verdict about the messages, if no promise is broken. `has_tiles` says that there are displays, which all show
+    /// the truth.
     fn of_messages(snapshot: &Snapshot, has_tiles: bool) -> Self {
         let counts = &snapshot.verdict.counts;
         let tallies = snapshot.programs().filter_map(|(_, program)| {
@@ -358,20 +369,19 @@ impl Verdict {
                 format!("{} pending", counts.under_way + counts.waiting + counts.stalled),
             );
         }
-        let bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+        let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
         if let Some(cut) =
-            bridges.into_iter().find(|own| own.cable != CableState::Whole && own.queued > 0)
+            bridges.find(|bridge| bridge.cable != CableState::Whole && bridge.queued > 0)
         {
             let text = format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"));
             return Self::new(Level::Warn, text, format!("{} queued", cut.queued));
         }
-        let sums = tallies
-            .iter()
-            .fold((0, 0), |(missing, doubled), own| (missing + own.0, doubled + own.1));
+        let missing: u64 = tallies.iter().map(|(missing, _)| missing).sum();
+        let doubled: u64 = tallies.iter().map(|(_, doubled)| doubled).sum();
         // The tallies and the trace may show the same messages, so they are not added.
         let faults = [
-            (sums.0.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
-            (sums.1.max(counts.repeats), "duplicated"),
+            (missing.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
+            (doubled.max(counts.repeats), "duplicated"),
         ];
         let faults = faults.iter().filter(|(count, _)| *count > 0);
         let faults: Vec<_> = faults.map(|(count, what)| format!("{count} {what}")).collect();
@@ -379,7 +389,7 @@ impl Verdict {
         if let Some(first) = faults.first() {
             let text =
                 format!("{}; {}, as MQTT allows", counted(published, "message"), faults.join(", "));
-            Self::new(Level::Warn, text, first).leading_to(Cause::Missing)
+            Self::new(Level::Warn, text, first).leading_to(Evidence::Missing)
         } else if published > 0 {
             Self::new(
                 Level::Good,
@@ -420,6 +430,7 @@ fn unfinished(snapshot: &Snapshot) -> Option<String> {
 }
 
 impl Lab {
+    /// Brings the verdict up to date. `wrong` are the tiles that are marked as wrong.
     pub(super) fn judge(&mut self, ui: &Ui, cx: &ViewContext, wrong: &[Tile<'_>]) {
         let id = ui.scope_id().with("verdict");
         let verdict = if self.map.shows_earlier_states() {
@@ -440,7 +451,7 @@ impl Lab {
 
     /// Shows the verdict at the left edge of `room`, and returns its place.
     pub(super) fn show_verdict(&mut self, ui: &Ui, room: Rect, cx: &ViewContext) -> Rect {
-        let Verdict { text, without_reason, short, level, cause } = &self.verdict;
+        let Verdict { text, without_reason, short, level, evidence } = &self.verdict;
         let hint = if *level == Level::Good {
             "Show the counts and the timeline"
         } else {
@@ -451,23 +462,23 @@ impl Lab {
             .into_iter()
             .chain(without_reason)
             .map(|text| badge(text))
-            .find(|own| own.size(ui).x <= room.width())
+            .find(|badge| badge.size(ui).x <= room.width())
             .unwrap_or_else(|| badge(short));
         let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
         if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
-            self.show_cause(ui, cause.clone(), cx);
+            self.show_evidence(ui, evidence.clone(), cx);
         }
         place
     }
 
-    fn show_cause(&mut self, ui: &Ui, cause: Cause, cx: &ViewContext) {
-        let entry = match cause {
-            Cause::WrongTile => return self.show_wrong_tile(ui, cx),
-            Cause::Node(name) => {
+    fn show_evidence(&mut self, ui: &Ui, evidence: Evidence, cx: &ViewContext) {
+        let entry = match evidence {
+            Evidence::WrongTile => return self.show_wrong_tile(ui, cx),
+            Evidence::Node(name) => {
                 self.covers_map = true;
                 return self.select(Selection::Node(name));
             }
-            Cause::Breach(description, entry) => {
+            Evidence::Breach(description, entry) => {
                 self.line.explain(
                     ui,
                     "Cause:",
@@ -475,24 +486,22 @@ impl Lab {
                 );
                 entry.filter(|number| cx.entries.get(*number).is_some())
             }
-            Cause::Missing => missing::last_packet(cx),
-            Cause::Timeline => {
+            Evidence::Missing => missing::last_packet(cx),
+            Evidence::Timeline => {
                 let counts = &cx.verdict.counts;
                 let published = counts.published.saturating_sub(cx.lab.history.fences);
-                let (lost, twice) = (
-                    counts.lost + counts.lost_on_the_way + counts.dropped,
-                    counts.doubled + counts.repeats,
+                let lost = counts.lost + counts.lost_on_the_way + counts.dropped;
+                let twice = counts.doubled + counts.repeats;
+                let text = format!(
+                    "{published} published by all clients, {lost} lost or dropped, \
+                     {twice} duplicated."
                 );
-                self.line.explain(
-                    ui,
-                    "Messages so far:",
-                    format!("{published} published by all clients, {lost} lost or dropped, {twice} duplicated."),
-                );
+                self.line.explain(ui, "Messages so far:", text);
                 None
             }
         };
-        (self.tab, self.covers_map) =
-            (if entry.is_some() { Tab::Packets } else { Tab::Timeline }, true);
+        self.tab = if entry.is_some() { Tab::Packets } else { Tab::Timeline };
+        self.covers_map = true;
         if let Some(number) = entry {
             self.ladder.show_entry(number);
         }

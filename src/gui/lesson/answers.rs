@@ -10,17 +10,18 @@ use crate::conf::scenario::lesson::{Lesson, Part};
 pub(crate) struct Answers {
     /// 0 is the introduction, then come the parts, and then all answers.
     pub page: usize,
-    /// By page and question, so a question that its author changes has no answer.
+    /// The tries by page and question, so a question that its author changes has no answer.
     tries: BTreeMap<(usize, String), Tries>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tries {
     pub given: Vec<String>,
-    /// Whether the last one is right.
+    /// Whether the last answer is right.
     pub is_right: bool,
-    /// Whether the learner has asked for the right one since then, and ever.
+    /// Whether the learner has asked for the right answer since the last try.
     pub is_shown: bool,
+    /// Whether the learner has ever asked for it.
     pub was_shown: bool,
 }
 
@@ -37,19 +38,20 @@ impl Tries {
         self.is_shown = false;
     }
 
+    /// Whether the learner may go on to the next page.
     pub(crate) fn is_over(&self) -> bool {
         self.is_right || self.is_shown
     }
 }
 
 impl Answers {
-    /// None for a part without a task.
+    /// The tries for the task of a part; none for a part without a task.
     pub(crate) fn of(&mut self, page: usize, part: &Part) -> Option<&mut Tries> {
         Some(self.tries.entry((page, part.task.as_ref()?.text.clone())).or_default())
     }
 
     /// The first page without a right answer.
-    pub(crate) fn open_page(&mut self, lesson: &Lesson) -> Option<usize> {
+    pub(crate) fn first_unsolved_page(&mut self, lesson: &Lesson) -> Option<usize> {
         (1..)
             .zip(&lesson.parts)
             .find(|(page, part)| self.of(*page, part).is_some_and(|tries| !tries.is_right))

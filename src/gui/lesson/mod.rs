@@ -1,5 +1,7 @@
-//! A lesson beside the map. It owns the learner's answers, and decides which run the map shows. It may use `build`
-//! and `widgets`.
+//! A lesson beside the map. It owns the learner's answers, and decides which run the map shows.
+//!
+//! A page of a lesson has a task: a question to answer, or a goal to reach by changing the system. The task is then
+//! simulated, and the result, a [`Story`], is played on the map.
 //!
 //! ```text
 //! question ---> answer -------------.                     .--> not right: a hint, and another try
@@ -16,19 +18,20 @@ mod text;
 
 use std::sync::Arc;
 
-use egui::{Align, FontId, Label, Layout, RichText, ScrollArea, TextStyle, Ui};
+use egui::{Align, Color32, FontId, Label, Layout, RichText, ScrollArea, TextStyle, Ui};
 use lucide_icons::Icon;
 
 use self::answers::Tries;
 use self::playback::Playback;
 use self::text::{plain, show_text};
+use super::context::outbox::Outbox;
+use super::style::theme;
+use super::style::tokens::{bold_family, space};
+use super::texts::scene_text;
 use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
 use super::widgets::job::{self, Job};
-use super::widgets::outbox::Outbox;
-use super::widgets::scene_text;
-use super::widgets::tokens::{bold_family, space};
-use super::widgets::{controls, dialog, theme};
+use super::widgets::{controls, dialog};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::files::folder::Folder;
 use crate::run::course::Course;
@@ -40,7 +43,7 @@ use crate::world::Snapshot;
 
 pub(crate) use self::answers::Answers;
 
-/// In points.
+/// While a story plays, the title of the part is shown only if the page is higher than this; in points.
 const ROOM_FOR_TITLE: f32 = 250.0;
 
 const CHANGED_BY_HAND: &str = "You have changed the system on the map. This task is about the system as it was, so \
@@ -60,6 +63,7 @@ pub(crate) struct LessonPage {
 /// What is forgotten when the learner leaves a page.
 #[derive(Debug, Default)]
 struct PageState {
+    /// Whether the page has had its first frame.
     is_open: bool,
     /// The story of its task, once it was tried.
     run: Option<Run>,
@@ -68,10 +72,11 @@ struct PageState {
     playback: Option<Playback>,
     /// How many commands the story on the map has. Further ones are the learner's.
     commands_of_story: Option<u64>,
+    /// The story that *What if…?* has simulated, and its comparison with that of the task.
     otherwise: Option<(Run, Comparison)>,
-    /// A number, a line of the console, or the name of the learner.
+    /// What the learner has typed: a number, a line for the console, or a name.
     typed: String,
-    /// The programs whose fields a goal has.
+    /// The programs whose fields the learner can change to reach the goal.
     programs: Vec<String>,
     shows_hint: bool,
     error: Option<String>,
@@ -80,7 +85,11 @@ struct PageState {
 }
 
 /// A story, and the files of its system.
-type Run = (Arc<Story>, Arc<Folder>);
+#[derive(Debug, Clone)]
+struct Run {
+    story: Arc<Story>,
+    files: Arc<Folder>,
+}
 
 /// Why a story is simulated.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,9 +107,9 @@ enum Purpose {
 /// What the page wants from the Lab.
 #[derive(Debug)]
 pub(crate) enum PageRequest {
-    /// With the trace entry that is to be selected among the packets.
+    /// Show the map, and select this trace entry among the packets.
     ShowMap(Option<u64>),
-    /// At the place that the solution changes.
+    /// Show the editor, at the place that the solution changes.
     ShowEditor(Solution),
     Finished,
 }
@@ -139,14 +148,15 @@ impl LessonPage {
     /// What the map shows of the story. At its end, its result stays marked.
     pub(crate) fn scenes(&self, snapshot: &Snapshot) -> Vec<(Scene, Option<f32>)> {
         if let Some(playback) = &self.page.playback {
-            return playback
-                .scene()
-                .map(|(scene, done)| (scene.clone(), Some(done)))
-                .into_iter()
-                .collect();
+            let Some((scene, done)) = playback.scene() else { return Vec::new() };
+            return vec![(scene.clone(), Some(done))];
         }
-        let run = self.page.run.iter().filter(|(story, _)| story.end.now == snapshot.now);
-        run.flat_map(|(story, _)| &story.result).map(|scene| (scene.clone(), None)).collect()
+        match &self.page.run {
+            Some(Run { story, .. }) if story.end.now == snapshot.now => {
+                story.result.iter().map(|scene| (scene.clone(), None)).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     /// Shows the page in all of `ui`.
@@ -160,34 +170,19 @@ impl LessonPage {
             (TextStyle::Button, FontId::proportional(points)),
             (TextStyle::Heading, FontId::new(points * 1.25, bold_family())),
         ]);
-        if !std::mem::replace(&mut self.page.is_open, true) {
+        if !self.page.is_open {
+            self.page.is_open = true;
             self.open_page();
         }
         self.take_story(ui, lab.outbox);
         self.advance(ui, lab.outbox);
-        let (course, page) = (Arc::clone(&self.course), self.answers.page);
         let area = ScrollArea::vertical()
-            .id_salt(("lesson", page, self.is_playing()))
+            .id_salt(("lesson", self.answers.page, self.is_playing()))
             .animated(false)
             .min_scrolled_height(20.0);
         area.max_height(ui.available_height() - sizes.control.max(2.0 * points) - space::S)
             .auto_shrink([false, false])
-            .show(ui, |ui| {
-                match (
-                    self.page.playback.as_ref().and_then(Playback::scene),
-                    page.checked_sub(1).map(|at| course.lesson.parts.get(at)),
-                ) {
-                    (Some((scene, _)), part) => show_scene(ui, part.flatten(), scene),
-                    // The page would tell the result before the story does.
-                    _ if self.is_simulating_task() => job::show_progress(ui, "Simulating…"),
-                    (None, None) => {
-                        ui.heading(&course.lesson.title);
-                        show_text(ui, &course.lesson.introduction);
-                    }
-                    (None, Some(Some(part))) => self.show_part(ui, part, lab),
-                    (None, Some(None)) => self.show_answers(ui),
-                }
-            });
+            .show(ui, |ui| self.show_content(ui, lab));
         self.take_story(ui, lab.outbox);
         ui.horizontal(|ui| self.show_buttons(ui));
         self.show_otherwise(ui, lab.outbox);
@@ -195,6 +190,26 @@ impl LessonPage {
             ui.ctx().request_repaint();
         }
         std::mem::take(&mut self.requests)
+    }
+
+    /// Shows the scene that plays, or else the page: the introduction, a part, or, after the last part, all answers.
+    fn show_content(&mut self, ui: &mut Ui, lab: &mut Surroundings<'_>) {
+        let course = Arc::clone(&self.course);
+        let page = self.answers.page;
+        let part = page.checked_sub(1).and_then(|index| course.lesson.parts.get(index));
+        if let Some((scene, _)) = self.page.playback.as_ref().and_then(Playback::scene) {
+            show_scene(ui, part, scene);
+        } else if self.is_simulating_task() {
+            // The page would tell the result before the story does.
+            job::show_progress(ui, "Simulating…");
+        } else if page == 0 {
+            ui.heading(&course.lesson.title);
+            show_text(ui, &course.lesson.introduction);
+        } else if let Some(part) = part {
+            self.show_part(ui, part, lab);
+        } else {
+            self.show_answers(ui);
+        }
     }
 
     fn task(&self) -> Option<&Task> {
@@ -208,7 +223,8 @@ impl LessonPage {
 
     /// Lets the map show the system before the question, or after it if it has an answer. A goal begins with a new system.
     fn open_page(&mut self) {
-        let (course, page) = (Arc::clone(&self.course), self.answers.page);
+        let course = Arc::clone(&self.course);
+        let page = self.answers.page;
         let is_tried = self.tries().is_some_and(|tries| !tries.given.is_empty());
         let parts = match self.task() {
             Some(Task { answer: Answer::Change(solution), .. }) => {
@@ -240,8 +256,14 @@ impl LessonPage {
     fn take_story(&mut self, ui: &Ui, outbox: &Outbox) {
         let Some((purpose, mut job)) = self.page.simulation.take() else { return };
         let run = match job.poll(ui.ctx()) {
-            None => return self.page.simulation = Some((purpose, job)),
-            Some(Err(why)) => return self.page.error = Some(why),
+            None => {
+                self.page.simulation = Some((purpose, job));
+                return;
+            }
+            Some(Err(why)) => {
+                self.page.error = Some(why);
+                return;
+            }
             Some(Ok(run)) => run,
         };
         ui.ctx().request_repaint();
@@ -256,23 +278,23 @@ impl LessonPage {
             }
             Purpose::Try => {
                 if let Some(tries) = self.tries() {
-                    tries.add_try(run.0.unmet.is_none());
+                    tries.add_try(run.story.unmet.is_none());
                 }
                 self.play(&run, outbox);
                 self.page.run = Some(run);
                 self.page.error = None;
             }
             Purpose::Otherwise(title) => {
-                let Some((story, _)) = &self.page.run else { return };
+                let Some(Run { story, .. }) = &self.page.run else { return };
                 let titles = ["As in the question", &title];
-                let comparison = Comparison::new(titles, [story, &run.0], |_| Vec::new());
+                let comparison = Comparison::new(titles, [story, &run.story], |_| Vec::new());
                 self.page.otherwise = Some((run, comparison));
             }
         }
     }
 
     /// Puts a run behind the map, and tells its story.
-    fn play(&mut self, (story, files): &Run, outbox: &Outbox) -> &mut Playback {
+    fn play(&mut self, Run { story, files }: &Run, outbox: &Outbox) -> &mut Playback {
         outbox.send(Command::ChangeSystem(Arc::clone(&story.system), Arc::clone(files)));
         outbox.send(Command::RunControl(RunControl::Pause));
         self.requests.push(PageRequest::ShowMap(None));
@@ -280,14 +302,16 @@ impl LessonPage {
         self.page.playback.insert(Playback::new(Arc::clone(story)))
     }
 
+    /// Lets the story go on. When it is over, its decisive packet is selected.
     fn advance(&mut self, ui: &Ui, outbox: &Outbox) {
         if let Some(playback) = &mut self.page.playback {
             playback.advance(ui, outbox);
         }
         let over = self.page.playback.take_if(|playback| playback.scene().is_none());
-        let Some((Playback { story, .. }, run)) = over.zip(self.page.run.clone()) else { return };
-        if !Arc::ptr_eq(&story, &run.0) {
-            // That was the other possibility.
+        let Some(Playback { story, .. }) = over else { return };
+        let Some(run) = self.page.run.clone() else { return };
+        if !Arc::ptr_eq(&story, &run.story) {
+            // That was the story of *What if…?*, so the map returns to the end of the task's story.
             self.play(&run, outbox).skip();
             return self.advance(ui, outbox);
         }
@@ -307,49 +331,48 @@ impl LessonPage {
             return;
         }
         if let Some(playback) = &mut self.page.playback {
-            let count = playback.story.played.len();
-            ui.weak(format!("Scene {} of {count}", count.min(playback.at + 1)));
-            return at_right(ui, |ui| {
-                if Button::new("Skip").icon(Icon::SkipForward).clicked(ui) {
-                    playback.skip();
-                }
-                let (text, icon) = if playback.is_paused {
-                    ("Continue", Icon::Play)
-                } else {
-                    ("Pause", Icon::Pause)
-                };
-                playback.is_paused ^= Button::quiet(text).icon(icon).of("the messages").clicked(ui);
-            });
+            return show_playback_buttons(ui, playback);
         }
-        let (page, count) = (self.answers.page, self.course.lesson.parts.len());
-        let mut next = Button::new("Back").enabled(page > 0).clicked(ui).then(|| page - 1);
+        let page = self.answers.page;
+        let count = self.course.lesson.parts.len();
+        let mut next = None;
+        if Button::new("Back").enabled(page > 0).clicked(ui) {
+            next = Some(page - 1);
+        }
         if page <= count {
             let is_over = self.tries().is_none_or(|tries| tries.is_over());
             let button = Button::primary(if is_over { "Next" } else { "Answer first" });
-            next = button.enabled(is_over).clicked(ui).then_some(page + 1).or(next);
+            if button.enabled(is_over).clicked(ui) {
+                next = Some(page + 1);
+            }
             if page > 0 {
                 ui.weak(format!("Part {page} of {count}"));
             }
-        } else if let Some(open) = self.answers.open_page(&self.course.lesson) {
-            next = Button::primary("Try again").clicked(ui).then_some(open).or(next);
+        } else if let Some(unsolved) = self.answers.first_unsolved_page(&self.course.lesson) {
+            if Button::primary("Try again").clicked(ui) {
+                next = Some(unsolved);
+            }
         } else if Button::primary("Finish").clicked(ui) {
             self.requests.push(PageRequest::Finished);
         }
         if let Some(next) = next {
-            (self.answers.page, self.page) = (next, PageState::default());
+            self.answers.page = next;
+            self.page = PageState::default();
             if let Some(tries) = self.tries() {
                 tries.is_shown = false;
             }
         }
         let time = Button::choice("Time", self.shows_time).icon(Icon::Clock).with_text(false);
-        self.shows_time ^= time.hint("Let the time pass, or go back").clicked(ui);
+        if time.hint("Let the time pass, or go back").clicked(ui) {
+            self.shows_time = !self.shows_time;
+        }
     }
 
     /// Shows all answers, for the teacher.
     fn show_answers(&mut self, ui: &mut Ui) {
         let lesson = &self.course.lesson;
         ui.heading("Your answers");
-        if self.answers.open_page(lesson).is_some() {
+        if self.answers.first_unsolved_page(lesson).is_some() {
             ui.colored_label(
                 theme::palette(ui).warn,
                 "The lesson is finished when all of them are right.",
@@ -370,7 +393,8 @@ impl LessonPage {
         ui.heading(&part.title);
         show_text(ui, &part.text);
         let Some((task, mut tries)) = part.task.as_ref().zip(self.tries().cloned()) else { return };
-        let (palette, is_explained) = (theme::palette(ui), tries.is_over());
+        let palette = theme::palette(ui);
+        let is_explained = tries.is_over();
         if self.page.scroll_frames > 0 {
             self.page.scroll_frames -= 1;
             ui.scroll_to_cursor(Some(Align::Min));
@@ -392,7 +416,9 @@ impl LessonPage {
                 }
             };
             let more = ui.horizontal_wrapped(|ui| self.show_more(ui, task, &mut tries, lab)).inner;
-            self.page.error = result.and(more).err().or(self.page.error.take());
+            if let Err(why) = result.and(more) {
+                self.page.error = Some(why);
+            }
         });
         if is_explained {
             show_text(ui, &part.explanation);
@@ -402,29 +428,44 @@ impl LessonPage {
         }
     }
 
-    /// Whether the last try was right, and the hint.
+    /// The sentence about the last try, and its colour; none before the first try.
+    fn result_text(
+        &self,
+        ui: &Ui,
+        task: &Task,
+        tries: &Tries,
+        snapshot: &Snapshot,
+    ) -> Option<(String, Color32)> {
+        let palette = theme::palette(ui);
+        if let Some(why) = &self.page.error {
+            return Some((why.clone(), palette.bad));
+        }
+        if tries.is_shown {
+            return Some((task::right_sentence(snapshot, &task.answer), palette.accent));
+        }
+        if matches!(task.answer, Answer::Change(_)) {
+            if let Some(run) = &self.page.run
+                && let Some(why) = &run.story.unmet
+            {
+                return Some((format!("Not yet: {why}."), palette.bad));
+            }
+            if !tries.is_right {
+                return None;
+            }
+            let more = if self.page.run.is_none() { " That was in an earlier try." } else { "" };
+            return Some((format!("You have reached the goal.{more}"), palette.good));
+        }
+        let given = tries.given.last()?;
+        if tries.is_right {
+            Some((format!("\"{given}\" is right."), palette.good))
+        } else {
+            Some((format!("\"{given}\" is not right. Try again."), palette.bad))
+        }
+    }
+
+    /// Shows whether the last try was right, and the hint.
     fn show_result(&self, ui: &mut Ui, task: &Task, tries: &Tries, snapshot: &Snapshot) {
-        let (palette, is_goal) = (theme::palette(ui), matches!(task.answer, Answer::Change(_)));
-        let unmet = self.page.run.as_ref().and_then(|(story, _)| story.unmet.as_ref());
-        let result = match (tries.given.last(), &self.page.error, unmet) {
-            (_, Some(why), _) => Some((why.clone(), palette.bad)),
-            _ if tries.is_shown => {
-                Some((task::right_sentence(snapshot, &task.answer), palette.accent))
-            }
-            (.., Some(why)) if is_goal => Some((format!("Not yet: {why}."), palette.bad)),
-            _ if is_goal => {
-                let more =
-                    if self.page.run.is_none() { " That was in an earlier try." } else { "" };
-                tries.is_right.then(|| (format!("You have reached the goal.{more}"), palette.good))
-            }
-            (Some(given), ..) if tries.is_right => {
-                Some((format!("\"{given}\" is right."), palette.good))
-            }
-            (given, ..) => {
-                given.map(|given| (format!("\"{given}\" is not right. Try again."), palette.bad))
-            }
-        };
-        if let Some((text, colour)) = result {
+        if let Some((text, colour)) = self.result_text(ui, task, tries, snapshot) {
             ui.add(Label::new(RichText::new(text).color(colour)).wrap());
         }
         if let Some(hint) = &self.course.extras[self.answers.page - 1].hint
@@ -448,7 +489,9 @@ impl LessonPage {
             return;
         };
         tries.given.push(given);
-        (tries.is_right, self.page.typed, self.page.scroll_frames) = (is_right, String::new(), 3);
+        tries.is_right = is_right;
+        self.page.typed = String::new();
+        self.page.scroll_frames = 3;
         // Another engine cannot run in simulated time, and before a second try the learner has seen the story.
         if task.engine.is_none() && self.page.run.is_none() {
             self.simulate(Purpose::Answer, course_run(Arc::clone(&self.course), self.answers.page));
@@ -480,14 +523,17 @@ impl LessonPage {
             Button::primary("Try it").icon(Icon::Play).clicked(ui)
         });
         if row.inner || is_entered {
-            let line = solution
-                .console_line()
-                .map(|right| task::typed_line(&self.page.typed, right, lab.files));
-            let line = line.transpose()?;
-            let task = line.map_or_else(|| task.clone(), |line| task.with_line(&line.text));
+            let task = match solution.console_line() {
+                Some(right) => {
+                    let line = task::typed_line(&self.page.typed, right, lab.files)?;
+                    task.with_line(&line.text)
+                }
+                None => task.clone(),
+            };
             let files = Arc::new(lab.files.clone());
             self.simulate(Purpose::Try, async move {
-                Ok((Arc::new(course::play(&files, &[&task]).await?), files))
+                let story = Arc::new(course::play(&files, &[&task]).await?);
+                Ok(Run { story, files })
             });
         }
         Ok(())
@@ -501,31 +547,25 @@ impl LessonPage {
         tries: &mut Tries,
         lab: &mut Surroundings<'_>,
     ) -> Result<(), String> {
-        let (course, page) = (Arc::clone(&self.course), self.answers.page);
+        let course = Arc::clone(&self.course);
+        let page = self.answers.page;
         let extras = &course.extras[page - 1];
         if tries.given.is_empty() && self.page.error.is_none() {
-            self.page.shows_hint = self.page.shows_hint
-                || extras.hint.is_some() && Button::quiet("Hint").icon(Icon::Lightbulb).clicked(ui);
+            let offers_hint = extras.hint.is_some() && !self.page.shows_hint;
+            if offers_hint && Button::quiet("Hint").icon(Icon::Lightbulb).clicked(ui) {
+                self.page.shows_hint = true;
+            }
         } else if !tries.is_over() && Button::quiet("Show the answer").icon(Icon::Eye).clicked(ui) {
-            (tries.is_shown, tries.was_shown, self.page.error) = (true, true, None);
-            if let Answer::Change(solution) = &task.answer
-                && let Some(line) = solution.console_line()
-            {
-                line.clone_into(&mut self.page.typed);
-            } else if let Answer::Change(solution) = &task.answer
-                && let Some(solved) = lesson::change(&course.folder, solution)
-            {
-                *lab.files = solved;
-                self.requests.extend(self.page.programs.is_empty().then(|| {
-                    PageRequest::ShowEditor(Solution {
-                        old: solution.new.clone(),
-                        ..solution.clone()
-                    })
-                }));
+            tries.is_shown = true;
+            tries.was_shown = true;
+            self.page.error = None;
+            if let Answer::Change(solution) = &task.answer {
+                self.fill_in(solution, lab.files);
             }
         }
         let Some(run) = self.page.run.clone() else { return Ok(()) };
-        if let Some(otherwise) = extras.otherwise.as_ref().filter(|_| tries.is_over())
+        if let Some(otherwise) = &extras.otherwise
+            && tries.is_over()
             && Button::new("What if…?").icon(Icon::FlaskConical).clicked(ui)
         {
             let other = course.otherwise(page - 1, otherwise)?;
@@ -538,12 +578,26 @@ impl LessonPage {
         Ok(())
     }
 
+    /// Fills in the solution of a goal: as the line for the console, or as a change of `files`.
+    fn fill_in(&mut self, solution: &Solution, files: &mut Folder) {
+        if let Some(line) = solution.console_line() {
+            line.clone_into(&mut self.page.typed);
+        } else if let Some(solved) = lesson::change(&self.course.folder, solution) {
+            *files = solved;
+            if self.page.programs.is_empty() {
+                // No field shows the change, so the editor does.
+                let place = Solution { old: solution.new.clone(), ..solution.clone() };
+                self.requests.push(PageRequest::ShowEditor(place));
+            }
+        }
+    }
+
+    /// Shows the dialog of *What if…?* while it is open. It steps aside while a story plays.
     fn show_otherwise(&mut self, ui: &Ui, outbox: &Outbox) {
-        let Some((run, mut comparison)) =
-            self.page.otherwise.take_if(|_| self.page.playback.is_none())
-        else {
+        if self.is_playing() {
             return;
-        };
+        }
+        let Some((run, mut comparison)) = self.page.otherwise.take() else { return };
         let shown = dialog::show(ui, "What if…?", dialog::LARGE, |ui| {
             dialog::scrolled(ui, 1.0, |ui| comparison.show(ui));
             Button::primary("Play it on the map").icon(Icon::Play).clicked(ui)
@@ -557,6 +611,22 @@ impl LessonPage {
     }
 }
 
+/// The number of the scene, and the buttons that skip and pause the story.
+fn show_playback_buttons(ui: &mut Ui, playback: &mut Playback) {
+    let count = playback.story.played.len();
+    ui.weak(format!("Scene {} of {count}", count.min(playback.at + 1)));
+    at_right(ui, |ui| {
+        if Button::new("Skip").icon(Icon::SkipForward).clicked(ui) {
+            playback.skip();
+        }
+        let (text, icon) =
+            if playback.is_paused { ("Continue", Icon::Play) } else { ("Pause", Icon::Pause) };
+        if Button::quiet(text).icon(icon).of("the messages").clicked(ui) {
+            playback.is_paused = !playback.is_paused;
+        }
+    });
+}
+
 /// Keeps buttons that go away by themselves from the place of *Back*, which a late click would then hit.
 fn at_right<T>(ui: &mut Ui, buttons: impl FnOnce(&mut Ui) -> T) -> T {
     ui.with_layout(Layout::right_to_left(Align::Center), buttons).inner
@@ -564,7 +634,8 @@ fn at_right<T>(ui: &mut Ui, buttons: impl FnOnce(&mut Ui) -> T) -> T {
 
 /// Simulates the story of the last question among the first `parts` parts.
 async fn course_run(course: Arc<Course>, parts: usize) -> Result<Run, String> {
-    Ok((Arc::new(course.story(parts).await?), Arc::new(course.folder.clone())))
+    let story = Arc::new(course.story(parts).await?);
+    Ok(Run { story, files: Arc::new(course.folder.clone()) })
 }
 
 /// Says what the map shows now, below the question.

@@ -5,13 +5,17 @@ use std::time::Duration;
 
 use egui::Ui;
 
-use crate::gui::widgets::outbox::Outbox;
+use crate::gui::context::outbox::Outbox;
 use crate::run::story::{Scene, Story, Tone};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 
-/// How long a scene takes in a long and in a short story, and with a loss; in seconds.
-const TIMES: (f32, f32, f32) = (1.2, 2.2, 4.0);
+/// How long a scene takes in a long story, in seconds.
+const QUICK_SCENE_TIME: f32 = 1.2;
+/// How long a scene takes in a story of at most [`SHORT_STORY`] scenes, in seconds.
+const SCENE_TIME: f32 = 2.2;
+/// How long a scene takes in which a message is lost, in seconds.
+const LOSS_TIME: f32 = 4.0;
 const SHORT_STORY: usize = 10;
 /// A packet has arrived after this part of its scene.
 const MOVING: f32 = 0.7;
@@ -43,27 +47,31 @@ impl Playback {
 
     pub(crate) fn advance(&mut self, ui: &Ui, outbox: &Outbox) {
         let scenes = &self.story.played;
-        if let Some(scene) = scenes.get(self.at).filter(|_| !self.is_paused) {
+        if !self.is_paused
+            && let Some(scene) = scenes.get(self.at)
+        {
             let time = if scene.caption.tone == Tone::Lost {
-                TIMES.2
+                LOSS_TIME
             } else if scenes.len() > SHORT_STORY {
-                TIMES.0
+                QUICK_SCENE_TIME
             } else {
-                TIMES.1
+                SCENE_TIME
             };
             self.done += ui.input(|input| input.unstable_dt.min(0.25)) / time;
             if self.done >= 1.0 {
-                (self.at, self.done) = (self.at + 1, 0.0);
+                self.at += 1;
+                self.done = 0.0;
             }
             ui.ctx().request_repaint_after(Duration::from_millis(30));
         }
-        let time = self.scene().map_or(self.story.end.now, |(scene, done)| {
-            if scene.is_packet() && done < 1.0 {
+        let time = match self.scene() {
+            // While a packet moves, the map shows the moment before it.
+            Some((scene, done)) if scene.is_packet() && done < 1.0 => {
                 scene.at.saturating_sub(Duration::from_nanos(1))
-            } else {
-                scene.until
             }
-        });
+            Some((scene, _)) => scene.until,
+            None => self.story.end.now,
+        };
         if self.shown < Some(time) {
             self.shown = Some(time);
             outbox.send(Command::RunControl(RunControl::Jump(time)));

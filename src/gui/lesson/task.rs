@@ -6,9 +6,10 @@ use super::text::plain;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::lesson::{Answer, Solution};
 use crate::files::folder::Folder;
-use crate::gui::build::program;
+use crate::gui::editor::program;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::{controls, names};
+use crate::gui::widgets::controls;
 use crate::program::console::Line;
 use crate::run::lesson;
 use crate::world::Snapshot;
@@ -50,7 +51,7 @@ pub(crate) fn ask(
                 if given.is_none() && !typed.is_empty() {
                     ui.weak("Only digits");
                 }
-                given.filter(|_| is_sent)
+                if is_sent { given } else { None }
             });
             row.inner.map(|given| (given.to_string(), given == *right))
         }
@@ -72,18 +73,23 @@ pub(crate) fn right_sentence(snapshot: &Snapshot, answer: &Answer) -> String {
 
 /// The programs that the solution changes; empty if their fields are not enough for that.
 pub(crate) fn programs_to_change(folder: &Folder, solution: &Solution) -> Vec<String> {
-    let solved = lesson::change(folder, solution)
-        .filter(|_| solution.file == SCENARIO_FILE)
-        .map(|solved| solved.program_keys());
-    let old = folder.program_keys();
-    let changed = old
-        .iter()
-        .zip(solved.filter(|new| new.len() == old.len()).unwrap_or_default())
-        .filter(|(old, new)| *old != new);
-    changed
-        .map(|(old, new)| program::can_change(old, &new).then(|| program::name(old).to_owned()))
-        .collect::<Option<_>>()
-        .unwrap_or_default()
+    if solution.file != SCENARIO_FILE {
+        return Vec::new();
+    }
+    let Some(solved) = lesson::change(folder, solution) else { return Vec::new() };
+    let old_programs = folder.program_keys();
+    let new_programs = solved.program_keys();
+    if old_programs.len() != new_programs.len() {
+        return Vec::new();
+    }
+    let mut names = Vec::new();
+    for (old, new) in old_programs.iter().zip(&new_programs).filter(|(old, new)| old != new) {
+        if !program::can_change(old, new) {
+            return Vec::new();
+        }
+        names.push(program::name(old).to_owned());
+    }
+    names
 }
 
 /// Shows the fields of these programs. Returns false if the files have none of them.
@@ -108,7 +114,8 @@ pub(crate) fn show_fields(
 /// # Errors
 /// If it is not valid, is for the other tool, or names no broker.
 pub(super) fn typed_line(text: &str, right: &str, files: &Folder) -> Result<Line, String> {
-    let (line, tool) = (Line::parse(text)?, Line::parse(right)?.tool());
+    let line = Line::parse(text)?;
+    let tool = Line::parse(right)?.tool();
     if line.tool() != tool {
         return Err(format!("This goal needs a {} line.", tool.name()));
     }

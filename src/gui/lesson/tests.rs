@@ -8,7 +8,7 @@ use crate::files::folder::Folder;
 use crate::gui::app::test_app::DESKTOP;
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::MemoryStorage;
-use crate::gui::widgets::clients::OutsideClient;
+use crate::gui::texts::clients::OutsideClient;
 use crate::run::lesson;
 
 #[test]
@@ -81,7 +81,8 @@ fn wrong_answers_get_a_second_try_and_survive_a_reload() {
     );
     learner.click_all(&["No", "Next", "Yes", "Skip", "Show the answer"]);
     learner.expect(&["The right answer is \"No\"."]);
-    let (lab, mut storage) = (&mut learner.harness.state_mut().lab, MemoryStorage::default());
+    let lab = &mut learner.harness.state_mut().lab;
+    let mut storage = MemoryStorage::default();
     assert!(lab.note_answers() && !lab.note_answers());
     lab.save(&mut storage);
     let mut again = TestApp::playing_files(
@@ -103,10 +104,8 @@ fn back_shows_the_system_at_that_time() {
         learner.click_all(clicks);
         learner.snapshot().now
     };
-    let (first, second) = (
-        time(&["Next", "garden/temperature", "Skip"]),
-        time(&["Next", "It does not arrive", "Skip"]),
-    );
+    let first = time(&["Next", "garden/temperature", "Skip"]);
+    let second = time(&["Next", "It does not arrive", "Skip"]);
     assert!(second > first);
     assert_eq!((time(&["Back"]), time(&["Next"])), (first, second));
     learner.click_all(&["Next", "Try it", "Skip", "Show the answer"]);
@@ -199,7 +198,7 @@ fn a_will_message_is_called_so_everywhere() {
             .expect("a lesson");
         let right = lesson.tasks().find_map(|task| match &task.answer {
             Answer::Choice(all, right) => {
-                Some(super::text::plain(&all[*right])).filter(|own| learner.find(own).is_some())
+                Some(super::text::plain(&all[*right])).filter(|name| learner.find(name).is_some())
             }
             _ => None,
         });

@@ -4,7 +4,7 @@ use egui::text::LayoutJob;
 use egui::{FontFamily, FontId, Label, TextFormat, Ui};
 
 use crate::conf::scenario::markdown::{self, Block, Style};
-use crate::gui::widgets::theme;
+use crate::gui::style::theme;
 
 /// Shows a text of the lesson.
 pub(crate) fn show_text(ui: &mut Ui, text: &str) {

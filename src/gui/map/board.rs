@@ -12,13 +12,13 @@ use super::new_bridge::NewBridge;
 use super::node::NodeCard;
 use super::traffic::Traffic;
 use super::{Selection, client};
+use crate::gui::context::truth::{self, Accuracies, Accuracy, USUAL_DELAY};
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::cluster::Forwarding;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::controls;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::truth::{self, Accuracies, Accuracy, USUAL_DELAY};
 use crate::system::{Command, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
@@ -68,12 +68,16 @@ impl BoardCard {
             .filter(|node| !client::has_left(sources.cx, node))
             .map(|node| NodeCard::new(sources, host, node))
             .collect();
-        if let Some(listener) = NodeCard::of_http(sources.cx, host).filter(|_| !sources.are_tiles) {
+        if !sources.are_tiles
+            && let Some(listener) = NodeCard::of_http(sources.cx, host)
+        {
             nodes.insert(1, listener);
         }
         let clients =
             if sources.are_tiles { Vec::new() } else { client::outside_cards(sources.cx, host) };
-        if let Some(broker) = nodes.first_mut().filter(|_| sources.has_wires && !clients.is_empty())
+        if sources.has_wires
+            && !clients.is_empty()
+            && let Some(broker) = nodes.first_mut()
             && let Some(port) = broker.remarks.last()
         {
             // Their cards may be out of view.
@@ -121,7 +125,8 @@ impl BoardCard {
     /// The nodes that are shown and their places, if the board is at `rect`.
     pub(super) fn nodes(&self, rect: Rect, look: Look) -> impl Iterator<Item = (&NodeCard, Rect)> {
         let mut room = rect.shrink2(vec2(look.padding(), 0.0)).with_min_y(rect.top() + look.head());
-        self.nodes.iter().filter(move |_| look.detail != Detail::Tile).map(move |node| {
+        let shown: &[NodeCard] = if look.detail == Detail::Tile { &[] } else { &self.nodes };
+        shown.iter().map(move |node| {
             let height = node.height(look, room.width());
             let place = take_top(&mut room, height);
             room.min.y += look.gap();
@@ -137,14 +142,15 @@ impl BoardCard {
         rect: Rect,
         new_bridge: Option<&mut NewBridge>,
     ) -> Response {
-        let (look, palette, part) = (canvas.look, canvas.palette, Selection::Host(self.id.clone()));
+        let Canvas { look, palette, .. } = *canvas;
+        let part = Selection::Host(self.id.clone());
         let is_tile = look.detail == Detail::Tile;
         let head = if is_tile { rect } else { rect.with_max_y(rect.top() + look.head()) };
         let state = if self.power { "has power" } else { "no power" };
         // A finger that drags scrolls the map.
         let sense =
             if is_tile || look.sizes.is_touch() { Sense::click() } else { Sense::click_and_drag() };
-        let response = canvas.select(&part, head, sense, (&self.title, state));
+        let response = canvas.select(&part, head, sense, &self.title, state);
         if is_tile && !canvas.ui.is_rect_visible(rect) {
             return response;
         }
@@ -165,8 +171,12 @@ impl BoardCard {
         }
         let (power, beside) =
             canvas.square_at_right(room.with_max_x(head.right() - look.padding()));
-        room = if canvas.has_buttons { beside } else { room };
-        if let Some(new_bridge) = new_bridge.filter(|_| self.kind == Kind::Broker) {
+        if canvas.has_buttons {
+            room = beside;
+        }
+        if self.kind == Kind::Broker
+            && let Some(new_bridge) = new_bridge
+        {
             room.max.x -= new_bridge.button(canvas, self, room);
         }
         if canvas.has_buttons && !self.is_remote {

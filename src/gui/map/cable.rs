@@ -17,13 +17,14 @@ use super::look::{Detail, Look};
 use super::rule::{RuleRow, ShownRule};
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::parts;
+use crate::gui::style::text;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::texts::names;
+use crate::gui::texts::part_text::queued_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::request_form;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::part_text::queued_text;
 use crate::gui::widgets::rule_switch;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{names, text};
 use crate::mqtt::{BridgeRule, Direction};
 use crate::system::{self, CableName, NodeName, Target};
 use crate::text::counted;
@@ -49,15 +50,16 @@ pub(super) struct CableCard {
     pub to: Option<usize>,
     ends: [String; 2],
     rules: Vec<BridgeRule>,
-    /// Whether the user can change its rules, and whether it holds all packets.
+    /// Whether the user can change its rules.
     can_edit: bool,
+    /// Whether it holds all packets.
     is_held: bool,
     /// Whether a remote broker runs its bridge, which the lab cannot cut.
     is_remote: bool,
     /// Its state in ever fewer words.
     pub state: (Vec<String>, Level),
-    /// How many packets it holds, and how many messages it has lost.
-    packets: (usize, u64),
+    held_packets: usize,
+    lost_messages: u64,
 }
 
 /// The cables that leave one of these boards for another one.
@@ -79,9 +81,9 @@ pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCar
         let bridges = hosts[from].broker().map_or(&[][..], |broker| &broker.bridges);
         let bridge = bridges.iter().find(|bridge| bridge.name.as_str() == cable.name.as_str());
         let leads_to_spare = to.is_none() && cable.target.as_board().is_some();
-        let is_shown = all.iter().any(|own| own.opposite.as_ref() == Some(&cable.name));
+        let is_shown = all.iter().any(|card| card.opposite.as_ref() == Some(&cable.name));
         if !leads_to_spare && !is_shown && (bridge.is_some() || to != Some(from)) {
-            all.push(CableCard::new(sources, hosts, (cable, bridge), (from, to)));
+            all.push(CableCard::new(sources, hosts, cable, bridge, from, to));
         }
     }
     all
@@ -90,8 +92,8 @@ pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCar
 fn is_peer(snapshot: &Snapshot, host: &HostView, cable: &CableView) -> bool {
     let mut bridges = parts::broker(&snapshot.system, &host.name)
         .into_iter()
-        .flat_map(|own| &own.settings.bridges);
-    bridges.any(|own| own.peer && own.name == cable.name.as_str())
+        .flat_map(|broker| &broker.settings.bridges);
+    bridges.any(|bridge| bridge.peer && bridge.name == cable.name.as_str())
 }
 
 /// The links of all cables, to each broker that a program may connect to: the boards stay where they are when it changes
@@ -108,14 +110,10 @@ pub(super) fn possible_links(
         if let Some(system::Role::Program(program)) = node.map(|node| &node.role) {
             links.extend(program.targets().filter_map(|target| {
                 let Target::Node(name) = target else { return None };
-                Some((
-                    cable.from,
-                    Some(
-                        hosts
-                            .iter()
-                            .position(|host| host.nodes.iter().any(|own| own.name() == name))?,
-                    ),
-                ))
+                let has_target =
+                    |host: &&HostView| host.nodes.iter().any(|node| node.name() == name);
+                let to = hosts.iter().position(has_target)?;
+                Some((cable.from, Some(to)))
             }));
         }
         if links.len() == count {
@@ -125,18 +123,31 @@ pub(super) fn possible_links(
     links
 }
 
+/// The bridge that leads the other way between two peers, and its cable.
+fn opposite_of<'a>(
+    snapshot: &'a Snapshot,
+    bridge: &BridgeView,
+) -> Option<(&'a CableView, &'a BridgeView)> {
+    let (_, opposite) = snapshot.bridge(snapshot.system.opposite_bridge(&bridge.name)?)?;
+    let cable =
+        snapshot.cables.iter().find(|cable| cable.name.as_str() == opposite.name.as_str())?;
+    Some((cable, opposite))
+}
+
 impl CableCard {
     fn new(
         sources: &Sources<'_>,
         hosts: &[&HostView],
-        (cable, bridge): (&CableView, Option<&BridgeView>),
-        (from, to): (usize, Option<usize>),
+        cable: &CableView,
+        bridge: Option<&BridgeView>,
+        from: usize,
+        to: Option<usize>,
     ) -> Self {
         let Sources { cx, traffic, can_edit, .. } = *sources;
-        let opposite = bridge.filter(|_| is_peer(cx, hosts[from], cable)).and_then(|bridge| {
-            let (_, bridge) = cx.bridge(cx.system.opposite_bridge(&bridge.name)?)?;
-            Some((cx.cables.iter().find(|own| own.name.as_str() == bridge.name.as_str())?, bridge))
-        });
+        let opposite = match bridge {
+            Some(bridge) if is_peer(cx, hosts[from], cable) => opposite_of(cx, bridge),
+            _ => None,
+        };
         let condition = Condition::of(sources, cable, bridge);
         let condition = opposite.map_or(condition, |(cable, bridge)| {
             condition.with(Condition::of(sources, cable, Some(bridge)))
@@ -154,18 +165,23 @@ impl CableCard {
             _ if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
             Condition::Idle | Condition::InUse => ("Connected", Level::Good),
         };
-        let bridges: Vec<_> = bridge.into_iter().chain(opposite.map(|(_, own)| own)).collect();
+        let bridges: Vec<_> = bridge.into_iter().chain(opposite.map(|(_, other)| other)).collect();
         let queued = queued_text(bridges.iter().map(|bridge| cx.waiting_at(bridge)).sum());
         let words = text::capitalized(words);
         let mut texts = vec![format!("{words}{queued}"), words];
         if condition.works() && !cable.faults.is_empty() {
             texts.insert(0, text::capitalized(&cable.faults_text()));
         }
-        let settings = bridge
-            .and_then(|_| cx.system.find(&NodeName::new(hosts[from].name.as_str()))?.as_broker());
-        let file = settings.map(|broker| broker.conf.file_name());
-        let own = settings.and_then(|broker| {
-            broker.settings.bridges.iter().find(|own| own.name == cable.name.as_str())
+        let broker = match bridge {
+            Some(_) => cx
+                .system
+                .find(&NodeName::new(hosts[from].name.as_str()))
+                .and_then(system::Node::as_broker),
+            None => None,
+        };
+        let file = broker.map(|broker| broker.conf.file_name());
+        let settings = broker.and_then(|broker| {
+            broker.settings.bridges.iter().find(|bridge| bridge.name == cable.name.as_str())
         });
         let is_held = cable.is_holding();
         if is_held && condition.works() {
@@ -182,28 +198,27 @@ impl CableCard {
             _ => cx.name_of(cable.name.as_str()).to_owned(),
         };
         // Nobody has written the rules between peers.
-        let own = own.filter(|_| opposite.is_none());
-        let rules = own.map(|own| own.rules.to_vec()).unwrap_or_default();
-        let cables = || [cable].into_iter().chain(opposite.map(|(own, _)| own));
+        let settings = if opposite.is_some() { None } else { settings };
+        let rules = settings.map(|settings| settings.rules.to_vec()).unwrap_or_default();
+        let opposite_cable = opposite.map(|(cable, _)| cable);
+        let cables = || [cable].into_iter().chain(opposite_cable);
         Self {
             id: cable.name.clone(),
-            opposite: opposite.map(|(own, _)| own.name.clone()),
+            opposite: opposite_cable.map(|cable| cable.name.clone()),
             name,
-            file: file.filter(|file| !file.is_empty() && own.is_some()).map(str::to_owned),
+            file: file.filter(|file| !file.is_empty() && settings.is_some()).map(str::to_owned),
             condition,
-            label: link::label(sources, (cable, condition), &bridges, &rules),
+            label: link::label(sources, cable, condition, &bridges, &rules),
             from,
             to,
             ends: ends.map(str::to_owned),
             rules,
-            can_edit: can_edit && !is_remote && own.is_some_and(|own| !own.peer),
+            can_edit: can_edit && !is_remote && settings.is_some_and(|settings| !settings.peer),
             is_held,
             is_remote,
             state: (texts, level),
-            packets: (
-                cables().map(|own| own.held.len()).sum(),
-                cables().map(|own| traffic.lost(&own.name)).sum(),
-            ),
+            held_packets: cables().map(|cable| cable.held.len()).sum(),
+            lost_messages: cables().map(|cable| traffic.lost(&cable.name)).sum(),
         }
     }
 
@@ -262,12 +277,12 @@ impl CableCard {
     /// Shows the card in `rect`. `direction` leads from the board that connects to the other one; without one, the card
     /// does not tell where messages go.
     pub(super) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect, direction: Option<Vec2>) {
-        let (look, palette, part) =
-            (canvas.look, canvas.palette, Selection::Cable(self.id.clone()));
+        let Canvas { look, palette, .. } = *canvas;
+        let part = Selection::Cable(self.id.clone());
         if !rect.is_positive() {
             return;
         }
-        let response = canvas.select(&part, rect, Sense::click(), (&self.name, &self.state.0[0]));
+        let response = canvas.select(&part, rect, Sense::click(), &self.name, &self.state.0[0]);
         if look.detail == Detail::Tile {
             let colour = event_text::state_colour(palette, self.state.1);
             canvas.card(&part, rect, palette.card, response.hovered());
@@ -283,10 +298,11 @@ impl CableCard {
             return;
         }
         self.show_name(canvas, take_top(&mut room, look.sizes.line()));
-        let (row, ends) =
-            (self.rule_row(look, rect.width()), self.ends.each_ref().map(String::as_str));
+        let row = self.rule_row(look, rect.width());
+        let ends = self.ends.each_ref().map(String::as_str);
         for (index, rule) in self.rules.iter().enumerate().take(MAX_RULES) {
-            let (id, place) = (canvas.id(&part).with(index), take_top(&mut room, row.height()));
+            let id = canvas.id(&part).with(index);
+            let place = take_top(&mut room, row.height());
             let shown = ShownRule { rule, ends, direction, works: self.condition.works() };
             if let Some(switch) = row.show(canvas, id, &shown, place) {
                 canvas.request = Some(Request::Switch(self.id.clone(), index, switch));
@@ -302,14 +318,15 @@ impl CableCard {
             return canvas.remark(room, more.as_slice(), canvas.palette.weak);
         }
         let part = Selection::Cable(self.id.clone());
-        let texts = more
-            .map_or(["Prefixes, session and rules…", "More…"].map(str::to_owned), |more| {
-                [more.clone(), more]
-            });
+        let texts = match more {
+            Some(more) => [more.clone(), more],
+            None => ["Prefixes, session and rules…", "More…"].map(str::to_owned),
+        };
         let buttons = texts.map(|text| {
             Button::quiet(text).icon(Icon::Settings2).sized(canvas.look.button_sizes())
         });
-        let [long, short] = buttons.map(|own| own.named(format!("Settings of {}", self.name)));
+        let [long, short] =
+            buttons.map(|button| button.named(format!("Settings of {}", self.name)));
         let button = if long.size(canvas.ui).x <= room.width() { long } else { short };
         let place = Rect::from_min_size(
             room.min - vec2(space::S, 0.0),
@@ -323,7 +340,8 @@ impl CableCard {
 
     /// What it is, its state, and the button that cuts and mends.
     fn show_head(&self, canvas: &mut Canvas<'_>, mut room: Rect) {
-        let (sizes, (texts, level)) = (canvas.look.sizes, &self.state);
+        let sizes = canvas.look.sizes;
+        let (texts, level) = &self.state;
         let slow = ["Slow motion", "Slow"].map(str::to_owned);
         let texts = if self.condition.works() && self.is_held && canvas.slow.contains(&self.id) {
             &slow[..]
@@ -406,10 +424,11 @@ impl CableCard {
 
     /// Its name, and beside it the packets that it holds or has lost, or else the file of its bridge.
     fn show_name(&self, canvas: &Canvas<'_>, room: Rect) {
-        let (palette, font) = (canvas.palette, canvas.look.sizes.small_font());
-        let (held, lost) =
-            (if canvas.slow.contains(&self.id) { 0 } else { self.packets.0 }, self.packets.1);
-        let counts = [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (lost, "lost")];
+        let palette = canvas.palette;
+        let font = canvas.look.sizes.small_font();
+        let held = if canvas.slow.contains(&self.id) { 0 } else { self.held_packets };
+        let counts =
+            [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (self.lost_messages, "lost")];
         let counts = counts.iter().filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
         if counts.is_empty() {

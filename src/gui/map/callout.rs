@@ -1,21 +1,28 @@
 //! A few sentences beside the card that they are about. A callout stands in the free room, so that it covers no text.
 
+use std::sync::Arc;
+
 use egui::text::LayoutJob;
 use egui::{
-    Align2, Color32, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat, Vec2, pos2, vec2,
+    Align2, Color32, Galley, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat, Vec2, pos2,
+    vec2,
 };
 use lucide_icons::Icon;
 
 use super::canvas::Canvas;
+use super::cluster::network;
 use super::layout::Places;
 use super::{Cards, Request};
+use crate::gui::style::tokens::{radius, space};
+use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::tokens::{radius, space};
-use crate::gui::widgets::{controls, scene_text};
+use crate::gui::widgets::controls;
 use crate::run::story::Tone;
 
 /// A callout within this distance of its card is clearly about that card; in points.
 const NEAR: f32 = 28.0;
+/// The distance of a callout's content from its edge.
+const PADDING: Vec2 = vec2(space::M, space::S);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Callout {
@@ -44,60 +51,20 @@ impl Callout {
 impl Canvas<'_> {
     /// Marks the card of a callout, and shows the callout in the nearest free room. Returns false if there is none.
     pub(super) fn callout(&mut self, callout: &Callout, cards: &Cards, places: &Places) -> bool {
-        let (painter, sizes, (fill, colour)) = (
-            self.ui.painter(),
-            self.look.button_sizes(),
-            scene_text::tint(self.palette, callout.tone),
-        );
+        let painter = self.ui.painter();
+        let sizes = self.look.button_sizes();
+        let (fill, colour) = scene_text::tint(self.palette, callout.tone);
         let card = find(cards, places, &callout.place);
         if let Some(card) = card {
             painter.rect_stroke(card, radius::M, Stroke::new(2.5, colour), StrokeKind::Inside);
         }
-        let (view, padding) = (self.ui.clip_rect().shrink(space::XS), vec2(space::M, space::S));
-        let near = card.map_or(view.center_bottom(), |card| card.center());
+
         let buttons: Vec<_> =
             callout.buttons.iter().map(|(button, _)| button.clone().sized(sizes)).collect();
-        let row = vec2(
-            button::row_width(self.ui, &buttons),
-            buttons.first().map_or(0.0, |own| own.size(self.ui).y + space::XS),
-        );
-        let for_close = callout.close.as_ref().map_or(0.0, |_| sizes.target - space::S);
-        let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
-        let found =
-            [column, sizes.text * 16.0, 2.0 * column, view.width()].into_iter().find_map(|width| {
-                let network =
-                    places.boards.iter().take(cards.taps.len()).map(|board| {
-                        board.with_min_y(board.top() - super::cluster::network::HEIGHT)
-                    });
-                let mut job = LayoutJob::default();
-                job.append(
-                    &callout.title,
-                    0.0,
-                    TextFormat::simple(sizes.bold_font(), self.palette.text),
-                );
-                if !callout.text.is_empty() {
-                    job.append(
-                        &format!("\n{}", callout.text),
-                        0.0,
-                        TextFormat::simple(sizes.font(), self.palette.text),
-                    );
-                }
-                job.wrap.max_width = width.min(view.width()) - 2.0 * padding.x - for_close;
-                let galley = painter.layout_job(job);
-                let size = vec2((galley.size().x + for_close).max(row.x), galley.size().y + row.y)
-                    + 2.0 * padding;
-                let size = size.max(Vec2::splat(for_close + space::S)).ceil();
-                Some((
-                    free_place(
-                        places.cards().chain(network).chain(self.taken.iter().copied()),
-                        view,
-                        size,
-                        near,
-                    )?,
-                    galley,
-                ))
-            });
-        let Some((rect, galley)) = found else { return false };
+        let Some((rect, galley)) = self.place_callout(callout, card, &buttons, cards, places)
+        else {
+            return false;
+        };
         let id = self.ui.scope_id().with(("callout", self.taken.len()));
         self.taken.push(rect);
         // A click on it is no click on the map.
@@ -108,16 +75,21 @@ impl Canvas<'_> {
             boards.flat_map(|(board, rect)| board.nodes(*rect, places.look)).map(|(_, rect)| rect);
         let earlier_callouts = self.taken.iter().copied().filter(|taken| *taken != rect);
         let others: Vec<_> = places.cards().chain(nodes).chain(earlier_callouts).collect();
-        painter.extend(card.map(|card| pointer(rect, card, &others, colour)));
-        let place = Rect::from_min_size(rect.min + padding, galley.size());
+        if let Some(card) = card {
+            painter.add(pointer(rect, card, &others, colour));
+        }
+
+        let place = Rect::from_min_size(rect.min + PADDING, galley.size());
         painter.galley(place.min, galley, self.palette.text);
         let words = format!("{}. {}", callout.title, callout.text);
         controls::name_painted(self.ui, id.with("text"), place, words.trim_end());
-        let below = rect.shrink2(padding).with_min_y(place.bottom() + space::XS);
+        let below = rect.shrink2(PADDING).with_min_y(place.bottom() + space::XS);
         let responses = button::row_at_right(self.ui, id.with(&callout.place), below, buttons);
         let clicked =
             callout.buttons.iter().zip(responses).find(|(_, response)| response.clicked());
-        self.request = clicked.map(|((_, request), _)| request.clone()).or(self.request.take());
+        if let Some(((_, request), _)) = clicked {
+            self.request = Some(request.clone());
+        }
         if let Some(request) = &callout.close {
             let corner = Align2::RIGHT_TOP
                 .anchor_size(rect.right_top() + vec2(-2.0, 2.0), Vec2::splat(sizes.target));
@@ -130,6 +102,57 @@ impl Canvas<'_> {
             }
         }
         true
+    }
+
+    /// Finds free room for a callout near its `card`, trying several widths. Returns the place, and the text laid out for it.
+    fn place_callout(
+        &self,
+        callout: &Callout,
+        card: Option<Rect>,
+        buttons: &[Button<'static>],
+        cards: &Cards,
+        places: &Places,
+    ) -> Option<(Rect, Arc<Galley>)> {
+        let sizes = self.look.button_sizes();
+        let view = self.ui.clip_rect().shrink(space::XS);
+        let near = card.map_or(view.center_bottom(), |card| card.center());
+        let button_row = vec2(
+            button::row_width(self.ui, buttons),
+            buttons.first().map_or(0.0, |button| button.size(self.ui).y + space::XS),
+        );
+        let close_width = if callout.close.is_some() { sizes.target - space::S } else { 0.0 };
+        let boards_on_network = places.boards.iter().take(cards.taps.len());
+        let network_room =
+            boards_on_network.map(|board| board.with_min_y(board.top() - network::HEIGHT));
+        let obstacles = places.cards().chain(network_room).chain(self.taken.iter().copied());
+
+        let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
+        for width in [column, sizes.text * 16.0, 2.0 * column, view.width()] {
+            let galley =
+                self.callout_text(callout, width.min(view.width()) - 2.0 * PADDING.x - close_width);
+            let content = vec2(
+                (galley.size().x + close_width).max(button_row.x),
+                galley.size().y + button_row.y,
+            );
+            let size = (content + 2.0 * PADDING).max(Vec2::splat(close_width + space::S)).ceil();
+            if let Some(place) = free_place(obstacles.clone(), view, size, near) {
+                return Some((place, galley));
+            }
+        }
+        None
+    }
+
+    /// Lays out the bold title of a callout, and its text below that.
+    fn callout_text(&self, callout: &Callout, width: f32) -> Arc<Galley> {
+        let sizes = self.look.button_sizes();
+        let mut job = LayoutJob::default();
+        job.append(&callout.title, 0.0, TextFormat::simple(sizes.bold_font(), self.palette.text));
+        if !callout.text.is_empty() {
+            let text_format = TextFormat::simple(sizes.font(), self.palette.text);
+            job.append(&format!("\n{}", callout.text), 0.0, text_format);
+        }
+        job.wrap.max_width = width;
+        self.ui.painter().layout_job(job)
     }
 }
 
@@ -200,7 +223,7 @@ fn free_place(
 /// The card of a node or of a cable. A node that has no card has the place of its board.
 pub(super) fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
     let cable = cards.cables.iter().position(|cable| {
-        [&cable.id].into_iter().chain(&cable.opposite).any(|own| own.as_str() == id)
+        [&cable.id].into_iter().chain(&cable.opposite).any(|name| name.as_str() == id)
     });
     let boards = || cards.boards.iter().zip(&places.boards);
     let mut nodes = boards().flat_map(|(board, rect)| board.nodes(*rect, places.look));

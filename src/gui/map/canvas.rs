@@ -9,11 +9,12 @@ use lucide_icons::Icon;
 use super::Request;
 use super::Selection;
 use super::look::Look;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::{Palette, radius, space};
-use crate::gui::widgets::{controls, text};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::text;
+use crate::gui::style::tokens::{Palette, radius, space};
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::widgets::controls;
 use crate::system::CableName;
 use std::collections::BTreeSet;
 
@@ -46,7 +47,8 @@ impl Canvas<'_> {
         part: &Selection,
         rect: Rect,
         sense: Sense,
-        (name, state): (&str, &str),
+        name: &str,
+        state: &str,
     ) -> Response {
         let response = self.ui.interact(rect, self.id(part), sense);
         let is_selected = self.selected.as_ref() == Some(part);
@@ -97,7 +99,7 @@ impl Canvas<'_> {
         room.with_min_x(used.right() + space::S)
     }
 
-    /// The same for a text that is left out if it does not fit.
+    /// Paints the longest of `texts` that fits into `room`, in a small font. If none fits, it paints nothing.
     pub(super) fn remark<T: AsRef<str>>(&self, room: Rect, texts: &[T], colour: Color32) {
         let font = self.look.sizes.small_font();
         if let Some(galley) = text::fitting(self.ui.painter(), texts, &font, room.width()) {
@@ -108,7 +110,8 @@ impl Canvas<'_> {
     /// Paints an icon at the left edge of `room`. Returns the room that is left.
     pub(super) fn icon(&self, room: Rect, icon: Icon, colour: Color32) -> Rect {
         let font = self.look.sizes.icon_font();
-        let (size, centre) = (font.size, room.left_center() + vec2(font.size / 2.0, 0.0));
+        let size = font.size;
+        let centre = room.left_center() + vec2(size / 2.0, 0.0);
         text::icon(self.ui.painter(), centre, icon, font, colour);
         room.with_min_x(room.left() + size + radius::S)
     }
@@ -138,7 +141,8 @@ impl Canvas<'_> {
         words: &str,
         (fill, colour): (Color32, Color32),
     ) -> Rect {
-        let (sizes, painter) = (self.look.sizes, self.ui.painter());
+        let sizes = self.look.sizes;
+        let painter = self.ui.painter();
         let rect = room.with_max_x((room.left() + self.chip_width(words)).min(room.right()));
         painter.rect_filled(rect, radius::S, fill);
         let font = egui::FontId { size: sizes.small, ..sizes.icon_font() };

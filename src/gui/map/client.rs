@@ -5,8 +5,8 @@ use lucide_icons::Icon;
 use super::Selection;
 use super::line::Line;
 use super::node::{CardAction, NodeCard};
-use crate::gui::widgets::clients::{self, OutsideClient};
-use crate::gui::widgets::event_text::Level;
+use crate::gui::texts::clients::{self, OutsideClient};
+use crate::gui::texts::event_text::Level;
 use crate::program::{command, console};
 use crate::system::{CableName, NodeName};
 use crate::text::{counted, visible};
@@ -35,11 +35,12 @@ pub(super) fn outside_cards(snapshot: &Snapshot, host: &HostView) -> Vec<NodeCar
     let mut cards: Vec<_> =
         all[..shown].iter().map(|client| outside_card(snapshot, host, client)).collect();
     if shown < all.len() {
-        let (part, id) =
-            (Selection::Cable(CableName::new(host.name.as_str())), format!("{}/", host.name));
+        let part = Selection::Cable(CableName::new(host.name.as_str()));
+        let id = format!("{}/", host.name);
         let mut card =
             NodeCard::plain(part, &NodeName::new(&id), counted(all.len() - shown, "more client"));
-        (card.icon, card.state.0) = (Icon::Wifi, "From outside".to_owned());
+        card.icon = Icon::Wifi;
+        card.state.0 = String::from("From outside");
         cards.push(card);
     }
     cards
@@ -55,9 +56,10 @@ pub(super) fn has_left(snapshot: &Snapshot, node: &NodeView) -> bool {
 }
 
 fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>) -> NodeCard {
-    let id = match client.seen.filter(|own| own.is_anonymous()) {
-        Some(_) => host.name.to_string(),
-        None => format!("{}/{}", host.name, client.session.client),
+    let id = if client.seen.is_some_and(Client::is_anonymous) {
+        host.name.to_string()
+    } else {
+        format!("{}/{}", host.name, client.session.client)
     };
     let mut card = NodeCard::plain(
         Selection::Client(client.session.clone()),
@@ -65,19 +67,20 @@ fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>
         client.name(),
     );
     let (state, level) = client.state();
-    (card.icon, card.state, card.runs) =
-        (Icon::Wifi, (state.to_owned(), level), level != Level::Normal);
+    card.icon = Icon::Wifi;
+    card.state = (state.to_owned(), level);
+    card.runs = level != Level::Normal;
     card.remarks = client.address().iter().map(ToString::to_string).collect();
     card.action = client.cut_or_mend(snapshot).map(CardAction::Client);
     card.lines.push(Line::Session(client.session_texts()));
-    card.mark_mistakes(snapshot, |own| own.session == client.session);
+    card.mark_mistakes(snapshot, |judged| judged.session == client.session);
     card
 }
 
 impl NodeCard {
-    /// Replaces what the card says of a built-in program by what the packets show.
+    /// Describes a program of the user, or a client of the console. Its session is known only from its packets.
     pub(super) fn describe_own(&mut self, snapshot: &Snapshot, program: &ProgramView) {
-        let words = program.setup.command().map(|own| command::shown(&own.words));
+        let words = program.setup.command().map(|setup| command::shown(&setup.words));
         let typed = program.setup.line().map(|line| console::without_passwords(&line.text));
         let typed = typed.map(|text| visible(text.split_once(' ').map_or("", |(_, flags)| flags)));
         self.icon = if words.is_some() { Icon::FileCode } else { Icon::SquareTerminal };
@@ -92,7 +95,7 @@ impl NodeCard {
         self.lines.retain(|line| matches!(line, Line::Received(_)));
         self.lines.splice(..0, words.or(typed).map(Line::Command));
         self.lines.push(Line::Session(session));
-        self.mark_mistakes(snapshot, |own| own.belongs_to(&program.name));
+        self.mark_mistakes(snapshot, |client| client.belongs_to(&program.name));
     }
 
     fn mark_mistakes(&mut self, snapshot: &Snapshot, is_own: impl Fn(&Client) -> bool) {

@@ -15,14 +15,18 @@ use serde::{Deserialize, Serialize};
 /// The search for a good arrangement gives up after so many steps, and takes the best one so far.
 const MAX_STEPS: u32 = 4_000;
 
-/// What is wrong with an arrangement costs so much: a wire that has to pass a board, a child that is not below its parent,
-/// clients that come after their broker, a row, a column by which a wire leans, and two boards that are not in the order of
-/// the scenario.
+// The costs of an arrangement's flaws. The search takes the arrangement with the lowest sum.
+/// A wire has to pass a board.
 const DETOUR: u32 = 120;
+/// A child in a tree is not below its parent.
 const NOT_BELOW: u32 = 200;
+/// Clients come after their broker.
 const CLIENTS_LAST: u32 = 40;
+/// The map needs one more row.
 const ROW: u32 = 30;
+/// A wire leans by one more column.
 const LEAN: u32 = 6;
+/// Two boards are not in the order of the scenario.
 const DISORDER: u32 = 1;
 
 /// Cells are sorted in reading order.
@@ -72,7 +76,7 @@ impl Grid {
     pub(super) fn plans(structure: &Structure, per_row: usize) -> Vec<Self> {
         let least = structure.boards.len().div_ceil(per_row.max(1));
         let searches = (least..=structure.boards.len().min(least + 2))
-            .filter_map(|rows| Search::new(structure, (rows, per_row)).run());
+            .filter_map(|rows| Search::new(structure, rows, per_row).run());
         let mut all: Vec<_> = searches.collect();
         all.sort_by_key(|(cost, _)| *cost);
         let mut all: Vec<_> =
@@ -96,7 +100,7 @@ impl Grid {
 
     /// The same arrangement for these boards: those that it lacks get a new row.
     pub(super) fn with_boards(mut self, structure: &Structure) -> Self {
-        self.boards.retain(|id, _| structure.boards.iter().any(|(own, _)| own == id));
+        self.boards.retain(|id, _| structure.boards.iter().any(|(known, _)| known == id));
         for (id, _) in &structure.boards {
             let below = self.boards.values().map(|cell| cell.row + 1).max().unwrap_or(0);
             self.boards.entry(id.clone()).or_insert(Cell { row: below, column: 0 });
@@ -151,17 +155,21 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn new(structure: &'a Structure, (rows, per_row): (usize, usize)) -> Self {
+    fn new(structure: &'a Structure, rows: usize, per_row: usize) -> Self {
         let count = structure.boards.len();
         let mut neighbours = vec![BTreeSet::new(); count];
-        let links = structure.links.iter();
-        for (from, to) in links.filter_map(|(from, to)| Some((*from, to.filter(|to| to != from)?)))
-        {
-            neighbours[from].insert(to);
-            neighbours[to].insert(from);
+        for &(from, to) in &structure.links {
+            if let Some(to) = to
+                && to != from
+            {
+                neighbours[from].insert(to);
+                neighbours[to].insert(from);
+            }
         }
         let root = root(structure, &neighbours);
-        let (mut order, mut depths) = (Vec::new(), vec![None; count]);
+        // A breadth-first walk, which begins at the root.
+        let mut order = Vec::new();
+        let mut depths = vec![None; count];
         for start in root.into_iter().chain(0..count) {
             let mut next = VecDeque::from([(start, 0)]);
             while let Some((board, depth)) = next.pop_front() {
@@ -172,7 +180,8 @@ impl<'a> Search<'a> {
                 }
             }
         }
-        let depths = root.map(|_| depths.into_iter().flatten().collect());
+        let depths =
+            if root.is_some() { Some(depths.into_iter().flatten().collect()) } else { None };
         let less_one = |number: usize| i16::try_from(number.min(count).max(1) - 1).unwrap_or(0);
         let reach = Cell { row: less_one(rows), column: 2 * less_one(per_row) };
         Self {
@@ -205,9 +214,10 @@ impl<'a> Search<'a> {
             self.placed
                 .iter()
                 .map(of)
-                .fold((0, 0), |(low, high), own| (own.min(low), own.max(high)))
+                .fold((0, 0), |(low, high), index| (index.min(low), index.max(high)))
         };
-        let ((top, bottom), (left, right)) = (span(|cell| cell.row), span(|cell| cell.column));
+        let (top, bottom) = span(|cell| cell.row);
+        let (left, right) = span(|cell| cell.column);
         let rows = (bottom - self.reach.row).max(top - 1)..=(top + self.reach.row).min(bottom + 1);
         let columns = right - self.reach.column..=left + self.reach.column;
         let cells = rows.flat_map(|row| columns.clone().map(move |column| Cell { row, column }));
@@ -265,12 +275,13 @@ fn root(Structure { boards, links }: &Structure, neighbours: &[BTreeSet<usize>])
     let inside = || links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
     let connects = |board| inside().any(|(from, _)| from == board);
     let is_connected_to = |board| inside().any(|(_, to)| to == board);
-    let has_strangers = |board: &usize| {
-        let own = &neighbours[*board];
-        own.iter()
-            .any(|one| own.iter().any(|other| one != other && !neighbours[*one].contains(other)))
+    let has_unlinked_neighbours = |board: &usize| {
+        let around = &neighbours[*board];
+        around
+            .iter()
+            .any(|one| around.iter().any(|other| one != other && !neighbours[*one].contains(other)))
     };
-    let candidates = (0..boards.len()).rev().filter(has_strangers);
+    let candidates = (0..boards.len()).rev().filter(has_unlinked_neighbours);
     let candidates = candidates.filter(|board| {
         !connects(*board) || !is_connected_to(*board) || neighbours[*board].len() > 2
     });
@@ -296,11 +307,11 @@ mod tests {
     }
 
     fn draw(grid: &Grid) -> Vec<String> {
-        let id = |cell| grid.boards.iter().find(|(_, own)| **own == cell).map_or(" ", |(id, _)| id);
+        let id = |cell| grid.boards.iter().find(|(_, at)| **at == cell).map_or(" ", |(id, _)| id);
         let row = |row| {
             (0..=grid.last().column).map(|column| id(Cell { row, column })).collect::<String>()
         };
-        (0..=grid.last().row).map(|own| row(own).trim_end().to_owned()).collect()
+        (0..=grid.last().row).map(|index| row(index).trim_end().to_owned()).collect()
     }
 
     fn best(per_row: usize, boards: &str, cables: &[&str]) -> Vec<String> {

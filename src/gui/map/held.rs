@@ -14,11 +14,11 @@ use super::routes::Routes;
 use super::scene::DOT;
 use crate::cable::fault::{Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::theme::packet_colour;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::names;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::theme::packet_colour;
 use crate::mqtt::{Packet, PacketKind, QoS};
 use crate::run::story::{Tone, payload_text};
 use crate::system::{CableName, Command};
@@ -26,9 +26,11 @@ use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
 use crate::world::Snapshot;
 
-/// How long a message, and any other packet, takes in slow motion; in seconds.
-const TAKES: (f32, f32) = (4.0, 1.0);
-/// A world has carried out a command after this time, in seconds.
+/// How long a message takes in slow motion, in seconds.
+const MESSAGE_TIME: f32 = 4.0;
+/// How long any other packet takes in slow motion, in seconds.
+const OTHER_PACKET_TIME: f32 = 1.0;
+/// The running system is assumed to have carried out a command after this time, in seconds.
 const ANSWER_TIME: f64 = 1.0;
 /// The part of its line after which a packet waits. The card of a bridge covers the middle.
 const WAITING_PLACE: f32 = 0.25;
@@ -88,8 +90,8 @@ impl Held {
 
     /// Moves and paints the packets. Returns the callout of the chosen one, or else of the first message.
     pub(super) fn show(&mut self, canvas: &Canvas<'_>, routes: &Routes) -> Option<Callout> {
-        let (snapshot, (now, step)) =
-            (canvas.cx, canvas.ui.input(|input| (input.time, input.unstable_dt.min(0.25))));
+        let snapshot = canvas.cx;
+        let (now, step) = canvas.ui.input(|input| (input.time, input.unstable_dt.min(0.25)));
         let holding = snapshot.cables.iter().filter(|cable| cable.is_holding());
         let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
         self.slow.retain(|cable, asked| holding.contains(cable) || now <= *asked + ANSWER_TIME);
@@ -97,17 +99,18 @@ impl Held {
             .lab
             .held
             .iter()
-            .filter(|own| holding.contains(&own.connection.cable))
+            .filter(|packet| holding.contains(&packet.connection.cable))
             .collect();
         // An equal packet may follow the one that was released.
         self.progress.retain(|known, (_, released)| {
-            packets.iter().any(|own| key(own) == *known)
+            packets.iter().any(|packet| key(packet) == *known)
                 && released.is_none_or(|at| now < at + ANSWER_TIME)
         });
         self.chosen.take_if(|chosen| !self.progress.contains_key(chosen));
         let time_passes = snapshot.run_status.as_ref().is_none_or(|run| run.playing);
         for packet in &packets {
-            let (cable, kind) = (&packet.connection.cable, packet.packet().map(Packet::kind));
+            let cable = &packet.connection.cable;
+            let kind = packet.packet().map(Packet::kind);
             let is_slow = self.slow.contains_key(cable);
             let (done, released) = self
                 .progress
@@ -117,7 +120,8 @@ impl Held {
             let goes_on = self.is_playing || kind.is_some_and(PacketKind::is_ping);
             let goal = if goes_on { 1.0 } else { WAITING_PLACE };
             if is_slow && time_passes && (goes_on || *done < goal) {
-                let takes = if packet.message().is_some() { TAKES.0 } else { TAKES.1 };
+                let takes =
+                    if packet.message().is_some() { MESSAGE_TIME } else { OTHER_PACKET_TIME };
                 *done = (*done + step / takes).min(goal);
                 if *done >= 1.0 && released.is_none() {
                     *released = Some(now);
@@ -132,9 +136,9 @@ impl Held {
                 self.choose(packet);
             }
         }
-        let chosen = packets.iter().find(|own| Some(key(own)) == self.chosen);
-        let packet =
-            *chosen.or(packets.iter().find(|own| own.message().is_some())).or(packets.first())?;
+        let chosen = packets.iter().find(|packet| Some(key(packet)) == self.chosen);
+        let first_message = packets.iter().find(|packet| packet.message().is_some());
+        let packet = *chosen.or(first_message).or(packets.first())?;
         Some(self.callout(snapshot, packet))
     }
 
@@ -167,8 +171,8 @@ pub(super) fn describe(snapshot: &Snapshot, packet: &PacketEvent, more: &str) ->
     let name = packet.packet().map_or("A packet", Packet::name);
     let (title, payload) = match packet.message().zip(packet.topic()) {
         Some((publish, topic)) => {
-            let (short, whole) =
-                (payload_text(&publish.payload), String::from_utf8_lossy(&publish.payload));
+            let short = payload_text(&publish.payload);
+            let whole = String::from_utf8_lossy(&publish.payload);
             let payload = if short == whole {
                 String::new()
             } else {
@@ -186,6 +190,7 @@ pub(super) fn describe(snapshot: &Snapshot, packet: &PacketEvent, more: &str) ->
     )
 }
 
+/// The sentence that says what happens if the user drops this packet.
 fn if_dropped(cx: &ViewContext, packet: &PacketEvent) -> &'static str {
     match packet.packet() {
         Some(Packet::Publish(publish)) if publish.qos == QoS::AtMostOnce => {

@@ -6,9 +6,9 @@ use lucide_icons::Icon;
 use super::Selection;
 use super::cable::CableCard;
 use super::canvas::Canvas;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::text;
-use crate::gui::widgets::tokens::{Sizes, radius, space};
+use crate::gui::style::text;
+use crate::gui::style::tokens::{Sizes, radius, space};
+use crate::gui::texts::event_text::{self, Level};
 
 /// All that a label could say.
 #[derive(Debug, Clone)]
@@ -41,7 +41,8 @@ impl Label {
     pub(super) fn texts(&self) -> impl Iterator<Item = LabelText> {
         let name = &self.name;
         let both = self.notes.iter().map(|note| vec![name.clone(), note.clone()]);
-        let notes = self.notes.iter().filter(|_| self.is_special).map(|note| vec![note.clone()]);
+        let notes_alone: &[String] = if self.is_special { &self.notes } else { &[] };
+        let notes = notes_alone.iter().map(|note| vec![note.clone()]);
         both.chain(notes).chain([vec![name.clone()]]).map(|mut lines| {
             lines.retain(|line| !line.is_empty());
             LabelText(lines)
@@ -71,9 +72,10 @@ impl CableCard {
         if !rect.is_positive() {
             return;
         }
-        let (palette, sizes, part) =
-            (canvas.palette, canvas.look.sizes, Selection::Cable(self.id.clone()));
-        let response = canvas.select(&part, rect, Sense::click(), (&self.name, &self.state.0[0]));
+        let palette = canvas.palette;
+        let sizes = canvas.look.sizes;
+        let part = Selection::Cable(self.id.clone());
+        let response = canvas.select(&part, rect, Sense::click(), &self.name, &self.state.0[0]);
         let (fill, colour) = match self.label.level {
             Level::Normal => (palette.card, palette.weak),
             Level::Good => (palette.accent_fill, palette.accent),

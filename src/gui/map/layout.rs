@@ -8,13 +8,14 @@ use super::cluster::network;
 use super::grid::{Cell, Grid, Structure};
 use super::look::{Detail, Look};
 use super::{Cards, Style, wires};
-use crate::gui::widgets::text::{how_many, times};
-use crate::gui::widgets::tokens::{NARROW, Sizes, space};
+use crate::gui::style::text::{how_many, times};
+use crate::gui::style::tokens::{NARROW, Sizes, space};
 
-/// The least and the greatest width of a card, the greatest width of a board between wires, and the least width of a tile; in
-/// points.
+/// The least and the greatest width of a card, in points.
 const WIDTHS: Rangef = Rangef { min: 222.0, max: 620.0 };
+/// The greatest width of a board between wires, in points.
 const WIRED_WIDTH: f32 = 360.0;
+/// The least width of a tile, in points.
 const TILE_WIDTH: f32 = 150.0;
 /// The distance between two boards that leaves room for the label of a wire, in points.
 const GUTTER: Rangef = Rangef { min: 112.0, max: 220.0 };
@@ -23,7 +24,7 @@ const GUTTER: Rangef = Rangef { min: 112.0, max: 220.0 };
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Room {
     pub width: f32,
-    /// It is enlarged only up to the first height, and its cards show less to stay within the second one.
+    /// The cards are enlarged only while the map stays below `min`, and they show less to keep it below `max`.
     pub heights: Rangef,
 }
 
@@ -32,8 +33,9 @@ pub(crate) struct Room {
 pub(super) struct Conditions {
     pub room: Room,
     pub sizes: Sizes,
-    /// Whether boards may be added, and whether all lines of the programs must be shown.
+    /// Whether boards may be added.
     pub can_grow: bool,
+    /// Whether all lines of the programs must be shown.
     pub needs_programs: bool,
 }
 
@@ -77,12 +79,12 @@ impl Conditions {
         if style == Style::Open {
             return if self.room.width < NARROW { 1 } else { 3 };
         }
-        let ((margin, gap), width) =
-            (self.gaps(style), if style == Style::Tiles { TILE_WIDTH } else { WIDTHS.min });
+        let (margin, gap) = self.gaps(style);
+        let width = if style == Style::Tiles { TILE_WIDTH } else { WIDTHS.min };
         how_many(self.room.width - 2.0 * margin.x + gap.x, width + gap.x)
     }
 
-    /// For a row that is as wide as `count` cards.
+    /// The columns of a row that is as wide as `count` cards.
     fn columns(self, style: Style, count: f32) -> Columns {
         let (margin, gap) = self.gaps(style);
         let room = self.room.width - 2.0 * margin.x;
@@ -99,12 +101,16 @@ impl Conditions {
 pub(super) struct Layout {
     /// The grid in which the user has moved a board. It is used whenever its rows fit.
     pub custom: Option<Grid>,
-    /// The grids for a structure and a number of boards in a row.
-    plans: ((Structure, usize), Vec<Grid>),
+    /// The grids to choose from.
+    plans: Vec<Grid>,
+    /// The structure, and the number of boards in a row, for which `plans` were made.
+    planned_structure: Structure,
+    planned_per_row: usize,
     /// None until the map is arranged.
     state: Option<State>,
 }
 
+/// The arrangement of the last frame.
 #[derive(Debug)]
 struct State {
     conditions: Conditions,
@@ -141,27 +147,36 @@ impl Layout {
 
     /// The places of the cards.
     pub(super) fn update(&mut self, cards: &Cards, conditions: Conditions) -> Places {
-        let (structure, per_row) = (&cards.structure, conditions.per_row(cards.style));
-        if (structure, per_row) != (&self.plans.0.0, self.plans.0.1) {
-            let plans = match cards.style {
+        let structure = &cards.structure;
+        let per_row = conditions.per_row(cards.style);
+        if *structure != self.planned_structure || per_row != self.planned_per_row {
+            self.plans = match cards.style {
                 Style::Wires => Grid::plans(structure, per_row),
                 Style::Open => vec![Grid::dense(structure, 2)],
                 Style::Network | Style::Tiles => vec![Grid::dense(structure, per_row)],
             };
-            (self.plans, self.state) = (((structure.clone(), per_row), plans), None);
+            self.planned_structure = structure.clone();
+            self.planned_per_row = per_row;
+            self.state = None;
         }
         let nodes = cards.boards.iter().map(BoardCard::node_count).sum();
         let (grid, places) = match self.state.take().filter(|old| old.conditions == conditions) {
             Some(old) => {
-                let places = Draft { grid: &old.grid, cards, conditions }
-                    .best((nodes >= old.nodes).then_some(old.look));
+                let largest_look = if nodes >= old.nodes { Some(old.look) } else { None };
+                let places = Draft { grid: &old.grid, cards, conditions }.best(largest_look);
                 (old.grid, places)
             }
             None => self.choose(cards, conditions),
         };
-        let (style, look, columns, rows) =
-            (cards.style, places.look, places.columns, places.rows.clone());
-        self.state = Some(State { conditions, grid, style, look, nodes, columns, rows });
+        self.state = Some(State {
+            conditions,
+            grid,
+            style: cards.style,
+            look: places.look,
+            nodes,
+            columns: places.columns,
+            rows: places.rows.clone(),
+        });
         places
     }
 
@@ -173,7 +188,7 @@ impl Layout {
             Style::Open => true,
             Style::Network | Style::Tiles => false,
         });
-        let grids = if custom.is_some() { custom.as_slice() } else { &self.plans.1 };
+        let grids = if custom.is_some() { custom.as_slice() } else { &self.plans };
         let all = grids.iter().map(|grid| (grid, Draft { grid, cards, conditions }.best(None)));
         let height = |places: &Places| places.height.max(conditions.room.heights.max);
         let best = all.min_by(|(_, one), (_, other)| height(one).total_cmp(&height(other)));
@@ -184,7 +199,8 @@ impl Layout {
     /// The grid if the user drops a board at `at`, and the place of that board.
     pub(super) fn dropped(&self, id: &str, at: Pos2) -> Option<(Grid, Rect)> {
         let State { conditions, grid, style, look, columns, rows, .. } = self.state.as_ref()?;
-        let (last, per_row) = (grid.last(), conditions.per_row(*style));
+        let last = grid.last();
+        let per_row = conditions.per_row(*style);
         let below = rows.last()?.max + space::S;
         let rows = rows.iter().copied().chain([Rangef::new(below, below + look.head())]);
         let places: Vec<_> = match style {
@@ -235,8 +251,8 @@ impl Draft<'_> {
         let width = self.columns().width;
         let rank = |look: &Look| (look.detail, look.scale);
         // A row of sensors needs more width than a line of text.
-        let least = WIDTHS.min
-            * if self.cards.boards.iter().any(BoardCard::has_sensors) { 1.5 } else { 1.0 };
+        let has_sensors = self.cards.boards.iter().any(BoardCard::has_sensors);
+        let least = WIDTHS.min * if has_sensors { 1.5 } else { 1.0 };
         let looks = Look::all(sizes).into_iter().filter(|look| {
             let has_room = width >= look.scale * least
                 && (self.cards.style != Style::Open
@@ -246,8 +262,8 @@ impl Draft<'_> {
                 && old.is_none_or(|old| rank(look) <= rank(&old))
         });
         let fits = |places: &Places| {
-            places.height
-                <= if places.look.scale > 1.0 { room.heights.min } else { room.heights.max }
+            let is_enlarged = places.look.scale > 1.0;
+            places.height <= if is_enlarged { room.heights.min } else { room.heights.max }
         };
         // If the map has to scroll anyway, it shows all lines.
         let scrolling = old.filter(|old| old.detail < Detail::Compact);
@@ -276,8 +292,11 @@ impl Draft<'_> {
     /// The cell of each board, and that of all open cards.
     fn cells(&self) -> (Vec<Cell>, Option<Cell>) {
         let of_board = |board: &BoardCard| self.grid.boards.get(board.id.as_str()).copied();
-        let cells =
-            self.cards.boards.iter().map(|own| of_board(own).unwrap_or(Cell { row: 0, column: 0 }));
+        let cells = self
+            .cards
+            .boards
+            .iter()
+            .map(|board| of_board(board).unwrap_or(Cell { row: 0, column: 0 }));
         if self.cards.style != Style::Open {
             return (cells.collect(), None);
         }
@@ -294,26 +313,28 @@ impl Draft<'_> {
     }
 
     fn places(&self, look: Look) -> Places {
-        let (Self { cards, conditions, .. }, columns) = (self, self.columns());
-        let ((margin, gap), (cells, between)) = (conditions.gaps(cards.style), self.cells());
+        let Self { cards, conditions, .. } = self;
+        let columns = self.columns();
+        let (margin, gap) = conditions.gaps(cards.style);
+        let (cells, cable_cell) = self.cells();
         // Each card with its cell, its distance from the top of that cell, and its height.
         let boards = cards.boards.iter().zip(&cells);
         let mut all: Vec<_> =
-            boards.map(|(own, cell)| (*cell, 0.0, own.height(look, columns.width))).collect();
-        let mut above = 0.0;
-        for (cable, cell) in cards.cables.iter().zip(between.into_iter().cycle()) {
-            let height = cable.height(look, columns.width);
-            all.push((cell, above, height));
-            above += height + space::S;
+            boards.map(|(board, cell)| (*cell, 0.0, board.height(look, columns.width))).collect();
+        if let Some(cell) = cable_cell {
+            let mut above = 0.0;
+            for cable in &cards.cables {
+                let height = cable.height(look, columns.width);
+                all.push((cell, above, height));
+                above += height + space::S;
+            }
         }
         let mut rows: Vec<Rangef> = Vec::new();
         for row in 0..all.iter().map(|(cell, ..)| cell.row + 1).max().unwrap_or(0) {
             let top = rows.last().map_or(margin.y, |above| above.max + gap.y);
-            let own = all.iter().filter(|(cell, ..)| cell.row == row);
-            rows.push(Rangef::new(
-                top,
-                top + own.map(|(_, above, height)| above + height).fold(0.0, f32::max),
-            ));
+            let in_row = all.iter().filter(|(cell, ..)| cell.row == row);
+            let height = in_row.map(|(_, above, height)| above + height).fold(0.0, f32::max);
+            rows.push(Rangef::new(top, top + height));
         }
         let mut rects = all.into_iter().map(|(cell, above, height)| {
             let top = rows[usize::from(cell.row.unsigned_abs())].min + above;
@@ -361,7 +382,8 @@ impl Draft<'_> {
 /// In a system of many boards, a cable is only a mark in the tile of the end that has fewer cables. One for which there is
 /// no room has no size.
 fn marks(cards: &Cards, tiles: &[Rect], look: Look) -> Vec<Rect> {
-    let (mut counts, mut used) = (vec![0_usize; tiles.len()], vec![0.0; tiles.len()]);
+    let mut counts = vec![0_usize; tiles.len()];
+    let mut used = vec![0.0; tiles.len()];
     for end in cards.cables.iter().flat_map(|cable| [Some(cable.from), cable.to]).flatten() {
         counts[end] += 1;
     }
@@ -395,7 +417,7 @@ impl Places {
         self.rows.partition_point(|row| row.min <= y + 1.0).saturating_sub(1)
     }
 
-    /// Where that row begins.
+    /// The upper edge of the row that has this height.
     pub(super) fn row_top(&self, y: f32) -> f32 {
         self.rows.get(self.row_at(y)).map_or(y, |row| row.min)
     }

@@ -7,10 +7,10 @@ use super::canvas::Canvas;
 use super::look::{Detail, Look};
 use super::node::NodeCard;
 use super::traffic::Received;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{text, theme};
-use crate::run::take_away::is_start;
+use crate::gui::style::tokens::space;
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text::{self, Level};
+use crate::run::restore_causes::is_start;
 use crate::system::{CableName, HostName, NodeName};
 use crate::world::Snapshot;
 
@@ -51,7 +51,7 @@ impl Line {
     }
 }
 
-/// Numbers that follow each other.
+/// A part of the strip that shows what became of a counter's numbers: a run of numbers with the same fate.
 #[derive(Debug)]
 pub(super) struct StripPart {
     count: u64,
@@ -84,7 +84,8 @@ pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
         })
     };
     let mut parts: Vec<StripPart> = Vec::new();
-    for batch in numbers.batches.iter().filter(|own| start.is_none_or(|start| own.to >= start)) {
+    for batch in numbers.batches.iter().filter(|batch| start.is_none_or(|start| batch.to >= start))
+    {
         let gap = numbers.gap_before(batch).map(|(count, _)| (count, StripKind::Missing));
         let kind = if batch.is_repeat { StripKind::Repeated } else { board(batch.broker.as_ref()) };
         for (count, kind) in gap.into_iter().chain([(batch.last - batch.first + 1, kind)]) {
@@ -98,7 +99,8 @@ pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
 }
 
 fn show_strip(canvas: &Canvas<'_>, room: Rect, parts: &[StripPart]) {
-    let (painter, palette) = (canvas.ui.painter(), canvas.palette);
+    let painter = canvas.ui.painter();
+    let palette = canvas.palette;
     let weight = |part: &StripPart| text::times(usize::try_from(part.count).unwrap_or(usize::MAX));
     // Even a single number can be seen.
     let least = 2.0_f32.min(room.width() / text::times(parts.len().max(1)));
@@ -133,7 +135,8 @@ fn show_strip(canvas: &Canvas<'_>, room: Rect, parts: &[StripPart]) {
 }
 
 fn show_badges(canvas: &Canvas<'_>, room: Rect, lead: &str, badges: &[([String; 2], Level)]) {
-    let (painter, font) = (canvas.ui.painter(), canvas.look.sizes.small_font());
+    let painter = canvas.ui.painter();
+    let font = canvas.look.sizes.small_font();
     let mut room = canvas.text(room, &[lead], font.clone(), canvas.palette.weak);
     let galleys = |length: usize| badges.iter().map(move |(texts, _)| &texts[length]);
     let width = |words: &String| {
@@ -155,7 +158,8 @@ fn show_badges(canvas: &Canvas<'_>, room: Rect, lead: &str, badges: &[([String; 
 
 impl NodeCard {
     pub(super) fn show_line(&self, canvas: &mut Canvas<'_>, line: &Line, room: Rect) {
-        let (palette, sizes) = (canvas.palette, canvas.look.sizes);
+        let palette = canvas.palette;
+        let sizes = canvas.look.sizes;
         let strong =
             |level| if self.runs { event_text::colour(palette, level) } else { palette.weak };
         match line {
@@ -183,7 +187,8 @@ impl NodeCard {
             Line::Session(texts) => canvas.remark(room, texts, palette.weak),
             Line::Received(None) => canvas.remark(room, &["Nothing received yet"], palette.weak),
             Line::Received(Some(received)) => {
-                let (texts, id) = (received.texts(), canvas.id(&self.part).with("received"));
+                let texts = received.texts();
+                let id = canvas.id(&self.part).with("received");
                 let is_target = room.height() >= sizes.target;
                 let (sense, role) = if is_target {
                     (Sense::click(), AccessRole::Button)

@@ -7,9 +7,9 @@ use super::board::Sources;
 use super::label::Label;
 use crate::gui::parts::standby::Replication;
 use crate::gui::parts::{self, balancer};
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::part_text;
-use crate::gui::widgets::tokens::Palette;
+use crate::gui::style::tokens::Palette;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::part_text;
 use crate::mqtt::BridgeRule;
 use crate::system::NodeName;
 use crate::text::counted;
@@ -40,15 +40,17 @@ impl Condition {
         let ends = cable.dialer.iter().chain([&cable.target]);
         let nodes = ends.filter_map(|end| snapshot.node(&NodeName::new(end.name())));
         let states: Vec<_> = nodes.map(|(_, node)| node.run()).collect();
-        let behind = matches!(cable.dialer, Some(Endpoint::Balancer(_)))
-            .then(|| balancer::behind(snapshot, &cable.name));
+        let behind = match cable.dialer {
+            Some(Endpoint::Balancer(_)) => balancer::behind(snapshot, &cable.name),
+            _ => None,
+        };
         if cable.state != CableState::Whole {
             Self::Cut
         } else if states.iter().any(|run| !run.is_alive()) {
             Self::Down
         } else if states.contains(&&RunState::Frozen) {
             Self::Frozen
-        } else if let Some(behind) = behind.flatten() {
+        } else if let Some(behind) = behind {
             match behind.health {
                 balancer::Health::FailsChecks => Self::NotConnected,
                 _ if behind.clients.is_empty() => Self::Idle,
@@ -108,17 +110,21 @@ fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeVi
     if let Some((_, program)) = snapshot.program(&NodeName::new(cable.name.as_str())) {
         return program.is_online();
     }
-    Replication::of(snapshot, &cable.name).is_none_or(|own| own == Replication::InSync)
+    Replication::of(snapshot, &cable.name)
+        .is_none_or(|replication| replication == Replication::InSync)
 }
 
-/// `bridges` are those on the wire: two between peers. `rules` are those of an ordinary bridge.
+/// The label of a wire. `bridges` are those on the wire: two between peers.
+/// `rules` are those of an ordinary bridge.
 pub(super) fn label(
     sources: &Sources<'_>,
-    (cable, condition): (&CableView, Condition),
+    cable: &CableView,
+    condition: Condition,
     bridges: &[&BridgeView],
     rules: &[BridgeRule],
 ) -> Label {
     let (mut label, has_own_state) = usual_label(sources, cable, bridges, rules);
+    let unless_told = |fault| if has_own_state { None } else { Some(fault) };
     let (fault, level) = match condition {
         Condition::NotConnected
             if sources.cx.system.is_remote_bridge(cable.name.as_str())
@@ -130,28 +136,31 @@ pub(super) fn label(
             (Some(silent_cut(sources.cx, cable, bridges.first().copied())), Level::Bad)
         }
         Condition::Cut => (Some("cut"), Level::Bad),
-        Condition::Down => (Some("down").filter(|_| !has_own_state), Level::Bad),
-        Condition::Frozen => (Some("no answer").filter(|_| !has_own_state), Level::Warn),
-        Condition::NotConnected => (Some("not connected").filter(|_| !has_own_state), Level::Warn),
+        Condition::Down => (unless_told("down"), Level::Bad),
+        Condition::Frozen => (unless_told("no answer"), Level::Warn),
+        Condition::NotConnected => (unless_told("not connected"), Level::Warn),
         _ if cable.is_holding() => (Some("holds packets"), Level::Warn),
         _ if !cable.faults.is_empty() => (Some("has a fault"), Level::Warn),
         Condition::Idle => (None, Level::Normal),
         Condition::InUse => (None, Level::Good),
     };
-    (label.level, label.is_special) =
-        (level, label.is_special || fault.is_some() || !condition.works());
+    label.level = level;
+    label.is_special |= fault.is_some() || !condition.works();
     if let Some(fault) = fault {
-        let waiting = bridges
-            .iter()
-            .map(|own| (own, sources.cx.waiting_at(own)))
-            .filter(|(_, count)| *count > 0);
-        let queued = waiting.flat_map(|(bridge, count)| {
-            let reader = sources.cx.bridge(&bridge.name).filter(|_| bridges.len() > 1);
-            let long =
-                reader.map(|(host, _)| format!("{fault}, {count} queued for {}", host.title));
-            long.into_iter().chain([format!("{fault}, {count} queued")])
-        });
-        label.notes = queued.chain([fault.to_owned()]).collect();
+        label.notes.clear();
+        for bridge in bridges {
+            let count = sources.cx.waiting_at(bridge);
+            if count == 0 {
+                continue;
+            }
+            if bridges.len() > 1
+                && let Some((host, _)) = sources.cx.bridge(&bridge.name)
+            {
+                label.notes.push(format!("{fault}, {count} queued for {}", host.title));
+            }
+            label.notes.push(format!("{fault}, {count} queued"));
+        }
+        label.notes.push(fault.to_owned());
         label.icon = if condition == Condition::Cut { Icon::Scissors } else { Icon::Unplug };
     }
     label
@@ -176,25 +185,17 @@ fn usual_label(
     if let Some(behind) = balancer::behind(cx, &cable.name) {
         let notes = vec![behind.state_text(), behind.health.words().0.to_owned()];
         (label(&behind.rank_text(), notes), true)
-    } else if let Some(replication) =
-        bridges.is_empty().then(|| Replication::of(cx, &cable.name)).flatten()
+    } else if bridges.is_empty()
+        && let Some(replication) = Replication::of(cx, &cable.name)
     {
-        (
-            label("replication", replication.texts().iter().map(|own| (*own).to_owned()).collect()),
-            true,
-        )
+        let notes = replication.texts().iter().map(|text| (*text).to_owned()).collect();
+        (label("replication", notes), true)
     } else if bridges.len() > 1 {
         (label("", Vec::new()), false)
     } else if bridges.is_empty() {
         let is_http = parts::is_http_client(&cx.system, &NodeName::new(cable.name.as_str()));
-        let protocol = is_http.then_some("HTTP");
-        (
-            label(
-                cx.name_of(cable.name.as_str()),
-                protocol.into_iter().map(str::to_owned).collect(),
-            ),
-            false,
-        )
+        let notes = if is_http { vec!["HTTP".to_owned()] } else { Vec::new() };
+        (label(cx.name_of(cable.name.as_str()), notes), false)
     } else {
         let topics: Vec<_> = rules.iter().map(|rule| part_text::topics(rule)[0]).collect();
         let notes = vec![topics.join(", "), counted(rules.len(), "rule")];

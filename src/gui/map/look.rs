@@ -1,6 +1,6 @@
 //! How large the cards of the map are, and how much they show.
 
-use crate::gui::widgets::tokens::{Sizes, space};
+use crate::gui::style::tokens::{Sizes, space};
 
 /// How much the cards show. If the map does not fit, they show less; their text never gets smaller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

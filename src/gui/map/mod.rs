@@ -6,7 +6,10 @@
 //!          ---> packets on their way (traffic) ---> along the Routes
 //! ```
 //!
-//! It owns the selection and the layout, and may use `boards`, `parts` and `widgets`.
+//! It owns the selection and the layout.
+//!
+//! Many texts here are lists "in ever fewer words": the same statement from its longest form to its shortest. A card paints
+//! the first form that fits.
 
 mod board;
 mod cable;
@@ -53,14 +56,14 @@ pub(crate) use self::picture::Picture;
 use self::routes::Routes;
 use self::traffic::Traffic;
 use self::wires::Wire;
+use super::context::outbox::Outbox;
+use super::context::truth::Accuracies;
 use super::parts;
-use super::widgets::outbox::Outbox;
+use super::style::theme;
+use super::style::tokens::{radius, space};
 use super::widgets::rule_switch::Switch;
-use super::widgets::theme;
-use super::widgets::tokens::{radius, space};
-use super::widgets::truth::Accuracies;
 use crate::cable::CableCommand;
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::run::story::{Place, Scene, Tone};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
@@ -71,10 +74,10 @@ use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, HostView};
 use std::time::Duration;
 
-/// With more boards than this, cables are wires.
-const FEW: usize = 2;
-/// With more boards than this, each is only a tile.
-const MANY: usize = 8;
+/// With more boards than this, a cable is shown as a wire with a label, and not as a card.
+const FEW_BOARDS: usize = 2;
+/// With more boards than this, each board is only a tile.
+const MANY_BOARDS: usize = 8;
 /// The room below the cards of a lesson, in which a label always has a place; in points.
 const LABEL_ROOM: f32 = 56.0;
 
@@ -139,8 +142,9 @@ pub(crate) struct Map {
     traffic: Traffic,
     /// What a lesson shows in place of the packets, and how far it has come, from 0 to 1.
     pub scenes: Vec<(Scene, Option<f32>)>,
-    /// What became of the last click. The first one for which there is no room is left in `unplaced`.
+    /// The callouts that explain the effects of the last click.
     pub callouts: Vec<Callout>,
+    /// The first callout for which the map had no room. The line at the bottom shows it instead.
     pub unplaced: Option<Callout>,
     /// The id of a part that is scrolled into view in the next frame.
     pub scrolls_to: Option<String>,
@@ -181,9 +185,9 @@ impl Style {
     fn of(snapshot: &Snapshot, hosts: &[&HostView]) -> Self {
         let is_node = |host: &&HostView| parts::cluster::is_node(&snapshot.system, &host.name);
         match hosts.len() {
-            1..=MANY if hosts.iter().all(is_node) => Self::Network,
-            ..=FEW => Self::Open,
-            count if count <= MANY => Self::Wires,
+            1..=MANY_BOARDS if hosts.iter().all(is_node) => Self::Network,
+            ..=FEW_BOARDS => Self::Open,
+            count if count <= MANY_BOARDS => Self::Wires,
             _ => Self::Tiles,
         }
     }
@@ -218,21 +222,22 @@ impl Cards {
             are_tiles,
             has_wires: style.has_wires(),
             folds_sensors: style.has_wires() && parts::has_any(&cx.system),
-            forwarding: (style == Style::Network)
-                .then(|| parts::cluster::last_forwarding(cx))
-                .flatten(),
+            forwarding: match style {
+                Style::Network => parts::cluster::last_forwarding(cx),
+                Style::Open | Style::Wires | Style::Tiles => None,
+            },
         };
         let boards: Vec<_> = hosts.iter().map(|host| BoardCard::new(&sources, host)).collect();
         let cables = cable::cables(&sources, &hosts);
         let structure = Structure {
-            boards: boards.iter().map(|own| (own.id.to_string(), own.kind)).collect(),
+            boards: boards.iter().map(|board| (board.id.to_string(), board.kind)).collect(),
             links: if are_tiles { Vec::new() } else { cable::possible_links(cx, &hosts, &cables) },
         };
-        let taps = hosts
-            .iter()
-            .filter(|_| style == Style::Network)
-            .map(|host| network::Tap::new(&sources, host))
-            .collect();
+        let taps = if style == Style::Network {
+            hosts.iter().map(|host| network::Tap::new(&sources, host)).collect()
+        } else {
+            Vec::new()
+        };
         Self { boards, cables, taps, structure, style }
     }
 
@@ -260,13 +265,13 @@ impl Map {
         self.traffic.update(ui, cx, &self.held.slow_cables());
         // A story stops the time while its messages are on their way.
         let is_playing = self.scenes.iter().any(|(_, done)| done.is_some());
-        let accuracies = (!is_playing).then(|| cx.accuracies());
+        let accuracies = if is_playing { None } else { Some(cx.accuracies()) };
         let cards = Cards::new(cx, &self.traffic, accuracies, self.can_build);
         let buttons = cluster::room(ui, cx, room.width);
         room.width -= buttons.x;
-        let beside = buttons.y + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
-        (room.heights.min, room.heights.max) =
-            (room.heights.min - beside, room.heights.max - beside);
+        let reserved_height = buttons.y + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
+        room.heights.min -= reserved_height;
+        room.heights.max -= reserved_height;
         let conditions = Conditions {
             room,
             sizes: theme::sizes(ui),
@@ -274,7 +279,7 @@ impl Map {
             needs_programs: self.is_of_lesson,
         };
         let places = self.layout.update(&cards, conditions);
-        Arranged { height: places.height + beside, cards, places }
+        Arranged { height: places.height + reserved_height, cards, places }
     }
 
     /// Shows the map in all of `ui`. `way` has the cables that a selected message passed.
@@ -312,16 +317,7 @@ impl Map {
             if ui.interact(all.with_min_x(corner.x), id, Sense::CLICK).clicked() {
                 self.selected = None;
             }
-            let before = std::mem::replace(&mut self.shown_boards, cards.boards.len());
-            if let Some(new) = places.boards.get(before).filter(|_| before > 0) {
-                ui.scroll_to_rect(new.expand(space::S), None);
-            }
-            let wanted =
-                self.scrolls_to.take().map_or_else(|| self.new_scene_parts(cx), |id| vec![id]);
-            let wanted = wanted.iter().filter_map(|id| callout::find(&cards, &places, id));
-            if let Some(place) = wanted.reduce(Rect::union) {
-                ui.scroll_to_rect(place.expand(space::S), None);
-            }
+            self.scroll_to_news(ui, cx, &cards, &places);
             let mut canvas = Canvas {
                 ui,
                 palette: theme::palette(ui),
@@ -338,18 +334,37 @@ impl Map {
             };
             network::show(&canvas, &cards.taps, &places);
             self.show_lines(&canvas, &cards, &routes, way);
-            let packet = self.show_cards(&mut canvas, (&cards, &places, &wires), &routes, corner);
-            self.show_callouts(&mut canvas, (&cards, &places), packet.as_ref());
+            let packet = self.show_cards(&mut canvas, &cards, &places, &wires, &routes, corner);
+            self.show_callouts(&mut canvas, &cards, &places, packet.as_ref());
             self.new_bridge.finish(&mut canvas, &cards.boards, &places.boards);
             if let Some(program) = &canvas.followed {
                 self.traffic.show_way(ui, program);
             }
             if let Some(part) = canvas.clicked {
-                (self.selected, self.was_clicked) = (Some(part), true);
+                self.selected = Some(part);
+                self.was_clicked = true;
             }
             canvas.request
         });
         shown.inner
+    }
+
+    /// Scrolls to a board that was just added, and to the parts that `scrolls_to` or a new scene names.
+    fn scroll_to_news(&mut self, ui: &Ui, snapshot: &Snapshot, cards: &Cards, places: &Places) {
+        let boards_before = std::mem::replace(&mut self.shown_boards, cards.boards.len());
+        if boards_before > 0
+            && let Some(new_board) = places.boards.get(boards_before)
+        {
+            ui.scroll_to_rect(new_board.expand(space::S), None);
+        }
+        let ids = match self.scrolls_to.take() {
+            Some(id) => vec![id],
+            None => self.new_scene_parts(snapshot),
+        };
+        let wanted = ids.iter().filter_map(|id| callout::find(cards, places, id));
+        if let Some(place) = wanted.reduce(Rect::union) {
+            ui.scroll_to_rect(place.expand(space::S), None);
+        }
     }
 
     /// The ids of the parts that a lesson's scene is about, in the first frame of that scene.
@@ -357,7 +372,10 @@ impl Map {
         let playing = self.scenes.iter().find(|(_, done)| done.is_some());
         let place = playing.map(|(scene, _)| scene.caption.place.clone());
         let is_new = std::mem::replace(&mut self.scene_place, place.clone()) != place;
-        match place.filter(|_| is_new) {
+        if !is_new {
+            return Vec::new();
+        }
+        match place {
             Some(Place::Way(name, ..)) => {
                 let cable = snapshot.cables.iter().filter(|cable| cable.name == name);
                 let ends = cable.flat_map(|cable| cable.dialer.iter().chain([&cable.target]));
@@ -404,7 +422,7 @@ impl Map {
 
     /// Whether the last frame showed no open cards of cables.
     pub(crate) fn has_wires(&self) -> bool {
-        self.shown_boards > FEW
+        self.shown_boards > FEW_BOARDS
     }
 
     pub(crate) fn is_slow(&self, cable: &CableName) -> bool {
@@ -428,13 +446,13 @@ impl Map {
         routes: &Routes,
         way: Option<&BTreeSet<CableName>>,
     ) {
-        let (palette, painter) = (canvas.palette, canvas.ui.painter());
+        let palette = canvas.palette;
+        let painter = canvas.ui.painter();
         for route in way.into_iter().flatten().filter_map(|cable| routes.get(cable)) {
             route.paint(painter, Stroke::new(7.0, palette.accent.gamma_multiply(0.4)), false);
         }
-        for (cable, route) in
-            cards.cables.iter().filter_map(|own| Some((own, routes.get(&own.id)?)))
-        {
+        for cable in &cards.cables {
+            let Some(route) = routes.get(&cable.id) else { continue };
             if cards.is_on_network(cable) && cable.condition != Condition::InUse {
                 continue;
             }
@@ -447,16 +465,18 @@ impl Map {
     }
 
     /// Shows all cards in reading order, which is the order of the Tab key, and the packets on their lines. Returns the callout
-    /// of a packet. `corner` is that of the map.
+    /// of a packet. `corner` is the upper left corner of the map.
     fn show_cards(
         &mut self,
         canvas: &mut Canvas<'_>,
-        (cards, places, wires): (&Cards, &Places, &[Wire]),
+        cards: &Cards,
+        places: &Places,
+        wires: &[Wire],
         routes: &Routes,
         corner: Pos2,
     ) -> Option<Callout> {
-        let open = places.cables.iter().filter(|_| wires.is_empty());
-        let mut order: Vec<_> = places.boards.iter().chain(open).enumerate().collect();
+        let cable_cards: &[Rect] = if wires.is_empty() { &places.cables } else { &[] };
+        let mut order: Vec<_> = places.boards.iter().chain(cable_cards).enumerate().collect();
         order.sort_by(|(_, one), (_, other)| {
             let key = |rect: &Rect| (places.row_top(rect.top()), rect.left());
             key(one).partial_cmp(&key(other)).unwrap_or(std::cmp::Ordering::Equal)
@@ -464,15 +484,16 @@ impl Map {
         let mut dragged = None;
         for (index, rect) in order {
             if let Some(board) = cards.boards.get(index) {
-                let title =
-                    board.show(canvas, *rect, self.can_build.then_some(&mut self.new_bridge));
-                dragged =
-                    (title.dragged() || title.drag_stopped()).then_some((board, title)).or(dragged);
+                let new_bridge = if self.can_build { Some(&mut self.new_bridge) } else { None };
+                let title = board.show(canvas, *rect, new_bridge);
+                if title.dragged() || title.drag_stopped() {
+                    dragged = Some((board, title));
+                }
             } else {
                 let cable = &cards.cables[index - cards.boards.len()];
                 let far = cable.to.map_or(rect.min, |to| places.boards[to].min);
                 let direction = far - places.boards[cable.from].min;
-                cable.show(canvas, *rect, Some(direction).filter(|_| !self.hides_arrows));
+                cable.show(canvas, *rect, if self.hides_arrows { None } else { Some(direction) });
             }
         }
         if self.is_of_lesson && canvas.cx.run_status.as_ref().is_some_and(|run| !run.playing) {
@@ -487,7 +508,7 @@ impl Map {
         }
         network::show_labels(canvas, &cards.taps, places);
         for callout in moving {
-            canvas.scene_callout(callout, (cards, places));
+            canvas.scene_callout(callout, cards, places);
         }
         if let Some((board, title)) = dragged {
             self.drag(canvas, board, &title, corner);
@@ -502,8 +523,8 @@ impl Map {
         else {
             return;
         };
-        let (stroke, place) =
-            (Stroke::new(2.0, canvas.palette.accent), place.translate(corner.to_vec2()));
+        let stroke = Stroke::new(2.0, canvas.palette.accent);
+        let place = place.translate(corner.to_vec2());
         canvas.ui.painter().rect_stroke(place, radius::L, stroke, StrokeKind::Outside);
         canvas.ui.ctx().set_cursor_icon(egui::CursorIcon::Grabbing);
         if title.drag_stopped() {
@@ -512,22 +533,26 @@ impl Map {
         }
     }
 
+    /// Shows the callout of a packet, and then those about the last click.
     fn show_callouts(
         &mut self,
         canvas: &mut Canvas<'_>,
-        (cards, places): (&Cards, &Places),
+        cards: &Cards,
+        places: &Places,
         packet: Option<&Callout>,
     ) {
-        let is_other = |own: &&Callout| {
-            packet.is_none_or(|packet| packet.place != own.place && own.tone != Tone::Delivered)
+        let goes_with_packet = |callout: &&Callout| {
+            packet.is_none_or(|packet| {
+                packet.place != callout.place && callout.tone != Tone::Delivered
+            })
         };
-        let before = self.unplaced.take().map(|own| own.title);
-        for callout in packet.into_iter().chain(self.callouts.iter().filter(is_other)) {
+        let before = self.unplaced.take().map(|callout| callout.title);
+        for callout in packet.into_iter().chain(self.callouts.iter().filter(goes_with_packet)) {
             if !canvas.callout(callout, cards, places) && self.unplaced.is_none() {
                 self.unplaced = Some(callout.clone());
             }
         }
-        if before.as_ref() != self.unplaced.as_ref().map(|own| &own.title) {
+        if before.as_ref() != self.unplaced.as_ref().map(|callout| &callout.title) {
             // The line at the bottom was painted before the map.
             canvas.ui.ctx().request_repaint();
         }

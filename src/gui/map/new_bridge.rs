@@ -6,8 +6,8 @@ use lucide_icons::Icon;
 use super::Selection;
 use super::board::BoardCard;
 use super::canvas::Canvas;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::tokens::space;
 use crate::system::HostName;
 
 #[derive(Debug, Default)]
@@ -33,17 +33,23 @@ impl NewBridge {
 
     /// Shows the button of a board at the right edge of `room`. Returns the width that it takes.
     pub(super) fn button(&mut self, canvas: &Canvas<'_>, board: &BoardCard, room: Rect) -> f32 {
-        let (ui, sizes) = (canvas.ui, canvas.look.button_sizes());
+        let ui = canvas.ui;
+        let sizes = canvas.look.button_sizes();
         let is_wide = room.width() > sizes.text * 16.0;
         let finish = |button: Button<'static>| button.with_text(is_wide).sized(sizes);
         let begin = finish(Button::quiet("Bridge").icon(Icon::Plus));
         let place = Align2::RIGHT_CENTER.anchor_size(room.right_center(), begin.size(ui));
         let button = match &self.from {
-            None => begin
-                .named(format!("Bridge from {}", board.title))
-                .hint("Drag to another board, or click both. This board's broker connects to the other one."),
-            Some((from, _)) if *from == board.id => finish(Button::choice("Bridge", true).icon(Icon::Plus)).named("Cancel the bridge"),
-            Some(_) => finish(Button::primary("Here").icon(Icon::Plug)).named(format!("Bridge to {}", board.title)),
+            None => {
+                let hint = "Drag to another board, or click both. This board's broker connects to \
+                            the other one.";
+                begin.named(format!("Bridge from {}", board.title)).hint(hint)
+            }
+            Some((from, _)) if *from == board.id => {
+                finish(Button::choice("Bridge", true).icon(Icon::Plus)).named("Cancel the bridge")
+            }
+            Some(_) => finish(Button::primary("Here").icon(Icon::Plug))
+                .named(format!("Bridge to {}", board.title)),
         };
         let id = canvas.id(&Selection::Host(board.id.clone())).with("new bridge");
         let response = button.show_at(ui, id, place).interact(Sense::drag());
@@ -70,7 +76,8 @@ impl NewBridge {
         places: &[Rect],
     ) {
         let Some((_, start)) = self.from else { return };
-        let (ui, pointer) = (canvas.ui, canvas.ui.ctx().pointer_latest_pos());
+        let ui = canvas.ui;
+        let pointer = ui.ctx().pointer_latest_pos();
         if let Some(pointer) = pointer {
             ui.painter().line_segment([start, pointer], Stroke::new(2.0, canvas.palette.accent));
         }

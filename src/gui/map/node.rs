@@ -13,15 +13,17 @@ use super::line::{self, Line};
 use super::look::{Detail, Look};
 use crate::conf::scenario::PrivateStep;
 use crate::gui::boards::sensor::SensorFace;
+use crate::gui::context::outbox::AppRequest;
+use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
 use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
+use crate::gui::style::text;
+use crate::gui::style::text::{how_many, times};
+use crate::gui::style::tokens::space;
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::texts::{clients, names};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::outbox::AppRequest;
-use crate::gui::widgets::text::{how_many, times};
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::truth::Accuracy;
-use crate::gui::widgets::{clients, controls, names, text};
+use crate::gui::widgets::controls;
 use crate::mqtt::Filter;
 use crate::program::fence::is_internal;
 use crate::program::{self, SensorState};
@@ -110,47 +112,48 @@ impl NodeCard {
             }
         }
         if let Some((words, level)) = controls::run_state(host.power, node.run()) {
-            (card.state, card.runs) = ((words.to_owned(), level), false);
+            card.state = (words.to_owned(), level);
+            card.runs = false;
         }
         let is_remote =
             matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
-        card.action = (host.power && !is_remote).then(|| {
-            CardAction::Node(match node.run() {
+        if host.power && !is_remote {
+            card.action = Some(CardAction::Node(match node.run() {
                 RunState::Running => Action::Restart,
                 RunState::Frozen => Action::Thaw,
                 _ => Action::Start,
-            })
-        });
+            }));
+        }
         if card.state.1 == Level::Good
             && matches!(node, NodeView::Program(program) if program.state.is_at_limit())
         {
-            (card.state, card.action) =
-                (("Finished".to_owned(), Level::Normal), Some(CardAction::KeepCounting));
+            card.state = ("Finished".to_owned(), Level::Normal);
+            card.action = Some(CardAction::KeepCounting);
         }
         card
     }
 
     /// The card of a board's HTTP listener, if it has one.
     pub(super) fn of_http(snapshot: &Snapshot, host: &HostView) -> Option<Self> {
-        let (listener, broker) = (http::Listener::of(snapshot, &host.name)?, host.broker()?);
+        let listener = http::Listener::of(snapshot, &host.name)?;
+        let broker = host.broker()?;
         let id = NodeName::new(&format!("{}/http", host.name));
         let mut card = Self::plain(
             Selection::Http(host.name.clone()),
             &id,
             format!("{}'s HTTP port", host.title),
         );
-        (card.icon, card.title) = (Icon::Globe, "HTTP".to_owned());
+        card.icon = Icon::Globe;
+        card.title = String::from("HTTP");
         let port = format!("port {}", listener.port);
-        card.remarks = listener
-            .needs_login
-            .then(|| format!("{port}, with login"))
-            .into_iter()
-            .chain([port])
-            .collect();
+        if listener.needs_login {
+            card.remarks.push(format!("{port}, with login"));
+        }
+        card.remarks.push(port);
         card.lines.push(match http::requests(snapshot, &host.name).next() {
             Some(last) => {
-                let ((words, level), code) =
-                    (http::status(last.status), last.status.map(|own| own.to_string()));
+                let (words, level) = http::status(last.status);
+                let code = last.status.map(|code| code.to_string());
                 let line = shortened(&http::line(last), 20);
                 Line::Badges(line, vec![([words.clone(), code.unwrap_or(words)], level)])
             }
@@ -187,7 +190,8 @@ impl NodeCard {
     }
 
     fn describe_broker(&mut self, sources: &Sources<'_>, host: &HostView, broker: &BrokerView) {
-        (self.icon, self.title) = (Icon::Database, "Broker".to_owned());
+        self.icon = Icon::Database;
+        self.title = String::from("Broker");
         self.name = format!("{}'s broker", host.title);
         self.remarks = vec![format!("port {}", broker.port)];
         if !broker.reports_status {
@@ -206,52 +210,38 @@ impl NodeCard {
             self.lines.push(Line::State(texts, level));
         }
         if let Some(trouble) = host.disk_trouble() {
-            (self.state, self.has_disk_trouble) = ((capitalized(trouble), Level::Bad), true);
+            self.state = (capitalized(trouble), Level::Bad);
+            self.has_disk_trouble = true;
         }
         if !sources.are_tiles
             && broker.reports_status
             && cluster::is_node(&snapshot.system, &host.name)
         {
-            let members = cluster::members(snapshot, host).into_iter().map(|member| {
-                let (state, level) = member.state();
-                let short = member.title.rsplit(' ').next().unwrap_or_default();
-                let text = |name: &str| {
-                    if member.is_up { name.to_owned() } else { format!("{name} {state}") }
-                };
-                ([text(&member.title), text(short)], level)
-            });
-            let members: Vec<_> = members.collect();
-            let lead = if members.is_empty() { "Knows no other node" } else { "Knows" };
-            self.lines.push(Line::Badges(lead.to_owned(), members));
+            self.lines.push(members_line(snapshot, host));
         }
-        let topics = broker
-            .retained
-            .iter()
-            .map(|message| &message.topic)
-            .filter(|topic| !is_internal(topic));
-        self.holdings = broker.reports_status.then(|| Holdings {
-            topics: topics.take(MAX_RETAINED).map(ToString::to_string).collect(),
-            retained: broker.counts.retained,
-            queued: broker.counts.queued,
-            after_end: (!broker.run.is_alive()).then(|| texts_after_end(broker)),
-        });
+        if broker.reports_status {
+            self.holdings = Some(Holdings::of(broker));
+        }
     }
 
     fn describe_program(&mut self, sources: &Sources<'_>, host: &HostView, program: &ProgramView) {
-        let (state, facts) = (&program.state, &program.setup.facts);
+        let state = &program.state;
+        let facts = &program.setup.facts;
         self.name = names::fill_in(&facts.window.heading, &host.title, program.name.as_str());
         self.title.clone_from(&self.name);
         let sensors = state.own_sensors.iter().chain(&state.remote_sensors).map(|sensor| {
             let shown =
                 sources.traffic.earlier_state(&program.name, &sensor.name).unwrap_or(sensor);
-            let old = (!sources.are_tiles).then(|| sources.cx.old_since(program, sensor));
+            let old_since =
+                if sources.are_tiles { None } else { sources.cx.old_since(program, sensor) };
             let accuracy = sources
                 .accuracies
                 .map(|all| all.get(&program.name, &sensor.name))
                 .unwrap_or_default();
-            ShownSensor { state: shown.clone(), old_since: old.flatten(), accuracy }
+            ShownSensor { state: shown.clone(), old_since, accuracy }
         });
-        (self.sensors, self.folds_sensors) = (sensors.collect(), sources.folds_sensors);
+        self.sensors = sensors.collect();
+        self.folds_sensors = sources.folds_sensors;
         self.can_stop = true;
         if !program.run.is_alive()
             && let Some(Queue::Messages(count)) = Queue::of(sources.cx, program)
@@ -268,31 +258,16 @@ impl NodeCard {
             let (words, level) = parts::connection(&sources.cx.system, program);
             (words.to_owned(), level)
         };
-        if let Some((numbers, level)) = state.shown.summary() {
-            let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
-            // A tally counts only numbers, and only since its start.
-            let numbers = match state.ignored_count {
-                0 => numbers,
-                others => format!("{numbers} + {others} other"),
-            };
-            let since = line::last_start(sources.cx, &program.name)
-                .filter(|_| state.shown.number("received").is_some())
-                .into_iter()
-                .flat_map(|_| {
-                    [format!("{numbers} since its restart"), format!("{numbers}, restarted")]
-                });
-            let parts: Vec<_> = numbers.split(" · ").collect();
-            // What is wrong comes last, and is the last to be left out.
-            let texts = (0..parts.len()).map(|first| parts[first..].join(" · "));
-            self.lines.push(Line::Numbers(since.chain(texts).collect(), level));
+        if let Some(numbers) = numbers_line(sources.cx, program) {
+            self.lines.push(numbers);
         }
         let system = &sources.cx.system;
         if !sources.are_tiles && parts::can_move(system, &program.name) {
             let place = parts::place_of(sources.cx, program);
-            self.remarks = place
-                .map(|own| format!("at {}", names::board(system, own.as_str())))
-                .into_iter()
-                .collect();
+            self.remarks = match place {
+                Some(board) => vec![format!("at {}", names::board(system, board.as_str()))],
+                None => Vec::new(),
+            };
             if state.shown.number("missing").is_some() {
                 self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
             }
@@ -309,16 +284,7 @@ impl NodeCard {
             let received = sources.traffic.received(&CableName::new(program.name.as_str()));
             self.lines.push(Line::Received(received.cloned()));
         }
-        let filters = facts.subscribes.iter().map(|(filter, _)| filter);
-        self.lines.push(Line::Session(if parts::is_http_client(system, &program.name) {
-            [http::CLIENT, "HTTP client"].map(str::to_owned).to_vec()
-        } else if shares_client_id(sources.cx, program) {
-            let id = format!("Client id \"{}\"", visible(&facts.session.client_id));
-            let session = clients::session_texts(!facts.session.clean_session, filters);
-            session.iter().map(|text| format!("{id}. {text}")).chain([id.clone()]).collect()
-        } else {
-            clients::session_texts(!facts.session.clean_session, filters)
-        }));
+        self.lines.push(Line::Session(session_texts(sources.cx, program)));
         if !program.setup.is_built_in() {
             self.describe_own(sources.cx, program);
         }
@@ -344,11 +310,15 @@ impl NodeCard {
 
     /// What the title has beside it in place of the lines and sensors that this look leaves out.
     fn folded(&self, look: Look) -> Option<(Vec<String>, Level)> {
-        if let Some((texts, level)) = self.numbers().filter(|_| look.detail == Detail::Least) {
+        if look.detail == Detail::Least
+            && let Some((texts, level)) = self.numbers()
+        {
             let with_place = self.remarks.iter().map(|remark| format!("{}, {remark}", texts[0]));
             return Some((with_place.chain(texts.iter().cloned()).collect(), level));
         }
-        self.sensors.first().filter(|_| self.are_sensors_folded(look))?;
+        if self.sensors.is_empty() || !self.are_sensors_folded(look) {
+            return None;
+        }
         if self.sensors.iter().any(|sensor| matches!(sensor.accuracy, Accuracy::Wrong(_))) {
             return Some((
                 ["shows a wrong state", "wrong"].map(str::to_owned).to_vec(),
@@ -360,8 +330,8 @@ impl NodeCard {
                 Level::Warn,
             ));
         }
-        let with = |state| self.sensors.iter().filter(move |own| own.state.state == state);
-        let failed: Vec<_> = with(Some(false)).map(|own| own.state.name.title()).collect();
+        let with = |state| self.sensors.iter().filter(move |sensor| sensor.state.state == state);
+        let failed: Vec<_> = with(Some(false)).map(|sensor| sensor.state.name.title()).collect();
         Some(match (&failed[..], with(Some(true)).count()) {
             ([], 0) => (vec!["no states yet".to_owned()], Level::Normal),
             ([], ok) => (vec![format!("{ok} OK")], Level::Normal),
@@ -406,22 +376,25 @@ impl NodeCard {
             return Vec::new();
         }
         let (own, others) =
-            self.sensors.split_at(self.sensors.partition_point(|own| own.state.of.is_none()));
-        let lines = match look.detail {
+            self.sensors.split_at(self.sensors.partition_point(|sensor| sensor.state.of.is_none()));
+        let (own_lines, other_lines) = match look.detail {
             Detail::Full if others.is_empty() => (3, 2),
             Detail::Full => (2, 2),
             Detail::Brief => (2, 1),
             _ => (1, 1),
         };
-        let raised = (SensorFace::height(look.sizes, lines.0) + 2.0).max(look.sizes.target);
+        // The program's own sensors are buttons, and so at least as high as a target.
+        let own_height = (SensorFace::height(look.sizes, own_lines) + 2.0).max(look.sizes.target);
+        let other_height = SensorFace::height(look.sizes, other_lines);
         let mut places = Vec::new();
         for (group, lines, height) in
-            [(own, lines.0, raised), (others, lines.1, SensorFace::height(look.sizes, lines.1))]
+            [(own, own_lines, own_height), (others, other_lines, other_height)]
         {
             let widths =
                 group.iter().map(|sensor| SensorFace::width(&sensor.state, look.sizes, lines));
             let most = how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
-            let columns = group.len().div_ceil(group.len().div_ceil(most).max(1)).max(1);
+            let rows = group.len().div_ceil(most).max(1);
+            let columns = group.len().div_ceil(rows).max(1);
             let step = (room.width() + space::XS) / times(columns);
             for row in group.chunks(columns) {
                 let top = take_top(&mut room, height + space::XS).top();
@@ -435,12 +408,14 @@ impl NodeCard {
     }
 
     pub(super) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect) {
-        let (look, palette) = (canvas.look, canvas.palette);
-        let numbers =
-            self.numbers().filter(|_| self.state.1 == Level::Good).map(|(texts, _)| &texts[0]);
+        let Canvas { look, palette, .. } = *canvas;
+        let numbers = match self.numbers() {
+            Some((texts, _)) if self.state.1 == Level::Good => Some(&texts[0]),
+            _ => None,
+        };
         let queued = self.queued_texts();
         let state = queued.first().or(numbers).unwrap_or(&self.state.0);
-        let response = canvas.select(&self.part, rect, Sense::click(), (&self.name, state));
+        let response = canvas.select(&self.part, rect, Sense::click(), &self.name, state);
         let fill = if self.runs { palette.card } else { palette.board };
         canvas.card(&self.part, rect, fill, response.hovered());
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
@@ -450,7 +425,9 @@ impl NodeCard {
             take_top(&mut room, Self::head_height(look))
         };
         self.show_head(canvas, head);
-        if let Some(holdings) = self.holdings.as_ref().filter(|_| self.shows_chips(look)) {
+        if self.shows_chips(look)
+            && let Some(holdings) = &self.holdings
+        {
             let place = take_top(&mut room, look.sizes.line());
             holdings.show(canvas, place, self.runs);
         }
@@ -466,7 +443,8 @@ impl NodeCard {
 
     /// The icon and the title, and at the right edge the state and a button.
     fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
-        let (look, palette, (state, level)) = (canvas.look, canvas.palette, &self.state);
+        let Canvas { look, palette, .. } = *canvas;
+        let (state, level) = &self.state;
         if canvas.has_buttons && Self::has_button(look) {
             let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
             room = rest;
@@ -477,38 +455,56 @@ impl NodeCard {
                     room = rest;
                 }
             }
-            self.action.iter().for_each(|action| self.show_button(canvas, action, square));
+            if let Some(action) = &self.action {
+                self.show_button(canvas, action, square);
+            }
         }
         canvas.dot(room.right_center() - vec2(space::S, 0.0), *level);
         room.max.x -= space::L + 2.0;
-        let (colour, font) =
-            (if self.runs { palette.text } else { palette.weak }, look.sizes.bold_font());
-        // The title comes first, then the state, and then the icon.
-        let title =
+        let colour = if self.runs { palette.text } else { palette.weak };
+        let font = look.sizes.bold_font();
+        // If room is short, the title has priority, then the state, and then the icon.
+        let title_width =
             text::line(canvas.ui.painter(), &self.title, font.clone(), f32::INFINITY).size().x;
-        let words =
+        let state_width =
             text::line(canvas.ui.painter(), state, look.sizes.small_font(), f32::INFINITY).size().x;
         let is_working_broker = self.holdings.is_some() && self.runs && !self.has_disk_trouble;
-        let is_told = *level == Level::Good || is_working_broker;
-        let spare = room.width() - title - look.sizes.icon_font().size - space::L;
-        if spare >= if is_told { -space::S } else { words } {
+        let shows_state = *level != Level::Good && !is_working_broker;
+        let spare = room.width() - title_width - look.sizes.icon_font().size - space::L;
+        let needed = if shows_state { state_width } else { -space::S };
+        if spare >= needed {
             room = canvas.icon(room, self.icon, palette.weak);
         }
         let rest = canvas.text(room, &[&self.title], font, colour);
-        match self.holdings.as_ref().filter(|_| !self.shows_chips(look)) {
-            _ if !is_told => {
-                let folded = self
-                    .folded(look)
-                    .filter(|_| self.runs)
-                    .map(|(texts, _)| format!("{state}, {}", texts[0]));
-                let queued = self.queued_texts();
-                let texts = folded.iter().chain(&queued).chain([state]);
-                let mut texts: Vec<_> = texts.map(String::as_str).collect();
-                if self.has_disk_trouble && self.runs {
-                    texts.push("Cannot save");
-                }
-                canvas.remark(rest, &texts, event_text::state_colour(palette, *level));
-            }
+        if shows_state {
+            self.show_state(canvas, rest);
+        } else {
+            self.show_remarks(canvas, rest);
+        }
+    }
+
+    /// Shows the state beside the title, for a node with which not all is well.
+    fn show_state(&self, canvas: &Canvas<'_>, room: Rect) {
+        let (state, level) = &self.state;
+        let with_folded = match self.folded(canvas.look) {
+            Some((texts, _)) if self.runs => Some(format!("{state}, {}", texts[0])),
+            _ => None,
+        };
+        let queued = self.queued_texts();
+        let texts = with_folded.iter().chain(&queued).chain([state]);
+        let mut texts: Vec<_> = texts.map(String::as_str).collect();
+        if self.has_disk_trouble && self.runs {
+            texts.push("Cannot save");
+        }
+        canvas.remark(room, &texts, event_text::state_colour(canvas.palette, *level));
+    }
+
+    /// Shows beside the title what this look has no line for, or else the node's remarks.
+    fn show_remarks(&self, canvas: &Canvas<'_>, rest: Rect) {
+        let Canvas { look, palette, .. } = *canvas;
+        let holdings_without_chips =
+            if self.shows_chips(look) { None } else { self.holdings.as_ref() };
+        match holdings_without_chips {
             None if let Some((texts, level)) = self.folded(look) => {
                 let colour = if level == Level::Normal {
                     palette.text
@@ -568,8 +564,10 @@ impl NodeCard {
         let is_stop = matches!(action, CardAction::Node(Action::Stop));
         let id = canvas.id(&self.part).with(if is_stop { "stop" } else { "button" });
         let response = button.show_at(canvas.ui, id, rect);
+        if !response.clicked() || response.double_clicked() {
+            return;
+        }
         match action {
-            _ if !response.clicked() || response.double_clicked() => {}
             CardAction::Node(action) => {
                 canvas.outbox.send(Command::Node { node: self.id.clone(), action: *action });
                 if !is_stop {
@@ -586,8 +584,8 @@ impl NodeCard {
     /// A click is the same as in the program's own window. If the program does not run, it selects the program.
     fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
         let ShownSensor { state: sensor, old_since, accuracy } = shown;
-        let (title, now) =
-            (sensor.name.title(), if self.runs { sensor.words() } else { "nothing" });
+        let title = sensor.name.title();
+        let now = if self.runs { sensor.words() } else { "nothing" };
         let label = match (&sensor.of, old_since) {
             (None, _) => format!("Click {title} of {}, now {now}", self.name),
             (Some(_), None) => format!("{} shows {title} as {now}", self.name),
@@ -616,6 +614,58 @@ impl NodeCard {
     }
 }
 
+/// The line with a badge for each other node that a node of a cluster knows.
+fn members_line(snapshot: &Snapshot, host: &HostView) -> Line {
+    let badges = cluster::members(snapshot, host).into_iter().map(|member| {
+        let (state, level) = member.state();
+        let short = member.title.rsplit(' ').next().unwrap_or_default();
+        let text = |name: &str| {
+            if member.is_up { name.to_owned() } else { format!("{name} {state}") }
+        };
+        ([text(&member.title), text(short)], level)
+    });
+    let badges: Vec<_> = badges.collect();
+    let lead = if badges.is_empty() { "Knows no other node" } else { "Knows" };
+    Line::Badges(lead.to_owned(), badges)
+}
+
+/// The line with what a program has counted, if it counts anything.
+fn numbers_line(snapshot: &Snapshot, program: &ProgramView) -> Option<Line> {
+    let state = &program.state;
+    let (numbers, level) = state.shown.summary()?;
+    let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
+    // A tally counts only numbers, and only since its start.
+    let numbers = match state.ignored_count {
+        0 => numbers,
+        others => format!("{numbers} + {others} other"),
+    };
+    let mut texts = Vec::new();
+    let was_restarted = line::last_start(snapshot, &program.name).is_some();
+    if was_restarted && state.shown.number("received").is_some() {
+        texts.push(format!("{numbers} since its restart"));
+        texts.push(format!("{numbers}, restarted"));
+    }
+    // What is wrong comes last, and is the last to be left out.
+    let parts: Vec<_> = numbers.split(" · ").collect();
+    texts.extend((0..parts.len()).map(|first| parts[first..].join(" · ")));
+    Some(Line::Numbers(texts, level))
+}
+
+/// The session and the subscriptions of a program, in ever fewer words.
+fn session_texts(snapshot: &Snapshot, program: &ProgramView) -> Vec<String> {
+    if parts::is_http_client(&snapshot.system, &program.name) {
+        return [http::CLIENT, "HTTP client"].map(str::to_owned).to_vec();
+    }
+    let facts = &program.setup.facts;
+    let filters = facts.subscribes.iter().map(|(filter, _)| filter);
+    let session = clients::session_texts(!facts.session.clean_session, filters);
+    if !shares_client_id(snapshot, program) {
+        return session;
+    }
+    let id = format!("Client id \"{}\"", visible(&facts.session.client_id));
+    session.iter().map(|text| format!("{id}. {text}")).chain([id.clone()]).collect()
+}
+
 /// Whether another program uses the same client id at the same broker.
 fn shares_client_id(snapshot: &Snapshot, program: &ProgramView) -> bool {
     let id = &program.setup.facts.session.client_id;
@@ -627,6 +677,7 @@ fn shares_client_id(snapshot: &Snapshot, program: &ProgramView) -> bool {
     !id.as_str().is_empty() && snapshot.programs().any(|(_, other)| has_same_id(other))
 }
 
+/// What the card of a broker that has ended says about its messages, in ever fewer words.
 fn texts_after_end(broker: &BrokerView) -> Vec<String> {
     let BrokerCounts { retained, queued, .. } = broker.counts;
     if !broker.persistent {
@@ -639,6 +690,17 @@ fn texts_after_end(broker: &BrokerView) -> Vec<String> {
 }
 
 impl Holdings {
+    fn of(broker: &BrokerView) -> Self {
+        let topics = broker.retained.iter().map(|message| &message.topic);
+        let topics = topics.filter(|topic| !is_internal(topic));
+        Self {
+            topics: topics.take(MAX_RETAINED).map(ToString::to_string).collect(),
+            retained: broker.counts.retained,
+            queued: broker.counts.queued,
+            after_end: if broker.run.is_alive() { None } else { Some(texts_after_end(broker)) },
+        }
+    }
+
     /// Shows the retained topics, or their number if they do not fit, and the number of queued messages.
     fn show(&self, canvas: &Canvas<'_>, mut room: Rect, runs: bool) {
         let palette = canvas.palette;

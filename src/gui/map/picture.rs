@@ -5,9 +5,9 @@ use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
 use super::Cards;
 use super::grid::{Cell, Grid};
 use super::traffic::Traffic;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::theme;
-use crate::gui::widgets::tokens::space;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::world::Snapshot;
 
 #[derive(Debug)]
@@ -21,8 +21,10 @@ impl Picture {
     pub(crate) fn of(snapshot: Snapshot) -> Self {
         let cards =
             Cards::new(&ViewContext::new(snapshot.into()), &Traffic::default(), None, false);
-        let (structure, grid) = (&cards.structure, &Grid::plans(&cards.structure, 3)[0]);
-        let (cells, last) = (structure.boards.iter().map(|(id, _)| grid.boards[id]), grid.last());
+        let structure = &cards.structure;
+        let grid = &Grid::plans(structure, 3)[0];
+        let cells = structure.boards.iter().map(|(id, _)| grid.boards[id]);
+        let last = grid.last();
         let left = (6.0 - f32::from(last.column)) / 2.0;
         let boards = cells.map(|Cell { row, column }| {
             vec2((left + f32::from(column)) / 6.0, (f32::from(row) + 0.5) / f32::from(last.row + 1))
@@ -32,7 +34,8 @@ impl Picture {
     }
 
     pub(crate) fn paint(&self, ui: &Ui, rect: Rect) {
-        let (painter, palette) = (ui.painter(), theme::palette(ui));
+        let painter = ui.painter();
+        let palette = theme::palette(ui);
         let at = |board: usize| rect.lerp_inside(self.boards[board]);
         for (from, to) in &self.links {
             painter.line_segment([at(*from), at(*to)], Stroke::new(1.5, palette.accent));

@@ -7,8 +7,8 @@ use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, pos2};
 use super::layout::Places;
 use super::wires::Wire;
 use super::{Cards, Style};
-use crate::gui::widgets::text::times;
-use crate::gui::widgets::tokens::space;
+use crate::gui::style::text::times;
+use crate::gui::style::tokens::space;
 use crate::system::CableName;
 
 /// With more cards than this, only a line between two neighbours is straight. The search for obstacles would be slow.
@@ -51,13 +51,16 @@ impl Route {
 
     /// Paints an arrowhead at its start, at its end, or at both.
     pub(super) fn paint_arrows(&self, painter: &Painter, wanted: [bool; 2], colour: Color32) {
-        for (route, _) in
-            [self.reversed(), self.clone()].into_iter().zip(wanted).filter(|(_, is)| *is)
-        {
+        for (route, is_wanted) in [self.reversed(), self.clone()].into_iter().zip(wanted) {
+            if !is_wanted {
+                continue;
+            }
             let Some((&tip, others)) = route.0.last().and_then(|leg| leg.split_last()) else {
                 continue;
             };
-            let Some(before) = others.iter().rfind(|own| own.distance(tip) > 1.0) else { continue };
+            let Some(before) = others.iter().rfind(|point| point.distance(tip) > 1.0) else {
+                continue;
+            };
             let back = (*before - tip).normalized() * space::S;
             let side = back.rot90() * 0.6;
             painter.add(Shape::convex_polygon(
@@ -77,7 +80,8 @@ impl Route {
 pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
     let mut routes = Routes::new();
     for (index, (cable, card)) in cards.cables.iter().zip(&places.cables).enumerate() {
-        let (from, to) = (places.boards[cable.from], cable.to.map(|to| places.boards[to]));
+        let from = places.boards[cable.from];
+        let to = cable.to.map(|to| places.boards[to]);
         let ends = if cards.style == Style::Tiles {
             vec![to.map(|to| (from, to))]
         } else {
@@ -86,9 +90,13 @@ pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
         // Lines in the same gap run side by side.
         let shift = (times(index % 3) - 1.0) * places.gap.y / 6.0;
         let legs = ends.into_iter().flatten().map(|(from, to)| leg(from, to, places, shift));
-        let route =
-            Route(wires.get(index).map_or_else(|| legs.collect(), |wire| vec![wire.line.clone()]));
-        routes.extend(cable.opposite.clone().map(|opposite| (opposite, route.reversed())));
+        let route = match wires.get(index) {
+            Some(wire) => Route::of(wire.line.clone()),
+            None => Route(legs.collect()),
+        };
+        if let Some(opposite) = &cable.opposite {
+            routes.insert(opposite.clone(), route.reversed());
+        }
         routes.insert(cable.id.clone(), route);
     }
     for (board, rect) in cards.boards.iter().zip(&places.boards) {
@@ -97,7 +105,8 @@ pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
         let Some((_, broker)) = nodes.next() else { continue };
         let port = |node: Rect| pos2(node.left(), node.top() + space::L);
         for (node, place) in nodes {
-            let (start, end) = (port(place), port(broker));
+            let start = port(place);
+            let end = port(broker);
             let lane = f32::midpoint(rect.left(), place.left());
             let leg = vec![start, pos2(lane, start.y), pos2(lane, end.y), end];
             routes.entry(CableName::new(node.id.as_str())).or_insert(Route(vec![leg]));
@@ -111,12 +120,14 @@ fn leg(from: Rect, to: Rect, places: &Places, shift: f32) -> Vec<Pos2> {
     let shared = from.intersect(to);
     let height = |rect: Rect| (rect.top() + 1.5 * places.look.head()).min(rect.center().y);
     let straight = if shared.height() >= space::L {
-        let (y, goes_right) = (height(shared), from.left() < to.left());
+        let y = height(shared);
+        let goes_right = from.left() < to.left();
         let (start, end) =
             if goes_right { (from.right(), to.left()) } else { (from.left(), to.right()) };
         Some([pos2(start, y), pos2(end, y)])
     } else if shared.width() >= space::L {
-        let (x, goes_down) = (shared.center().x, from.top() < to.top());
+        let x = shared.center().x;
+        let goes_down = from.top() < to.top();
         let (start, end) =
             if goes_down { (from.bottom(), to.top()) } else { (from.top(), to.bottom()) };
         Some([pos2(x, start), pos2(x, end)])
@@ -133,18 +144,20 @@ fn leg(from: Rect, to: Rect, places: &Places, shift: f32) -> Vec<Pos2> {
         return line.to_vec();
     }
     // The edge that faces the other card, and the middle of the gap there. The outer margin is narrower than a gap.
-    let side = |own: Rect, other: Rect| {
+    let side = |card: Rect, other: Rect| {
         let half = places.gap.x / 2.0 + shift;
-        if own.left() < other.left() - 1.0 {
-            (own.right(), own.right() + half)
-        } else if own.left() > other.left() + 1.0 {
-            (own.left(), own.left() - places.gap.x + half)
+        if card.left() < other.left() - 1.0 {
+            (card.right(), card.right() + half)
+        } else if card.left() > other.left() + 1.0 {
+            (card.left(), card.left() - places.gap.x + half)
         } else {
-            (own.left(), own.left() - half / 2.0 - 2.0)
+            (card.left(), card.left() - half / 2.0 - 2.0)
         }
     };
-    let ((start, first), (end, second)) = (side(from, to), side(to, from));
-    let (y_from, y_to) = (height(from) + shift, height(to) + shift);
+    let (start, first) = side(from, to);
+    let (end, second) = side(to, from);
+    let y_from = height(from) + shift;
+    let y_to = height(to) + shift;
     let mut line = vec![pos2(start, y_from), pos2(first, y_from)];
     if (first - second).abs() > 1.0 {
         let across = places.row_top(from.top().max(to.top())) - places.gap.y / 2.0 + shift;

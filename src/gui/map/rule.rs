@@ -6,13 +6,17 @@ use lucide_icons::Icon;
 
 use super::canvas::{Canvas, take_top};
 use super::look::{Detail, Look};
+use crate::gui::style::text;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::part_text;
+use crate::gui::widgets::controls;
 use crate::gui::widgets::rule_switch::{self, Switch};
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, part_text, text};
 use crate::mqtt::{BridgeRule, Direction};
 
-/// The switches stand beside the topic if all of it fits there, or so many letters: on a large card, and on a compact one.
-const LETTERS: (usize, usize) = (28, 13);
+/// On a large card, the switches stand beside the topic if all of it fits there, or so many letters.
+const LETTERS_IF_LARGE: usize = 28;
+/// The same limit for a compact card.
+const LETTERS_IF_COMPACT: usize = 13;
 
 pub(super) struct ShownRule<'a> {
     pub rule: &'a BridgeRule,
@@ -44,14 +48,19 @@ impl RuleRow {
             .map(|rule| "topic ".len() + rule.pattern().chars().count())
             .max()
             .unwrap_or(0);
-        let letters = longest.min(if look.detail >= Detail::Brief { LETTERS.0 } else { LETTERS.1 });
+        let letters = longest.min(if look.detail >= Detail::Brief {
+            LETTERS_IF_LARGE
+        } else {
+            LETTERS_IF_COMPACT
+        });
         let fits =
             width >= rule_switch::width(look.sizes) + look.sizes.code_width(letters) + space::XS;
         let switches = if fits { Switches::Beside } else { Switches::Below };
         // A phone needs the room for the displays. Its switches are in the inspector.
         let is_crowded = look.sizes.is_touch() && look.detail < Detail::Brief;
         let has_room = width >= rule_switch::width(look.sizes) && !is_crowded;
-        Self { look, switches: (!rules.is_empty() && has_room).then_some(switches) }
+        let has_switches = !rules.is_empty() && has_room;
+        Self { look, switches: if has_switches { Some(switches) } else { None } }
     }
 
     pub(super) fn height(self) -> f32 {
@@ -72,7 +81,9 @@ impl RuleRow {
         shown: &ShownRule<'_>,
         mut room: Rect,
     ) -> Option<Switch> {
-        let (sizes, palette, rule) = (self.look.sizes, canvas.palette, shown.rule);
+        let sizes = self.look.sizes;
+        let palette = canvas.palette;
+        let rule = shown.rule;
         let colour = if shown.works { palette.accent } else { palette.weak };
         let with_arrow =
             |room| shown.direction.map_or(room, |way| canvas.icon(room, arrow(rule, way), colour));
@@ -92,7 +103,8 @@ impl RuleRow {
                 place
             }
         });
-        let (whole, topic) = (rule.to_string(), part_text::topics(rule));
+        let whole = rule.to_string();
+        let topic = part_text::topics(rule);
         let short = match (is_beside, rule.has_prefix()) {
             (false, _) => whole.trim_start_matches("topic ").to_owned(),
             (true, true) if !is_full => topic.join(" as "),
@@ -130,9 +142,10 @@ impl RuleRow {
 
 /// The arrow of a rule, if `way` leads from the broker that has the bridge to the remote one.
 fn arrow(rule: &BridgeRule, way: Vec2) -> Icon {
-    let (way, is_both) =
-        (if rule.goes(Direction::Out) { way } else { -way }, rule.direction() == Direction::Both);
-    match (way.x.abs() > 1.0, is_both) {
+    let way = if rule.goes(Direction::Out) { way } else { -way };
+    let is_horizontal = way.x.abs() > 1.0;
+    let is_both = rule.direction() == Direction::Both;
+    match (is_horizontal, is_both) {
         (true, true) => Icon::ArrowLeftRight,
         (false, true) => Icon::ArrowUpDown,
         (true, false) if way.x > 0.0 => Icon::ArrowRight,

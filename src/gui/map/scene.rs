@@ -8,7 +8,8 @@ use super::canvas::Canvas;
 use super::layout::Places;
 use super::routes::Routes;
 use crate::cable::Direction;
-use crate::gui::widgets::{scene_text, symbol};
+use crate::gui::texts::scene_text;
+use crate::gui::widgets::symbol;
 use crate::run::story::{Place, Scene, Tone};
 
 /// The radius of a packet, in points. It is smaller than the margins of the cards.
@@ -17,7 +18,7 @@ pub(super) const DOT: f32 = 7.0;
 const REACH: f32 = 16.0;
 
 impl Canvas<'_> {
-    /// Paints its packet, and returns its callout. `done` is the part of the way that the packet has gone; none for the result
+    /// Paints the packet of a scene, and returns its callout. `done` is the part of the way that the packet has gone; none for the result
     /// of a story, in which nothing moves.
     pub(super) fn scene(&self, (scene, done): &(Scene, Option<f32>), routes: &Routes) -> Callout {
         let caption = &scene.caption;
@@ -40,11 +41,7 @@ impl Canvas<'_> {
         Callout::new(caption.place.id(), caption.tone, title, caption.why.clone())
     }
 
-    pub(super) fn scene_callout(
-        &mut self,
-        mut callout: Callout,
-        (cards, places): (&Cards, &Places),
-    ) {
+    pub(super) fn scene_callout(&mut self, mut callout: Callout, cards: &Cards, places: &Places) {
         if !self.callout(&callout, cards, places) {
             // The page of the lesson has all of the text.
             callout.text.clear();

@@ -1,9 +1,9 @@
-//! For the judge of the tests: what the cards of a map say.
+//! What the cards of a map say, as plain data. The tests in `gui/tests/judge` compare it with the state of the system.
 
 use super::line::Line;
 use super::traffic::Traffic;
 use super::{Cards, Selection};
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 
 /// What one card says.
 #[derive(Debug)]

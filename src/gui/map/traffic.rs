@@ -15,15 +15,15 @@ use super::routes::{Route, Routes};
 use super::scene::DOT;
 use super::{Request, held};
 use crate::cable::Direction;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::theme::packet_colour;
+use crate::gui::texts::restore_text;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::restore_text;
-use crate::gui::widgets::theme::packet_colour;
 use crate::mqtt::packet::Packet;
 use crate::mqtt::{PacketKind, Topic};
 use crate::program;
 use crate::program::count::CountMessage;
-use crate::program::fence::is_internal;
+use crate::program::fence::{is_fence, is_internal};
 use crate::program::sensor::Kept;
 use crate::program::{SensorName, SensorState};
 use crate::run::story::Tone;
@@ -33,30 +33,34 @@ use crate::system::{Action, CableName, NodeName, System};
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
-use crate::world::follower::Follower;
-use crate::world::truth::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
+use crate::world::reading::follower::Follower;
+use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use lucide_icons::Icon;
 use std::collections::BTreeSet;
 
 /// How long a packet moves, in seconds.
-const MOVES: f64 = 0.6;
+const MOVE_TIME: f64 = 0.6;
 /// The time between two frames while packets move. More frames would slow down a busy system.
 const FRAME: Duration = Duration::from_millis(33);
 /// Packets of one kind that follow each other on a cable within this time are one dot; in seconds.
-const MERGED: f64 = 0.08;
-/// How long a message, and any other packet, moves when it is shown again; in seconds.
-const SLOWLY: (f64, f64) = (1.5, 0.6);
-/// A restore shows the way of all messages in this time, at most; in seconds.
-const LONGEST: f64 = 9.0;
+const MERGE_TIME: f64 = 0.08;
+/// How long a message moves when it is shown again, in seconds.
+const SLOW_REPLAY_TIME: f64 = 1.5;
+/// How long any other packet, or one hop of a lit way, moves when it is shown again; in seconds.
+const QUICK_REPLAY_TIME: f64 = 0.6;
+/// The replay of a restore shows all its messages within this time, in seconds.
+const MAX_RESTORE_TIME: f64 = 9.0;
 /// A longer payload has no room on the map.
 const LABEL_CHARS: usize = 16;
-/// How long the way of a message stays lit when it is shown again, and when all of its way is shown; in seconds.
-const LIT: (f64, f64) = (2.0, 6.0);
+/// How long a cable stays lit after a message that is shown again, in seconds.
+const MESSAGE_LIT_TIME: f64 = 2.0;
+/// How long a cable stays lit when the whole way of a message is shown, in seconds.
+const WAY_LIT_TIME: f64 = 6.0;
 /// More packets than this are not shown again.
 const MAX_SHOWN_AGAIN: usize = 40;
 /// So many hops of a message in a loop are shown again: three rounds of three brokers.
 const HOPS_OF_LOOP: usize = 10;
-/// What belongs to a click comes with pauses of at most this, in seconds.
+/// After a longer pause than this, a packet no longer counts as the effect of a click; in seconds.
 const PAUSE: f64 = 1.0;
 /// A cable is in use for so long after a message.
 const IN_USE: Duration = Duration::from_millis(2_500);
@@ -80,19 +84,21 @@ pub(crate) struct Traffic {
     lost: BTreeMap<CableName, u64>,
     /// Since when each cable is in use, and when its last packet passed; in the time of the world.
     busy: BTreeMap<CableName, (Duration, Duration)>,
-    /// The same time now, and how many commands the world had done at the last frame.
-    world: (Duration, u64),
-    /// When the last command was seen, and when the last connection was accepted; in the time of the world.
-    caused: (Option<Duration>, Option<Duration>),
+    /// How many commands the world had done at the last frame.
+    commands_done: u64,
+    /// When the last command was seen, in the time of the world.
+    last_command: Option<Duration>,
+    /// When the last connection was accepted, in the time of the world.
+    last_connection: Option<Duration>,
     /// When a message that is shown again arrives, in egui's time. Before that, the map does not say who got it.
     arrivals: BTreeMap<CableName, f64>,
     /// What sensors showed before the messages that are shown again, and until when they show it.
     earlier: BTreeMap<(NodeName, SensorName), (SensorState, f64)>,
     /// The packet that the user has stopped while it was shown again, and the time at which all stands still.
     stopped: Option<(PacketEvent, f64)>,
-    /// How long it has stood still so far, in seconds.
+    /// How long replays have stood still so far, in seconds.
     paused: f64,
-    /// The time of this frame, without that.
+    /// The time of this frame: egui's time, less `paused`.
     now: f64,
     system: Arc<System>,
     /// The first entry of the run. A fresh start has another one.
@@ -104,6 +110,7 @@ pub(crate) struct Traffic {
 pub(crate) struct Received {
     topic: Topic,
     payload: Bytes,
+    /// Whether it came live, retained, from a queue or as a will message, in words.
     how: &'static str,
     /// The packets by which it came.
     way: Vec<PacketEvent>,
@@ -158,11 +165,11 @@ struct Dot {
     /// When it begins to move, in egui's time, and for how long.
     start: f64,
     takes: f64,
-    /// What it is, and the packet, if it is shown again.
+    /// The title of its callout. Only a dot that is shown again has one.
     label: Option<String>,
+    /// Its packet, if it is shown again.
     packet: Option<PacketEvent>,
-
-    /// How long its way stays lit after that.
+    /// How long its cable stays lit after it has arrived, in seconds.
     lit: f64,
 }
 
@@ -184,12 +191,14 @@ impl Traffic {
             *self = Self { system: Arc::clone(&cx.system), start, ..Self::default() };
         }
         let now = time - self.paused;
-        (self.seen, self.now) = (Some(last), now);
+        self.seen = Some(last);
+        self.now = now;
+        // What happened before the window opened is over, and gets no dots.
         let is_new = before.is_some();
-        if std::mem::replace(&mut self.world, (cx.clock.now(), cx.commands_done)).1
-            != cx.commands_done
-        {
-            self.caused.0 = Some(cx.now);
+        let world_now = cx.clock.now();
+        if self.commands_done != cx.commands_done {
+            self.commands_done = cx.commands_done;
+            self.last_command = Some(cx.now);
         }
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
         let mut received = BTreeMap::new();
@@ -197,20 +206,23 @@ impl Traffic {
             match &entry.event {
                 Event::Packet(event) => {
                     if event.message().is_some() && event.outcome.arrived() {
-                        received.extend(news_for(cx, event).map(|program| (program, entry)));
+                        if let Some(program) = news_for(cx, event) {
+                            received.insert(program, entry);
+                        }
                     } else if event.message().is_some() {
                         *self.lost.entry(event.connection.cable.clone()).or_default() += 1;
                     }
                     let is_steady = self.note_use(entry.at, event);
-                    if matches!(event.packet(), Some(Packet::ConnAck(answer)) if !answer.reason.is_error())
+                    if let Some(Packet::ConnAck(answer)) = event.packet()
+                        && !answer.reason.is_error()
                     {
-                        self.caused.1 = Some(entry.at);
+                        self.last_connection = Some(entry.at);
                     }
                     let follows =
                         |cause: Option<Duration>| cause.is_some_and(|at| entry.at <= at + EFFECT);
-                    let is_caused = follows(self.caused.0)
-                        || !is_steady && (follows(self.caused.1) || !cx.clock.is_real_time());
-                    // What happened before the window opened is over.
+                    let is_caused = follows(self.last_command)
+                        || !is_steady
+                            && (follows(self.last_connection) || !cx.clock.is_real_time());
                     if is_new
                         && (is_caused || !event.outcome.arrived())
                         && !slow.contains(&event.connection.cable)
@@ -228,15 +240,19 @@ impl Traffic {
                 _ => {}
             }
         }
-        self.busy.retain(|_, (_, last)| *last + IN_USE > self.world.0);
+        self.busy.retain(|_, (_, last)| *last + IN_USE > world_now);
         let next_end = self.busy.values().map(|(_, last)| cx.clock.until(*last + IN_USE)).min();
-        if let Some(left) = next_end.filter(|_| cx.clock.is_real_time()) {
+        if let Some(left) = next_end
+            && cx.clock.is_real_time()
+        {
             ui.ctx().request_repaint_after(left);
         }
 
-        self.received.extend(received.into_iter().filter_map(|(program, entry)| {
-            Some((CableName::new(program.as_str()), Received::of(cx.follower(), entry)?))
-        }));
+        for (program, entry) in received {
+            if let Some(message) = Received::of(cx.follower(), entry) {
+                self.received.insert(CableName::new(program.as_str()), message);
+            }
+        }
     }
 
     /// Notes a packet on its cable. Returns whether it is part of steady traffic.
@@ -245,7 +261,9 @@ impl Traffic {
         let is_copy = event.publish().is_some() && client.as_ref().is_some_and(standby::is_link);
         if event.outcome.arrived() && (event.message().is_some() || is_copy) {
             let (since, last) = self.busy.entry(cable.clone()).or_insert((at, at));
-            *since = if at > *last + IN_USE { at } else { *since };
+            if at > *last + IN_USE {
+                *since = at;
+            }
             *last = at;
         }
         let is_steady = |(since, last): &(Duration, Duration)| *last >= *since + STEADY;
@@ -260,7 +278,7 @@ impl Traffic {
     /// What a program received last.
     pub(crate) fn received(&self, cable: &CableName) -> Option<&Received> {
         let is_shown = self.arrivals.get(cable).is_none_or(|arrival| *arrival <= self.now);
-        self.received.get(cable).filter(|_| is_shown)
+        if is_shown { self.received.get(cable) } else { None }
     }
 
     /// What a sensor showed before the message that is on its way to it again.
@@ -288,7 +306,9 @@ impl Traffic {
             let is_clicked = dot.paint(canvas, route, now);
             if let Some((label, packet)) = dot.label.as_ref().zip(dot.packet.as_ref()) {
                 newest = Some((label, packet));
-                self.stopped = is_clicked.then(|| (packet.clone(), now)).or(self.stopped.take());
+                if is_clicked {
+                    self.stopped = Some((packet.clone(), now));
+                }
             }
         }
         if let Some((packet, _)) = &self.stopped {
@@ -314,6 +334,7 @@ impl Traffic {
         self.earlier.values().any(|(_, until)| self.now < *until)
     }
 
+    /// Adds a dot for a new packet, unless an equal one has just started.
     fn add(&mut self, event: &PacketEvent, start: f64) {
         let Some(mut dot) = Dot::new(event) else { return };
         let is_merged = self.dots.iter().rev().any(|other| {
@@ -321,14 +342,15 @@ impl Traffic {
                 && other.cable == dot.cable
                 && (other.direction, other.kind, other.arrived)
                     == (dot.direction, dot.kind, dot.arrived)
-                && (start - other.start).abs() < MERGED
+                && (start - other.start).abs() < MERGE_TIME
         });
         if !is_merged && self.dots.len() < MAX_DOTS {
             dot.start = start;
-            if let Some(((_, cable), other)) =
-                event.connection.balancer.clone().zip(Dot::new(event))
+            // The packet also moves on the cable behind a balancer.
+            if let Some((_, cable)) = &event.connection.balancer
+                && let Some(copy) = Dot::new(event)
             {
-                self.dots.push(Dot { cable, start, ..other });
+                self.dots.push(Dot { cable: cable.clone(), start, ..copy });
             }
             self.dots.push(dot);
         }
@@ -339,9 +361,10 @@ impl Traffic {
         let mut events: Vec<&PacketEvent> = Vec::new();
         let journeys = &snapshot.lab.journeys;
         // Counters publish many numbers at once: only the way of this one is shown.
-        let is_number = matches!(&first.event, Event::Packet(event)
-            if event.message().is_some_and(|publish| CountMessage::parse(&publish.payload).is_ok()));
-        let number = journeys.key_of(first).filter(|_| is_number);
+        let counter_message = match &first.event {
+            Event::Packet(event) if is_count_message(event) => journeys.key_of(first),
+            _ => None,
+        };
         // The cable may have reported the first packet before the program reported the click.
         let from = first.number.saturating_sub(REORDERED_ENTRIES);
         let is_after = |entry: &&Arc<Entry>| entry.at + REORDERED_TIME >= first.at;
@@ -350,8 +373,8 @@ impl Traffic {
             let Event::Packet(event) = &entry.event else { continue };
             let follows = entry.at.saturating_sub(before).as_secs_f64() <= PAUSE;
             let is_shown = event.topic().is_some_and(|topic| !is_internal(topic));
-            let is_part = if number.is_some() {
-                journeys.key_of(entry) == number
+            let is_part = if counter_message.is_some() {
+                journeys.key_of(entry) == counter_message
             } else {
                 follows && is_shown
             };
@@ -363,11 +386,12 @@ impl Traffic {
         self.play(ui, snapshot, first, events.into_iter().map(|event| (event, "")), false);
     }
 
-    /// Shows again how the message went round for which a bridge is cut. Returns false if there is none.
+    /// Shows again the rounds of the message for which the loop protection has cut a bridge.
+    /// Returns false if there is no such message.
     pub(crate) fn show_loop(&mut self, ui: &Ui, cx: &ViewContext) -> bool {
         let is_on_cut_bridge = |entry: &&Arc<Entry>| {
-            matches!(&entry.event, Event::Packet(event)
-                if event.message().is_some() && cx.lab.loop_cuts.contains_key(&event.connection.cable))
+            let Event::Packet(event) = &entry.event else { return false };
+            event.message().is_some() && cx.lab.loop_cuts.contains_key(&event.connection.cable)
         };
         let last = cx.entries.iter().rfind(is_on_cut_bridge);
         let Some(journey) = last.and_then(|entry| cx.follower().journey_with(entry)) else {
@@ -425,12 +449,13 @@ impl Traffic {
                 Some(dot.kind.to_string())
             };
             dot.packet = Some(event.clone());
-            dot.takes = if is_message || dots.is_empty() { SLOWLY.0 } else { SLOWLY.1 };
-            dot.lit = if is_message { LIT.0 } else { 0.0 };
+            dot.takes =
+                if is_message || dots.is_empty() { SLOW_REPLAY_TIME } else { QUICK_REPLAY_TIME };
+            dot.lit = if is_message { MESSAGE_LIT_TIME } else { 0.0 };
             dots.push((dot, event));
         }
         let takes: f64 = dots.iter().map(|(dot, _)| dot.takes).sum();
-        let faster = if is_short { (LONGEST / takes).min(1.0) } else { 1.0 };
+        let faster = if is_short { (MAX_RESTORE_TIME / takes).min(1.0) } else { 1.0 };
         for (mut dot, event) in dots {
             dot.takes *= faster;
             dot.start = start;
@@ -462,13 +487,13 @@ impl Traffic {
             if !is_brought || sensor.origin.is_some_and(|(_, at)| at < first.at) {
                 continue;
             }
-            let mut before =
+            let mut entries_before =
                 snapshot.trace.iter().rev().filter(|entry| entry.number <= first.number);
-            let earlier = before.find_map(|entry| match &entry.event {
+            let earlier = entries_before.find_map(|entry| match &entry.event {
                 Event::Program {
                     program,
-                    event: program::Event::Sensor { sensor: own, state, value },
-                } if (program, own) == (name, &sensor.name) => {
+                    event: program::Event::Sensor { sensor: changed, state, value },
+                } if (program, changed) == (name, &sensor.name) => {
                     Some((*state, value.as_deref().map(Arc::from)))
                 }
                 Event::Node { node, action: Action::Start | Action::Restart } if node == name => {
@@ -483,12 +508,12 @@ impl Traffic {
         }
     }
 
-    /// Only what is shown again moves.
+    /// Removes the dots of new packets, and keeps those of a replay.
     pub(crate) fn hide_new(&mut self) {
         self.dots.retain(|dot| dot.label.is_some());
     }
 
-    /// Nothing moves any more.
+    /// Removes all dots, and ends a replay.
     pub(crate) fn stop(&mut self) {
         self.dots.clear();
         self.stopped = None;
@@ -510,7 +535,9 @@ impl Traffic {
             let Some(mut dot) = Dot::new(event) else { continue };
             dot.label = hop_label(event);
             dot.packet = Some(event.clone());
-            (dot.start, dot.takes, dot.lit) = (start, SLOWLY.1, LIT.1);
+            dot.start = start;
+            dot.takes = QUICK_REPLAY_TIME;
+            dot.lit = WAY_LIT_TIME;
             start += dot.takes;
             self.dots.push(dot);
         }
@@ -540,9 +567,17 @@ fn stopped_callout(snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
 /// The program that a message has reached. A board reads its own retained messages, too; that is no news.
 fn news_for<'a>(snapshot: &Snapshot, event: &'a PacketEvent) -> Option<&'a NodeName> {
     let Endpoint::Program(name) = event.receiver() else { return None };
-    event.topic().filter(|topic| !crate::program::fence::is_fence(topic.as_str()))?;
+    let topic = event.topic()?;
+    if is_fence(topic.as_str()) {
+        return None;
+    }
     let (_, program) = snapshot.program(name)?;
-    program.setup.facts.publishes.iter().all(|(own, _)| Some(own) != event.topic()).then_some(name)
+    let is_own = program.setup.facts.publishes.iter().any(|(published, _)| published == topic);
+    if is_own { None } else { Some(name) }
+}
+
+fn is_count_message(event: &PacketEvent) -> bool {
+    event.message().is_some_and(|publish| CountMessage::parse(&publish.payload).is_ok())
 }
 
 /// "garden/door: open, QoS 2"; none if it is no message.
@@ -555,17 +590,18 @@ impl Dot {
     /// None for packets that only keep a connection open.
     fn new(event: &PacketEvent) -> Option<Self> {
         let kind = event.packet()?.kind();
-        let is_shown = !matches!(kind, PacketKind::PINGREQ | PacketKind::PINGRESP);
-        is_shown.then(|| Self {
+        if matches!(kind, PacketKind::PINGREQ | PacketKind::PINGRESP) {
+            return None;
+        }
+        Some(Self {
             cable: super::client::route_of(&event.connection),
             direction: event.direction,
             kind,
             arrived: event.outcome.arrived(),
             start: 0.0,
-            takes: MOVES,
+            takes: MOVE_TIME,
             label: None,
             packet: None,
-
             lit: 0.0,
         })
     }

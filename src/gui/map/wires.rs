@@ -1,6 +1,8 @@
 //! The lines of the wires between more than two boards, and the places of their labels. A wire runs only through the gutters
 //! between the boards of a row, and through the bands between the rows.
 
+use std::ops::Range;
+
 use egui::{Painter, Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
 use super::cable::CableCard;
@@ -9,8 +11,8 @@ use super::grid::Cell;
 use super::label::{self, LabelText};
 use super::layout::Places;
 use super::{Cards, Style};
-use crate::gui::widgets::text::times;
-use crate::gui::widgets::tokens::{Sizes, space};
+use crate::gui::style::text::times;
+use crate::gui::style::tokens::{Sizes, space};
 
 /// Where a label is tried on its part of the line; 0 is the start, 1 the end.
 const ALONG: [f32; 9] = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
@@ -27,13 +29,14 @@ pub(super) fn network_band(sizes: Sizes) -> f32 {
 
 /// Whether a wire needs a band below the last row. `cells` are those of the boards.
 pub(super) fn pass_below(cards: &Cards, cells: &[Cell]) -> bool {
-    let last = cells.iter().map(|cell| cell.row).max();
+    let last_row = cells.iter().map(|cell| cell.row).max();
     cards.cables.iter().any(|cable| {
-        let (from, to) = (cells[cable.from], cable.to.map(|to| cells[to]));
-        let is_between =
-            |to: Cell| cells.iter().any(|own| from.min(to) < *own && *own < from.max(to));
-        Some(from.row) == last
-            && to.is_none_or(|to| to == from || to.row == from.row && is_between(to))
+        let from = cells[cable.from];
+        let to = cable.to.map(|to| cells[to]);
+        let has_board_between =
+            |to: Cell| cells.iter().any(|cell| from.min(to) < *cell && *cell < from.max(to));
+        Some(from.row) == last_row
+            && to.is_none_or(|to| to == from || to.row == from.row && has_board_between(to))
     })
 }
 
@@ -80,25 +83,31 @@ pub(super) fn lay(
     order.sort_by_key(|index| !cards.cables[*index].label.is_special);
     for index in order {
         let grown = cards.cables[index].label.texts().find_map(|text| {
-            Some((free_place(places, index, &wires[index], text.size(painter, sizes), view)?, text))
+            let place = free_place(places, index, &wires[index], text.size(painter, sizes), view)?;
+            Some((place, text))
         });
         if let Some((place, text)) = grown {
-            (places.cables[index], wires[index].text) = (place, text);
+            places.cables[index] = place;
+            wires[index].text = text;
         }
     }
     wires
 }
 
+/// Whether the label of the cable `index` is in view at `place`, and touches no board or other label.
 fn is_free(places: &Places, index: usize, place: Rect, view: Rangef) -> bool {
     let labels = places.cables.iter().enumerate().filter(|(other, _)| *other != index);
-    let mut others =
-        places.boards.iter().chain(labels.map(|(_, own)| own)).filter(|own| own.is_positive());
+    let mut others = places
+        .boards
+        .iter()
+        .chain(labels.map(|(_, label)| label))
+        .filter(|rect| rect.is_positive());
     view.contains(place.left())
         && view.contains(place.right())
         && !others.any(|other| other.intersects(place.expand(2.0)))
 }
 
-/// A place on the wire's line.
+/// A free place for a label of this size on the wire's line.
 fn free_place(
     places: &Places,
     index: usize,
@@ -114,7 +123,7 @@ fn free_place(
     all.find(|place| is_free(places, index, *place, view))
 }
 
-/// A place beside the line, for a crowded band.
+/// A free place for a label beside the line, for a crowded band.
 fn place_nearby(
     places: &Places,
     index: usize,
@@ -128,6 +137,7 @@ fn place_nearby(
     all.find(|place| is_free(places, index, *place, view))
 }
 
+/// Finds the lines of the wires. It spreads the ends that share the edge of a board along that edge.
 struct Router<'a> {
     cards: &'a Cards,
     places: &'a Places,
@@ -138,18 +148,20 @@ impl<'a> Router<'a> {
     fn new(cards: &'a Cards, places: &'a Places) -> Self {
         let mut router = Self { cards, places, ends: Vec::new() };
         let middle = |board: usize| places.boards[board].center().x;
-        for (cable, own) in
+        for (cable, card) in
             cards.cables.iter().enumerate().filter(|(_, cable)| !cards.is_on_network(cable))
         {
-            let Some(to) = own.to.filter(|to| *to != own.from) else {
-                let (board, towards) = (own.from, middle(own.from));
+            let Some(to) = card.to.filter(|to| *to != card.from) else {
+                // The cable leads out of the system, or back to its board.
+                let board = card.from;
+                let towards = middle(board);
                 router.ends.push(End { cable, board, is_top: false, towards });
                 continue;
             };
-            if router.are_neighbours(own.from, to) {
+            if router.are_neighbours(card.from, to) {
                 continue;
             }
-            for (board, other) in [(own.from, to), (to, own.from)] {
+            for (board, other) in [(card.from, to), (to, card.from)] {
                 let is_top = router.row(other) < router.row(board);
                 // A wire to a row further away leaves at the left, where it passes the boards between.
                 let is_far = router.row(other).abs_diff(router.row(board)) > 1;
@@ -170,8 +182,9 @@ impl<'a> Router<'a> {
         let boards = &self.places.boards;
         let between =
             Rangef::new(boards[one].left(), boards[other].left()).as_positive().shrink(1.0);
-        let is_between =
-            |own: usize| self.row(own) == self.row(one) && between.contains(boards[own].left());
+        let is_between = |board: usize| {
+            self.row(board) == self.row(one) && between.contains(boards[board].left())
+        };
         self.cards.style == Style::Wires
             && self.row(one) == self.row(other)
             && !(0..boards.len()).any(is_between)
@@ -183,23 +196,24 @@ impl<'a> Router<'a> {
         let is_top = self.ends.iter().find(is_own).is_some_and(|end| end.is_top);
         let edge: Vec<_> =
             self.ends.iter().filter(|end| (end.board, end.is_top) == (board, is_top)).collect();
-        let (index, rect) = (edge.iter().position(is_own).unwrap_or(0), self.places.boards[board]);
+        let index = edge.iter().position(is_own).unwrap_or(0);
+        let rect = self.places.boards[board];
         let x = rect.left() + rect.width() * (times(index) + 0.5) / times(edge.len().max(1));
         pos2(x.round(), if is_top { rect.top() } else { rect.bottom() })
     }
 
     /// The middle of the band below a row.
     fn band_below(&self, row: usize) -> f32 {
-        self.places.rows[row].max
-            + if self.cards.style == Style::Network {
-                network_band(self.places.look.sizes)
-            } else {
-                self.places.gap.y
-            } / 2.0
+        let height = if self.cards.style == Style::Network {
+            network_band(self.places.look.sizes)
+        } else {
+            self.places.gap.y
+        };
+        self.places.rows[row].max + height / 2.0
     }
 
     fn wire(&self, index: usize) -> Wire {
-        let (from, to) = (self.cards.cables[index].from, self.cards.cables[index].to);
+        let CableCard { from, to, .. } = self.cards.cables[index];
         let (line, track) = match to.filter(|to| *to != from) {
             None => {
                 let start = self.port(index, from);
@@ -220,17 +234,20 @@ impl<'a> Router<'a> {
         Wire { line, track, text: LabelText::default() }
     }
 
-    /// Through the gutter between two neighbours. Several such wires are one below the other.
+    /// The line and the label's track of a wire through the gutter between two neighbours.
+    /// Several such wires are one below the other.
     fn across(&self, index: usize, from: usize, to: usize) -> (Vec<Pos2>, [Pos2; 2]) {
-        let is_parallel =
-            |own: &&CableCard| [(from, Some(to)), (to, Some(from))].contains(&(own.from, own.to));
+        let is_parallel = |cable: &&CableCard| {
+            [(from, Some(to)), (to, Some(from))].contains(&(cable.from, cable.to))
+        };
         let earlier = self.cards.cables[..index].iter().filter(is_parallel).count();
-        let (look, one, other) =
-            (self.places.look, self.places.boards[from], self.places.boards[to]);
+        let look = self.places.look;
+        let one = self.places.boards[from];
+        let other = self.places.boards[to];
         let y = one.top()
             + 1.5 * look.head()
             + times(earlier) * (label::height(look.sizes, true) + space::S);
-        let end = |own: Rect, x: f32| pos2(x, y.min(own.bottom() - space::M));
+        let end = |board: Rect, x: f32| pos2(x, y.min(board.bottom() - space::M));
         let ends = if one.left() < other.left() {
             [end(one, one.right()), end(other, other.left())]
         } else {
@@ -239,10 +256,13 @@ impl<'a> Router<'a> {
         (ends.to_vec(), ends)
     }
 
-    /// From the lower edge of a board to another one in the same row or further down.
+    /// The line and the label's track of a wire from the lower edge of a board to another board
+    /// in the same row or further down.
     fn downwards(&self, index: usize, upper: usize, lower: usize) -> (Vec<Pos2>, [Pos2; 2]) {
-        let (start, end) = (self.port(index, upper), self.port(index, lower));
-        let (first, last) = (self.row(upper), self.row(lower));
+        let start = self.port(index, upper);
+        let end = self.port(index, lower);
+        let first = self.row(upper);
+        let last = self.row(lower);
         if last == first + 1 {
             let corner = pos2(start.x, self.places.rows[first].max);
             return (vec![start, corner, end], [corner, end]);
@@ -254,15 +274,19 @@ impl<'a> Router<'a> {
             let track = [pos2(start.x, y), pos2(end.x, y)];
             return (vec![start, track[0], track[1], end], track);
         }
-        let between =
-            (0..self.places.boards.len()).filter(|own| (first + 1..last).contains(&self.row(*own)));
-        let between: Vec<_> = between.map(|own| self.places.boards[own].x_range()).collect();
-        let beside = between.iter().flat_map(|own| [own.min - space::M, own.max + space::M]);
-        let free = beside.filter(|x| !between.iter().any(|own| own.contains(*x)));
-        let way = |x: &f32| (x - start.x).abs() + (x - end.x).abs();
-        let lane =
-            free.min_by(|one, other| way(one).total_cmp(&way(other))).unwrap_or(start.x) + shift;
-        let (track, low) = ([pos2(start.x, y), pos2(lane, y)], self.band_below(last - 1) + shift);
+        let lane = self.free_lane(first + 1..last, start.x, end.x) + shift;
+        let track = [pos2(start.x, y), pos2(lane, y)];
+        let low = self.band_below(last - 1) + shift;
         (vec![start, track[0], track[1], pos2(lane, low), pos2(end.x, low), end], track)
+    }
+
+    /// The x at which a wire from `start_x` to `end_x` passes the boards of `rows` with the least detour.
+    fn free_lane(&self, rows: Range<usize>, start_x: f32, end_x: f32) -> f32 {
+        let boards = (0..self.places.boards.len()).filter(|board| rows.contains(&self.row(*board)));
+        let taken: Vec<_> = boards.map(|board| self.places.boards[board].x_range()).collect();
+        let beside = taken.iter().flat_map(|range| [range.min - space::M, range.max + space::M]);
+        let free = beside.filter(|x| !taken.iter().any(|range| range.contains(*x)));
+        let length = |x: &f32| (x - start_x).abs() + (x - end_x).abs();
+        free.min_by(|one, other| length(one).total_cmp(&length(other))).unwrap_or(start_x)
     }
 }

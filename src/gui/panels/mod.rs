@@ -1,6 +1,6 @@
 //! What is beside the map: the inspector for the selected part, and the tabs with the timeline, topics and packets.
 //!
-//! Each owns its filters and its place in a list. They may use `map`, `boards`, `parts` and `widgets`.
+//! Each owns its filters and its place in a list.
 
 pub(super) mod console;
 pub(super) mod inspector;

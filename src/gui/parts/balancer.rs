@@ -1,7 +1,7 @@
 //! The brokers behind a balancer: their ranks, their health, and the clients at each.
 
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::system::{CableName, Role};
 use crate::text::counted;
 use crate::world::Snapshot;
@@ -60,29 +60,32 @@ impl Behind {
     }
 }
 
-/// In the order in which the balancer tries them.
+/// The brokers behind a balancer, in the order in which it tries them.
 pub(crate) fn brokers(snapshot: &Snapshot, balancer: &BalancerView) -> Vec<Behind> {
     let role = snapshot.system.find(&balancer.name).map(|node| &node.role);
-    let takes_turns = matches!(role, Some(Role::Balancer(own)) if own.round_robin);
+    let takes_turns = matches!(role, Some(Role::Balancer(settings)) if settings.round_robin);
     let all = (1..).zip(&balancer.targets).map(|(rank, target)| {
         let runs = |(host, broker): (&HostView, &BrokerView)| {
             host.name != target.host || broker.run == RunState::Running
         };
         let is_reachable = target.state == CableState::Whole && snapshot.brokers().all(runs);
         let forwarded = snapshot.lab.forwarded.iter();
-        let clients = forwarded
-            .filter(|own| own.balancer.as_ref().is_some_and(|(_, cable)| *cable == target.cable));
+        let clients = forwarded.filter(|connection| {
+            connection.balancer.as_ref().is_some_and(|(_, cable)| *cable == target.cable)
+        });
         Behind {
             cable: target.cable.clone(),
             title: names::board(&snapshot.system, target.host.as_str()),
-            rank: (!takes_turns).then_some(rank),
+            rank: if takes_turns { None } else { Some(rank) },
             health: match (balancer.run == RunState::Running, target.is_well, is_reachable) {
                 (false, ..) => Health::NotChecked,
                 (true, false, _) => Health::FailsChecks,
                 (true, true, false) => Health::NotNoticed,
                 (true, true, true) => Health::Healthy,
             },
-            clients: clients.map(|own| names::endpoint(&snapshot.system, &own.dialer)).collect(),
+            clients: clients
+                .map(|connection| names::endpoint(&snapshot.system, &connection.dialer))
+                .collect(),
         }
     });
     all.collect()
@@ -91,18 +94,20 @@ pub(crate) fn brokers(snapshot: &Snapshot, balancer: &BalancerView) -> Vec<Behin
 /// The broker to which a balancer's cable leads.
 pub(crate) fn behind(snapshot: &Snapshot, cable: &CableName) -> Option<Behind> {
     let mut balancers = snapshot.hosts.iter().flat_map(HostView::balancers);
-    let balancer = balancers.find(|own| own.targets.iter().any(|target| target.cable == *cable))?;
-    brokers(snapshot, balancer).into_iter().find(|own| own.cable == *cable)
+    let balancer =
+        balancers.find(|balancer| balancer.targets.iter().any(|target| target.cable == *cable))?;
+    brokers(snapshot, balancer).into_iter().find(|broker| broker.cable == *cable)
 }
 
-/// Where its clients are, in ever fewer words.
+/// At which brokers the clients of a balancer are, in ever fewer words.
 pub(crate) fn summary(brokers: &[Behind]) -> Vec<String> {
-    let used = || brokers.iter().filter(|own| !own.clients.is_empty());
-    let places =
-        used().map(|own| format!("{} at {}", counted(own.clients.len(), "client"), own.title));
-    let all = counted(used().map(|own| own.clients.len()).sum::<usize>(), "client");
-    if used().next().is_none() {
+    let used: Vec<_> = brokers.iter().filter(|broker| !broker.clients.is_empty()).collect();
+    if used.is_empty() {
         return vec!["No clients".to_owned()];
     }
-    vec![places.collect::<Vec<_>>().join(", "), all]
+    let places = used
+        .iter()
+        .map(|broker| format!("{} at {}", counted(broker.clients.len(), "client"), broker.title));
+    let total: usize = used.iter().map(|broker| broker.clients.len()).sum();
+    vec![places.collect::<Vec<_>>().join(", "), counted(total, "client")]
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::mqtt::{Filter, Topic};
 use crate::program::fence::is_fence;
 use crate::system::CableName;
@@ -49,17 +49,20 @@ pub(crate) fn is_node(system: &System, board: &HostName) -> bool {
 
 /// The other nodes that a node knows now.
 pub(crate) fn members(snapshot: &Snapshot, host: &HostView) -> Vec<Member> {
-    let Some(broker) = host.broker().filter(|own| own.run.is_alive()) else { return Vec::new() };
+    let Some(broker) = host.broker().filter(|broker| broker.run.is_alive()) else {
+        return Vec::new();
+    };
     let bridges = broker.bridges.iter().filter(|bridge| bridge.state != BridgeState::Stopped);
     let members = bridges.filter_map(|bridge| {
-        let board = bridge.remote.clone().filter(|own| is_node(&snapshot.system, own))?;
+        let board = bridge.remote.clone().filter(|remote| is_node(&snapshot.system, remote))?;
         let opposite = snapshot.system.opposite_bridge(&bridge.name)?;
-        let session = broker.sessions.iter().find(|own| own.client == opposite.as_str());
-        let filters = session.iter().flat_map(|own| &own.subscriptions).map(|(filter, _)| filter);
+        let session = broker.sessions.iter().find(|session| session.client == opposite.as_str());
+        let filters =
+            session.iter().flat_map(|session| &session.subscriptions).map(|(filter, _)| filter);
         // The nodes have subscriptions for their own purposes, too.
-        let is_of_client = |own: &&Filter| {
-            (!own.as_str().starts_with('$') || own.as_str().starts_with("$share/"))
-                && !is_fence(own.as_str())
+        let is_of_client = |filter: &&Filter| {
+            (!filter.as_str().starts_with('$') || filter.as_str().starts_with("$share/"))
+                && !is_fence(filter.as_str())
         };
         Some(Member {
             title: names::board(&snapshot.system, board.as_str()),
@@ -67,7 +70,7 @@ pub(crate) fn members(snapshot: &Snapshot, host: &HostView) -> Vec<Member> {
             is_up: matches!(bridge.state, BridgeState::Connected { .. }),
             link: (CableName::new(bridge.name.as_str()), bridge.cable != CableState::Whole),
             filters: filters.filter(is_of_client).cloned().collect(),
-            queued: session.map_or(0, |own| own.queued),
+            queued: session.map_or(0, |session| session.queued),
         })
     });
     members.collect()
@@ -116,20 +119,22 @@ impl Outcome {
     }
 }
 
+/// The last message that a client has published at a node, and what became of it on the way to each other node.
 /// None after a later command, which may have changed the subscriptions.
 pub(crate) fn last_forwarding(snapshot: &Snapshot) -> Option<Forwarding> {
     let system = &snapshot.system;
-    system.brokers().find(|(.., broker)| broker.settings.cluster.is_some())?;
+    if !super::has_cluster(system) {
+        return None;
+    }
     let since = snapshot.lab.history.last_command.as_ref().map_or(0, |entry| entry.number);
     let entries = snapshot.entries.iter().rev().take(MAX_SEARCHED);
+    // The search goes back in time. These are the later messages between nodes: sender, receiver and topic.
     let mut later = Vec::new();
     for entry in entries.take_while(|entry| entry.number > since) {
         let Event::Packet(packet) = &entry.event else { continue };
-        let Some(((publish, topic), node)) =
-            packet.message().zip(packet.topic()).zip(packet.receiver().as_board())
-        else {
-            continue;
-        };
+        let Some(publish) = packet.message() else { continue };
+        let Some(topic) = packet.topic() else { continue };
+        let Some(node) = packet.receiver().as_board() else { continue };
         if let Some(sender) = packet.sender().as_board() {
             later.push((sender, node, topic));
         } else if packet.outcome.arrived() && is_node(system, node) {

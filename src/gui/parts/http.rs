@@ -1,7 +1,7 @@
 //! The HTTP listener of a board, and its requests in words.
 
 use crate::broker::transport::Protocol;
-use crate::gui::widgets::event_text::Level;
+use crate::gui::texts::event_text::Level;
 use crate::system::{Broker, HostName};
 use crate::text::visible;
 use crate::world::Snapshot;
@@ -21,7 +21,7 @@ pub(crate) struct Listener {
 }
 
 pub(super) fn listener_index(broker: &Broker) -> Option<usize> {
-    broker.transports.iter().position(|own| own.protocol == Protocol::Http)
+    broker.transports.iter().position(|transport| transport.protocol == Protocol::Http)
 }
 
 /// The port that a listener of a board's broker has now.
@@ -54,7 +54,7 @@ pub(crate) fn requests<'a>(
     snapshot: &'a Snapshot,
     board: &'a HostName,
 ) -> impl Iterator<Item = &'a HttpRequest> {
-    snapshot.lab.history.requests.all.iter().rev().filter(move |own| own.board == *board)
+    snapshot.lab.history.requests.all.iter().rev().filter(move |request| request.board == *board)
 }
 
 /// "POST /publish".

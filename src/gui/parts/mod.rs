@@ -1,5 +1,5 @@
 //! What a balancer, a cluster, a standby, an HTTP listener and a queue are doing, read from a snapshot. The map, the inspector and the
-//! timeline all show it from here, so they agree. It draws nothing, and may use `widgets`.
+//! timeline all show it from here, so they agree. It draws nothing.
 
 pub(super) mod balancer;
 pub(super) mod cluster;
@@ -8,7 +8,7 @@ pub(super) mod queue;
 pub(super) mod remote;
 pub(super) mod standby;
 
-use crate::gui::widgets::event_text::Level;
+use crate::gui::texts::event_text::Level;
 use crate::system::{Broker, HostName, NodeName, Role, System, Target};
 use crate::world::Snapshot;
 use crate::world::history::What;
@@ -50,10 +50,10 @@ pub(crate) fn has_cluster(system: &System) -> bool {
 pub(crate) fn has_any(system: &System) -> bool {
     system.hosts.iter().flat_map(|host| &host.nodes).any(|node| match &node.role {
         Role::Balancer(_) => true,
-        Role::Broker(own) => {
-            own.settings.cluster.is_some()
-                || own.settings.standby.is_some()
-                || http::listener_index(own).is_some()
+        Role::Broker(broker) => {
+            broker.settings.cluster.is_some()
+                || broker.settings.standby.is_some()
+                || http::listener_index(broker).is_some()
         }
         Role::Program(_) => false,
     })
@@ -65,17 +65,20 @@ pub(crate) fn can_move(system: &System, program: &NodeName) -> bool {
         return false;
     };
     let is_balancer =
-        |name| system.find(name).is_some_and(|own| matches!(own.role, Role::Balancer(_)));
+        |name| system.find(name).is_some_and(|node| matches!(node.role, Role::Balancer(_)));
     program.second_target.is_some()
         || matches!(&program.target, Target::Node(name) if is_balancer(name))
 }
 
 /// The board to whose broker a program is connected now.
 pub(crate) fn place_of<'a>(snapshot: &'a Snapshot, program: &ProgramView) -> Option<&'a HostName> {
+    if !program.is_online() {
+        return None;
+    }
     let lane = snapshot.lab.history.part(program.name.as_str());
     let last = lane.iter().rev().find_map(|change| match &change.what {
         What::Connected(board) => Some(board.as_ref()),
         _ => None,
     });
-    last.flatten().filter(|_| program.is_online())
+    last.flatten()
 }

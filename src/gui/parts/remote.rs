@@ -1,6 +1,6 @@
 //! What the Lab knows of a remote broker. It learns that only from its own clients there.
 
-use crate::gui::widgets::event_text::Level;
+use crate::gui::texts::event_text::Level;
 use crate::program::ConnectionState;
 use crate::verdict::{Cause, Diagnosis, TWIN_RETURNS_WITHIN};
 use crate::world::Snapshot;
@@ -51,7 +51,7 @@ pub(crate) fn programs(snapshot: &Snapshot) -> impl Iterator<Item = &ProgramView
     })
 }
 
-/// The cause, if a program still loses its connection to another client with its id.
+/// The diagnosis of a shared client id, while another client with the same id keeps taking over the program's connection.
 pub(crate) fn takeovers<'a>(
     snapshot: &'a Snapshot,
     program: &ProgramView,

@@ -1,13 +1,13 @@
 //! The roles of a broker and its standby, and the state of the link between them.
 
 use crate::broker::status::Role;
-use crate::gui::widgets::event_text::Level;
+use crate::gui::texts::event_text::Level;
 use crate::system::CableName;
 use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
 
-/// What a machine does now, in ever fewer words; none if its broker has no standby and is none.
+/// What a machine does now, in ever fewer words; none if its broker is neither a primary nor a standby.
 pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>, Level)> {
     let options = super::broker(&snapshot.system, &host.name)?.settings.standby.as_ref()?;
     if let Some(lines) = text_lines(snapshot, host) {
@@ -43,7 +43,7 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
         Some(Role::Waiting) => (&["Waits for the other machine", "Waits"], Level::Warn),
         None => (&["Serves no clients"], Level::Normal),
     };
-    Some((texts.iter().map(|own| (*own).to_owned()).collect(), level))
+    Some((texts.iter().map(|text| (*text).to_owned()).collect(), level))
 }
 
 /// What a standby does with the messages of text clients, in ever fewer words; none if it has got none.
@@ -59,7 +59,7 @@ fn text_lines(snapshot: &Snapshot, host: &HostView) -> Option<Vec<String>> {
 }
 
 fn role_now(broker: &BrokerView) -> Option<Role> {
-    broker.role.filter(|_| broker.run.is_alive())
+    if broker.run.is_alive() { broker.role } else { None }
 }
 
 /// The link between the two machines.
@@ -76,14 +76,17 @@ pub(crate) enum Replication {
 }
 
 impl Replication {
-    /// None for any other cable.
+    /// The state of the link on this cable. None if the cable does not link a primary and its standby.
     pub(crate) fn of(snapshot: &Snapshot, cable: &CableName) -> Option<Self> {
         let pair = snapshot.brokers().filter(|(host, _)| {
             let options = super::broker(&snapshot.system, &host.name)
-                .and_then(|own| own.settings.standby.as_ref());
-            options.is_some_and(|own| own.cable == cable.as_str())
+                .and_then(|broker| broker.settings.standby.as_ref());
+            options.is_some_and(|options| options.cable == cable.as_str())
         });
         let pair: Vec<_> = pair.map(|(_, broker)| broker).collect();
+        if pair.is_empty() {
+            return None;
+        }
         let serves = |broker: &&BrokerView| {
             broker.run == RunState::Running && matches!(broker.role, Some(Role::Primary { .. }))
         };
@@ -95,7 +98,6 @@ impl Replication {
             && !snapshot.cables.iter().any(is_cut);
         let roles: Vec<_> = pair.into_iter().map(role_now).collect();
         let has = |role| roles.contains(&Some(role));
-        roles.first()?;
         let is_ready = has(Role::Standby { can_take_over: true });
         // The primary may be outside the system.
         let is_copied = has(Role::Primary { is_copied: true }) || is_ready && roles.len() == 1;

@@ -196,7 +196,8 @@ fn programs_and_brokers_can_be_frozen_and_thawed() {
     app.click("Thaw Card 1 monitor");
     let on_program = |action| Command::Node { node: program("card1_monitor"), action };
     let on_broker = |action| Command::Node { node: NodeName::new("board1"), action };
-    let (freeze, thaw) = (Action::Freeze, Action::Thaw);
+    let freeze = Action::Freeze;
+    let thaw = Action::Thaw;
     let expected = [on_program(freeze), on_broker(freeze), on_broker(thaw), on_program(thaw)];
     assert_eq!(app.take_commands(), expected);
 }

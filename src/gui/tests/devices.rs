@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::files::edit::NewTile;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::truth::Accuracy;
+use crate::gui::context::truth::Accuracy;
+use crate::gui::context::view::ViewContext;
 use crate::mqtt::Topic;
 use crate::verdict::ledger::Ledger;
 use crate::world::check_programs;
-use crate::world::truth::Owner;
+use crate::world::reading::truth::Owner;
 
 const TOPIC: &str = "tele/plug/SENSOR";
 const SHOWS: &str = "Global display shows Temperature as";
@@ -71,7 +71,7 @@ fn a_value_gets_a_tile_and_a_rule_and_is_marked_while_the_bridge_is_cut() {
     app.frames(30);
     assert!(
         !app.shows_part(SHOWS)
-            && app.snapshot().system.programs().all(|(.., own)| own.setup.tiles.is_empty())
+            && app.snapshot().system.programs().all(|(.., program)| program.setup.tiles.is_empty())
     );
 }
 
@@ -112,7 +112,7 @@ fn tiles(lab: &mut SimLab) -> Vec<(String, Accuracy)> {
     let tiles = cx
         .tiles()
         .iter()
-        .filter(|tile| matches!(tile.owner, Owner::Device(own) if own.tile().is_of_device));
+        .filter(|tile| matches!(tile.owner, Owner::Device(device) if device.tile().is_of_device));
     tiles
         .map(|tile| {
             (
@@ -144,7 +144,10 @@ fn a_message_changes_only_the_tiles_whose_keys_it_has() {
         assert_eq!(tiles(&mut lab), right(expected), "{payload}");
     }
     let snapshot = lab.snapshot();
-    assert_eq!(snapshot.program(&program("panel")).map(|(_, own)| &own.state.ignored), Some(&None));
+    assert_eq!(
+        snapshot.program(&program("panel")).map(|(_, view)| &view.state.ignored),
+        Some(&None)
+    );
 }
 
 #[test]
@@ -157,7 +160,7 @@ fn a_lost_reading_breaks_the_promise_of_the_displays() {
     assert!(
         breaches
             .iter()
-            .any(|own| own.description.ends_with("as 1, but its device has published 2")),
+            .any(|breach| breach.description.ends_with("as 1, but its device has published 2")),
         "{breaches:?}"
     );
 }
@@ -175,7 +178,7 @@ fn the_tiles_of_a_device_are_offline_after_its_will_until_it_is_back() {
     let snapshot = lab.snapshot();
     let (_, device) = snapshot
         .programs()
-        .filter(|(_, own)| own.setup.line().is_some())
+        .filter(|(_, view)| view.setup.line().is_some())
         .last()
         .expect("the subscriber");
     let expected = ["7", "Offline"].map(|value| (value.to_owned(), Accuracy::Offline));

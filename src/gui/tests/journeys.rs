@@ -43,17 +43,18 @@ fn all_views_have_the_same_journeys_and_these_add_up() {
                     world.run_until(step.at.unwrap_or_default());
                     world.execute(to_command(&step.action));
                 }
-                let (snapshot, context) =
-                    (world.snapshot(), format!("{}, seed {seed}", system.title));
+                let snapshot = world.snapshot();
+                let context = format!("{}, seed {seed}", system.title);
                 let all = &snapshot.lab.journeys;
-                let journeys: Vec<_> = all.since(0).filter_map(|own| all.get(own.key)).collect();
+                let journeys: Vec<_> =
+                    all.since(0).filter_map(|beginning| all.get(beginning.key)).collect();
                 assert_counts(&snapshot, &journeys, &context);
                 assert_packets(&snapshot, &journeys, &context);
                 assert_views(&snapshot, world.ledger(), &journeys, &context);
                 for hop in journeys.iter().flat_map(|journey| &journey.hops) {
                     let state = format!("{:?}", hop.state);
-                    *seen.entry(state.split(['(', ' ']).next().map(str::to_owned)).or_insert(0) +=
-                        1;
+                    let variant = state.split(['(', ' ']).next().map(str::to_owned);
+                    *seen.entry(variant).or_insert(0) += 1;
                 }
             }
         }
@@ -64,8 +65,9 @@ fn all_views_have_the_same_journeys_and_these_add_up() {
 fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
     let [mut published, mut bridged, mut delivered, mut waiting, mut lost, mut dropped, mut open] =
         [0_u64; 7];
-    for (journey, (index, visit)) in
-        journeys.iter().flat_map(|own| own.visits.iter().enumerate().map(move |visit| (own, visit)))
+    for (journey, (index, visit)) in journeys
+        .iter()
+        .flat_map(|journey| journey.visits.iter().enumerate().map(move |visit| (journey, visit)))
     {
         let Some(message) = &visit.message else { continue };
         let is_bridged = visit.hop.is_some_and(|hop| journey.hops[hop].visit.is_some());
@@ -113,7 +115,7 @@ fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
     for journey in journeys {
         for (entry, packet) in journey.hops.iter().flat_map(Hop::publishes) {
             assert_eq!(
-                packet.publish().map(|own| &own.payload),
+                packet.publish().map(|publish| &publish.payload),
                 Some(&journey.payload),
                 "{context}"
             );
@@ -122,7 +124,9 @@ fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
     }
     for entry in snapshot.entries.iter() {
         let key = snapshot.lab.journeys.key_of(entry);
-        if matches!(&entry.event, Event::Packet(packet) if packet.message().is_some() && (key.is_some() || packet.outcome.arrived()))
+        if let Event::Packet(packet) = &entry.event
+            && packet.message().is_some()
+            && (key.is_some() || packet.outcome.arrived())
         {
             assert!(
                 key.is_some() && key == owners.get(&entry.number).copied(),
@@ -144,26 +148,31 @@ fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], cont
     };
     let cx = crate::gui::fixtures::context(snapshot);
     for journey in journeys.iter().rev().step_by(1 + journeys.len() / VIEWED) {
-        let own = numbers(journey);
+        let publishes = numbers(journey);
         assert_eq!(
             follower.journey(journey.key).as_ref().map(numbers).as_ref(),
-            Some(&own),
+            Some(&publishes),
             "{context}"
         );
-        let Some(selected) = own.last().and_then(|last| MessagePackets::find(&cx, *last)) else {
+        let Some(selected) = publishes.last().and_then(|last| MessagePackets::find(&cx, *last))
+        else {
             continue;
         };
         let is_marked = |number: &u64| {
-            selected.contains(*number)
-                && matches!(snapshot.entries.get(*number).map(|entry| &entry.event), Some(Event::Packet(packet)) if packet.publish().is_some())
+            let Some(entry) = snapshot.entries.get(*number) else { return false };
+            let Event::Packet(packet) = &entry.event else { return false };
+            selected.contains(*number) && packet.publish().is_some()
         };
         let marked = (journey.key.0..=snapshot.entries.last_number()).filter(is_marked).count();
-        assert!(marked == own.len() && own.iter().all(is_marked), "{context}: {journey:?}");
+        assert!(
+            marked == publishes.len() && publishes.iter().all(is_marked),
+            "{context}: {journey:?}"
+        );
         if let (Origin::Client(_), Some(message)) =
-            (&journey.origin, journey.visits.first().and_then(|own| own.message.as_ref()))
+            (&journey.origin, journey.visits.first().and_then(|visit| visit.message.as_ref()))
         {
             let path = message_path::text(ledger, message.key, UtcOffset::UTC).expect("a path");
-            assert_eq!(path.matches(": PUBLISH ").count(), own.len(), "{context}: {path}");
+            assert_eq!(path.matches(": PUBLISH ").count(), publishes.len(), "{context}: {path}");
         }
     }
     for (_, program) in snapshot.programs() {

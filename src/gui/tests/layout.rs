@@ -14,7 +14,9 @@ use crate::files::discover::Choices;
 use crate::files::edit::Template;
 use crate::gui::app::arrangement::{self, Screen};
 use crate::gui::dialogs::unclear_files::Question;
-use crate::gui::widgets::{dialog, names, theme};
+use crate::gui::style::theme;
+use crate::gui::texts::names;
+use crate::gui::widgets::dialog;
 use crate::run::lesson;
 use crate::world::sim::World;
 use crate::world::snapshot::{NodeView, RunState};
@@ -54,8 +56,9 @@ impl Walk {
         app.harness.hover_at((self.screen * 0.8).to_pos2());
         for _ in 0..3 {
             let before = app.painted().concat();
-            let (unit, phase, modifiers) =
-                (egui::MouseWheelUnit::Point, egui::TouchPhase::Move, egui::Modifiers::NONE);
+            let unit = egui::MouseWheelUnit::Point;
+            let phase = egui::TouchPhase::Move;
+            let modifiers = egui::Modifiers::NONE;
             app.harness.event(egui::Event::MouseWheel {
                 source: egui::MouseWheelSource::Trackpad,
                 unit,
@@ -300,8 +303,8 @@ fn the_findings_and_the_questions_about_files() {
         let bridge = "connection link\naddress hub.example.org\ntopic a out\n";
         let files =
             [("edge.conf", bridge), ("one.conf", "listener 1883"), ("two.conf", "listener 1883")];
-        let (files, choices) =
-            (files.map(|(name, text)| (name.to_owned(), text.to_owned())), Choices::default());
+        let files = files.map(|(name, text)| (name.to_owned(), text.to_owned()));
+        let choices = Choices::default();
         let folder =
             Folder::from_files_choosing("site", &files.into(), &choices).expect("a folder");
         let mut question = Question::about(&folder, &choices).expect("a question");

@@ -13,10 +13,13 @@ use crate::gui::fixtures;
 
 /// The least size of a text and of a target, in points.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Limits(f32, f32);
+pub(super) struct Limits {
+    text: f32,
+    target: f32,
+}
 
-pub(super) const MOUSE: Limits = Limits(11.0, 24.0);
-pub(super) const FINGER: Limits = Limits(12.0, 44.0);
+pub(super) const MOUSE: Limits = Limits { text: 11.0, target: 24.0 };
+pub(super) const FINGER: Limits = Limits { text: 12.0, target: 44.0 };
 
 pub(super) fn faults<State>(harness: &Harness<'_, State>, limits: Limits) -> Vec<String> {
     let mut painting = Painting {
@@ -33,6 +36,7 @@ pub(super) fn faults<State>(harness: &Harness<'_, State>, limits: Limits) -> Vec
     [painting.faults, target_faults(harness, limits)].concat()
 }
 
+/// Follows the shapes of a frame in the order in which they are painted, and collects the faults of its texts.
 struct Painting<'a> {
     window: Rect,
     limits: Limits,
@@ -67,7 +71,8 @@ impl<'a> Painting<'a> {
     }
 
     fn add_text(&mut self, text: &'a TextShape, clip: Rect) {
-        let (words, sections) = (text.galley.text(), &text.galley.job.sections);
+        let words = text.galley.text();
+        let sections = &text.galley.job.sections;
         // A paragraph that begins in the middle of a line is no rectangle.
         for row in &text.galley.rows {
             let rect = row
@@ -80,21 +85,23 @@ impl<'a> Painting<'a> {
             if !visible.is_positive() {
                 continue;
             }
-            let is_code =
-                sections.iter().all(|own| own.format.font_id.family == FontFamily::Monospace);
+            let is_code = sections
+                .iter()
+                .all(|section| section.format.font_id.family == FontFamily::Monospace);
             let place =
                 self.boxes.iter().rev().find(|(_, shown)| shown.intersect(visible).is_positive());
             let place = place.map_or(self.window, |(place, _)| place.intersect(self.window));
             let other = self.texts.iter().find(|(other, _)| other.intersect(visible).is_positive());
-            let fault = if sections.iter().any(|own| own.format.font_id.size < self.limits.0) {
-                Some("is too small".to_owned())
-            } else if text.galley.elided || visible.width() < rect.width() && !is_code {
-                Some("is cut off".to_owned())
-            } else if !place.contains_rect(visible) {
-                Some("leaves its place".to_owned())
-            } else {
-                other.map(|(_, other)| format!("lies over {other:?}"))
-            };
+            let fault =
+                if sections.iter().any(|section| section.format.font_id.size < self.limits.text) {
+                    Some("is too small".to_owned())
+                } else if text.galley.elided || visible.width() < rect.width() && !is_code {
+                    Some("is cut off".to_owned())
+                } else if !place.contains_rect(visible) {
+                    Some("leaves its place".to_owned())
+                } else {
+                    other.map(|(_, other)| format!("lies over {other:?}"))
+                };
             self.faults.extend(fault.map(|fault| format!("{words:?} {fault}")));
             self.texts.push((visible, words));
         }
@@ -107,19 +114,20 @@ fn target_faults<State>(harness: &Harness<'_, State>, limits: Limits) -> Vec<Str
         node.label().is_some() && !matches!(node.role(), Role::Label | Role::Window | Role::Dialog)
     });
     let nodes: HashMap<_, _> = nodes.map(|node| (node.accesskit_node().locate().0, node)).collect();
-    let widgets: Vec<_> = harness.ctx.viewport(|own| {
-        own.prev_pass.widgets.layers().flat_map(|(_, widgets)| widgets).copied().collect()
+    let widgets: Vec<_> = harness.ctx.viewport(|viewport| {
+        viewport.prev_pass.widgets.layers().flat_map(|(_, widgets)| widgets).copied().collect()
     });
-    let (mut faults, mut earlier) = (Vec::new(), Vec::<(egui::WidgetRect, String)>::new());
+    let mut faults = Vec::new();
+    let mut earlier = Vec::<(egui::WidgetRect, String)>::new();
     for widget in widgets
         .into_iter()
-        .filter(|own| own.sense.interactive() && own.layer_id.order != Order::Tooltip)
+        .filter(|widget| widget.sense.interactive() && widget.layer_id.order != Order::Tooltip)
     {
         let Some(node) = nodes.get(&widget.id.accesskit_id()).map(NodeT::accesskit_node) else {
             continue;
         };
         let name = node.label().unwrap_or_default();
-        if widget.rect.size().min_elem() < limits.1 - 0.5 {
+        if widget.rect.size().min_elem() < limits.target - 0.5 {
             faults.push(format!("the target {name:?} is too small"));
         } else if !harness.ctx.content_rect().x_range().expand(0.5).contains(widget.rect.right()) {
             faults.push(format!("the target {name:?} is outside of the window"));

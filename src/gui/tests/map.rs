@@ -68,14 +68,16 @@ fn with_a_plus_a_laptop_shows_all_tiles() {
     app.press(Key::F5);
     app.harness.set_size(LAPTOP / 1.5);
     app.frames(4);
-    let (display, time) = (app.place("Select Global display: *"), app.place("Time of the run"));
+    let display = app.place("Select Global display: *");
+    let time = app.place("Time of the run");
     assert!(app.find("Map").is_some() && display.bottom() < time.top(), "{display} {time}");
 }
 
 #[test]
 fn the_map_fills_its_room_and_a_plus_enlarges_it() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
-    let (left, right) = (app.place("Select Board 1: *"), app.place("Select Board 2: *"));
+    let left = app.place("Select Board 1: *");
+    let right = app.place("Select Board 2: *");
     assert!(right.right() - left.left() > 0.95 * DESKTOP.x, "{left} {right}");
     // In pixels.
     let size_of_title = |app: &TestApp| {
@@ -96,8 +98,10 @@ fn the_map_fills_its_room_and_a_plus_enlarges_it() {
 
 #[test]
 fn a_moved_board_stays_there_at_the_next_start() {
-    let (mut app, mut storage) = (TestApp::new(&fixtures::dual_board()), MemoryStorage::default());
-    let (left, right) = (app.place("Select Board 1: *"), app.place("Select Board 2: *"));
+    let mut app = TestApp::new(&fixtures::dual_board());
+    let mut storage = MemoryStorage::default();
+    let left = app.place("Select Board 1: *");
+    let right = app.place("Select Board 2: *");
     app.drag(left.center(), right.center());
     app.harness.state().save(&mut storage);
     let files = Folder::builtin("dual-board").expect("a scenario");
@@ -195,7 +199,8 @@ fn the_cluster_gets_more_and_fewer_nodes() {
 fn clients_from_outside_have_a_row_on_the_map() {
     let mut snapshot = fixtures::dual_board();
     let mut app = TestApp::new(&snapshot);
-    let rows = |app: &TestApp| app.names().iter().filter(|own| own.starts_with("Select ")).count();
+    let rows =
+        |app: &TestApp| app.names().iter().filter(|name| name.starts_with("Select ")).count();
     let before = rows(&app);
     // The bridge of board 2 is no client from outside.
     let sessions = &mut broker_mut(&mut snapshot, 0).sessions;

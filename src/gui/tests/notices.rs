@@ -62,7 +62,8 @@ fn hints_go_away_when_they_are_followed() {
             && app.shows_part("at a bridge, and click a sensor again")
     );
     let mut mended = fixtures::dual_board();
-    let (cable, command) = (CableName::new("bridge_to_broker1"), CableCommand::Mend);
+    let cable = CableName::new("bridge_to_broker1");
+    let command = CableCommand::Mend;
     let event = Event::Cable { cable, command };
     mended.trace.push_back(Arc::new(Entry { number: 2, at: Duration::from_secs(9), event }));
     app.update(&mended);

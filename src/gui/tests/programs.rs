@@ -207,7 +207,8 @@ fn a_counter_shows_its_numbers_and_publishes_on_a_click() {
         assert_eq!(app.take_commands(), [Command::Publish { program: program("counter"), count }]);
     }
     let open = &mut program_mut(&mut snapshot, "counter").state.shown.counts[2];
-    (open.number, open.level) = (30, Level::Pending);
+    open.number = 30;
+    open.level = Level::Pending;
     set_count(&mut snapshot, "counter", "waiting", 0);
     app.update(&snapshot);
     assert!(
@@ -237,7 +238,8 @@ fn a_tally_shows_received_missing_and_doubled_numbers() {
     for (name, number) in [("missing", 3), ("doubled", 1), ("out of order", 2)] {
         set_count(&mut snapshot, "tally", name, number);
     }
-    let (at, text) = (Some(Duration::from_secs(4)), "17 came again".to_owned());
+    let at = Some(Duration::from_secs(4));
+    let text = "17 came again".to_owned();
     let lines = &mut program_mut(&mut snapshot, "tally").state.shown.lines;
     lines.push(Line { at, text, level: Level::Bad });
     app.update(&snapshot);
@@ -282,7 +284,8 @@ fn a_plus_closes_the_other_windows_only_while_they_have_no_room() {
 
 #[test]
 fn where_windows_cannot_be_placed_the_lab_starts_alone_and_says_so() {
-    let (title, note) = ("Board 2 - Global display", "Separate windows anyway");
+    let title = "Board 2 - Global display";
+    let note = "Separate windows anyway";
     let app = TestApp::on(Screen::plain(DESKTOP), &fixtures::dual_board());
     assert!(app.shows(title) && !app.shows_part(note));
     let mut app =

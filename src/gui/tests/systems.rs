@@ -1,4 +1,4 @@
-//! Each kind of system shows what it is about.
+//! The Lab shows what is special about each kind of system: a balancer, a cluster, a standby, HTTP, and bridge rules.
 
 use super::*;
 use crate::conf::builtin;
@@ -22,11 +22,12 @@ fn each_built_in_system_fits_a_laptop_throughout_its_script() {
         let mut run = Controller::new(Timeline::new(system, spec).expect("a run"));
         let mut app = TestApp::sized(&Snapshot { run_status: None, ..run.snapshot() }, WINDOW);
         let mut last = None;
-        while let Some(step) = run.snapshot().run_status.and_then(|own| own.script) {
+        while let Some(step) = run.snapshot().run_status.and_then(|status| status.script) {
             if last.replace(step) != Some(step) {
                 app.update(&Snapshot { run_status: None, ..run.snapshot() });
-                let (tabs, names) = (app.place("Topics").top(), app.names());
-                for card in names.iter().filter(|own| own.starts_with("Select ")) {
+                let tabs = app.place("Topics").top();
+                let names = app.names();
+                for card in names.iter().filter(|card| card.starts_with("Select ")) {
                     assert!(app.place(card).bottom() <= tabs, "{name}, step {step:?}: {card}");
                 }
             }
@@ -79,7 +80,7 @@ fn a_standby_shows_its_takeover_and_who_delivered_the_numbers() {
     assert!(
         ["from Primary", "from Backup"]
             .iter()
-            .all(|end| painted.iter().any(|own| own.ends_with(end))),
+            .all(|end| painted.iter().any(|text| text.ends_with(end))),
         "{painted:?}"
     );
 }

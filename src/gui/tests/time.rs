@@ -63,7 +63,8 @@ fn a_run_is_saved_to_a_file_or_copied_as_a_link() {
     snapshot.run_status = Some(fixtures::run_status());
     let mut app = TestApp::new(&snapshot);
     let shared = |app: &mut TestApp, saved| {
-        let (link, proposed) = (Ok(String::from("tb1:abc")), String::from("dual-board-7.toml"));
+        let link = Ok(String::from("tb1:abc"));
+        let proposed = String::from("dual-board-7.toml");
         let mut snapshot = snapshot.clone();
         let shared = Some(Arc::new(Shared { link, proposed, saved }));
         snapshot.run_status = Some(RunStatus { shared, ..fixtures::run_status() });

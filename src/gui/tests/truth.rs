@@ -8,7 +8,7 @@ use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
 use crate::gui::widgets::job::Runner;
 use crate::system::Action;
-use crate::world::truth;
+use crate::world::reading::truth;
 
 const RIGHT: &str = "The displays show the truth";
 
@@ -388,7 +388,8 @@ fn why_says_that_retained_messages_and_the_session_each_suffice() {
 
 #[test]
 fn the_export_has_the_run_before_a_reset_and_overwrites_nothing() {
-    let (mut app, folder) = (lab(), tempfile::tempdir().expect("a folder"));
+    let mut app = lab();
+    let folder = tempfile::tempdir().expect("a folder");
     app.click("Cut cable bridge_to_broker1");
     click_sensor(&mut app, 2);
     app.click("Reset");

@@ -10,9 +10,10 @@ use egui::{
 };
 use lucide_icons::Icon;
 
-use super::event_text::Level;
-use super::tokens::{Palette, Sizes, radius, space};
-use super::{event_text, text, theme};
+use crate::gui::style::tokens::{Palette, Sizes, radius, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text;
+use crate::gui::texts::event_text::Level;
 
 /// How long a button says that it has copied something, in seconds.
 const COPIED_TIME: f64 = 2.5;
@@ -131,7 +132,7 @@ impl<'a> Button<'a> {
         Self { is_enabled, ..self }
     }
 
-    /// Its neighbours then stay where they are when its text changes.
+    /// Sets a least width, so that its neighbours stay where they are when its text changes.
     pub(crate) fn min_width(self, min_width: f32) -> Self {
         Self { min_width, ..self }
     }
@@ -177,14 +178,17 @@ impl<'a> Button<'a> {
         ui: &mut Ui,
         make: impl FnOnce() -> Result<String, String>,
     ) -> Result<(), String> {
-        let (id, now) = (ui.scope_id().with(("copied", &self.text)), ui.input(|input| input.time));
+        let id = ui.scope_id().with(("copied", &self.text));
+        let now = ui.input(|input| input.time);
         let left = ui.data(|data| data.get_temp(id)).unwrap_or(0.0) - now;
-        let (normal, copied) = (self.icon(Icon::Copy), Self::new("Copied").icon(Icon::Check));
+        let normal = self.icon(Icon::Copy);
+        let copied = Self::new("Copied").icon(Icon::Check);
         let width = normal.size(ui).x.max(copied.size(ui).x);
         if left > 0.0 {
             ui.ctx().request_repaint_after(Duration::from_secs_f64(left));
         }
-        if (if left > 0.0 { copied } else { normal }).min_width(width).clicked(ui) {
+        let button = if left > 0.0 { copied } else { normal };
+        if button.min_width(width).clicked(ui) {
             ui.ctx().copy_text(make()?);
             ui.data_mut(|data| data.insert_temp(id, now + COPIED_TIME));
         }
@@ -203,26 +207,30 @@ impl<'a> Button<'a> {
             Rank::Tab(_) => space::XS / 2.0,
             _ => space::S,
         };
-        (padding, self.icon.map_or(0.0, |_| self.sizes(ui).icon_font().size + radius::S))
+        let icon_width =
+            if self.icon.is_some() { self.sizes(ui).icon_font().size + radius::S } else { 0.0 };
+        (padding, icon_width)
     }
 
     /// Its text. A long one is wrapped, so that the button is no wider than `room`.
     fn galley(&self, ui: &Ui, room: f32) -> Option<Arc<Galley>> {
+        if !self.shows_text {
+            return None;
+        }
         let (padding, icon) = self.margins(ui);
         let font = match self.sizes {
             Some(sizes) => sizes.font(),
             None => egui::TextStyle::Button.resolve(ui.style()),
         };
         let width = room - 2.0 * padding - icon - self.remark_width(ui);
-        let layout =
-            || ui.painter().layout(self.text.to_string(), font, Color32::PLACEHOLDER, width);
-        self.shows_text.then(layout)
+        Some(ui.painter().layout(self.text.to_string(), font, Color32::PLACEHOLDER, width))
     }
 
     fn remark_galley(&self, ui: &Ui) -> Option<Arc<Galley>> {
-        let font = self.sizes(ui).small_font();
-        (!self.remark.is_empty())
-            .then(|| text::line(ui.painter(), self.remark, font, f32::INFINITY))
+        if self.remark.is_empty() {
+            return None;
+        }
+        Some(text::line(ui.painter(), self.remark, self.sizes(ui).small_font(), f32::INFINITY))
     }
 
     fn remark_width(&self, ui: &Ui) -> f32 {
@@ -230,12 +238,12 @@ impl<'a> Button<'a> {
     }
 
     fn size_with(&self, ui: &Ui, galley: Option<&Arc<Galley>>) -> Vec2 {
-        let ((padding, icon), sizes) = (self.margins(ui), self.sizes(ui));
+        let (padding, icon) = self.margins(ui);
+        let sizes = self.sizes(ui);
         let least = vec2(sizes.control.max(self.min_width), sizes.control);
-        galley.map_or(least, |galley| {
-            let around = vec2(2.0 * padding + icon + self.remark_width(ui), space::M);
-            (galley.size() + around).ceil().max(least)
-        })
+        let Some(galley) = galley else { return least };
+        let around = vec2(2.0 * padding + icon + self.remark_width(ui), space::M);
+        (galley.size() + around).ceil().max(least)
     }
 
     /// The colours of the background and of the content.
@@ -268,6 +276,7 @@ impl<'a> Button<'a> {
         (fill.blend(palette.text.gamma_multiply(strength)), colour)
     }
 
+    /// Lets the button in `rect` sense clicks, paints it, and gives it its accessible name and its hint.
     fn finish(self, ui: &Ui, id: Id, rect: Rect, galley: Option<Arc<Galley>>) -> Response {
         let response =
             ui.interact(rect, id, if self.is_enabled { Sense::click() } else { Sense::hover() });
@@ -296,9 +305,12 @@ impl<'a> Button<'a> {
     }
 
     fn paint(&self, ui: &Ui, response: &Response, galley: Option<Arc<Galley>>, is_enabled: bool) {
-        let (painter, palette, sizes) = (ui.painter(), theme::palette(ui), self.sizes(ui));
+        let painter = ui.painter();
+        let palette = theme::palette(ui);
+        let sizes = self.sizes(ui);
         let (fill, colour) = self.colours(palette, response, is_enabled);
-        let ((padding, icon_width), rect) = (self.margins(ui), response.rect);
+        let (padding, icon_width) = self.margins(ui);
+        let rect = response.rect;
         let height = galley.as_ref().map_or(0.0, |galley| galley.size().y);
         // A target for a finger is larger than what it shows.
         let spare =
@@ -317,7 +329,8 @@ impl<'a> Button<'a> {
             }
             _ => {}
         }
-        let width = galley.as_ref().map_or(sizes.icon_font().size, |own| own.size().x + icon_width);
+        let width =
+            galley.as_ref().map_or(sizes.icon_font().size, |galley| galley.size().x + icon_width);
         let left = if self.rank == Rank::Item {
             rect.left() + padding
         } else {
@@ -372,7 +385,8 @@ pub(crate) fn choices<T: PartialEq, S: Into<Cow<'static, str>>>(
     let gap = std::mem::replace(&mut ui.spacing_mut().item_spacing.x, space::XS);
     for (value, text) in all {
         if Button::choice(text, value == *chosen).clicked(ui) && value != *chosen {
-            (*chosen, is_changed) = (value, true);
+            *chosen = value;
+            is_changed = true;
         }
     }
     ui.spacing_mut().item_spacing.x = gap;
@@ -385,7 +399,8 @@ pub(crate) fn menu<R>(
     width: f32,
     items: impl FnOnce(&mut Ui) -> R,
 ) -> Option<R> {
-    let (screen, style) = (button.ctx.content_rect(), button.ctx.global_style());
+    let screen = button.ctx.content_rect();
+    let style = button.ctx.global_style();
     let height = (screen.bottom() - button.rect.bottom()).max(button.rect.top()) - space::XL;
     let shown = egui::Popup::menu(button).show(|ui| {
         ui.set_style(style);

@@ -1,10 +1,12 @@
-//! Two stories side by side, or one below the other on a phone. The scenes of the second one come one by one.
+//! Compares two runs of a system: their stories stand side by side, or one below the other on a phone. The scenes of the second one come one by one.
 
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
 
-use super::tokens::NARROW;
-use super::{scene_text, text};
-use super::{symbol, theme};
+use super::symbol;
+use crate::gui::style::text;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::NARROW;
+use crate::gui::texts::scene_text;
 use crate::run::story::{Scene, Story, Tone};
 
 /// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
@@ -15,7 +17,7 @@ const SCENE_TIME: f32 = 0.7;
 #[derive(Debug)]
 pub(crate) struct Comparison {
     sides: [Side; 2],
-    /// In seconds.
+    /// How long the comparison has been shown, in seconds.
     age: f32,
     shows_all: bool,
 }
@@ -23,7 +25,7 @@ pub(crate) struct Comparison {
 #[derive(Debug)]
 struct Side {
     title: String,
-    /// Each with whether only this side has it.
+    /// Each scene, and whether only this side has it.
     scenes: Vec<(Scene, bool)>,
     states: Vec<String>,
     remarks: Vec<String>,
@@ -37,12 +39,13 @@ impl Comparison {
         remarks: fn(&Story) -> Vec<String>,
     ) -> Self {
         let sides = [0, 1].map(|at| {
-            let (own, other) = (stories[at], stories[1 - at]);
+            let story = stories[at];
+            let other = stories[1 - at];
             Side {
                 title: titles[at].to_owned(),
-                scenes: own.scenes.iter().cloned().zip(own.own_scenes(other)).collect(),
-                states: own.own_states(other),
-                remarks: remarks(own),
+                scenes: story.scenes.iter().cloned().zip(story.own_scenes(other)).collect(),
+                states: story.own_states(other),
+                remarks: remarks(story),
             }
         });
         Self { sides, age: 0.0, shows_all: false }
@@ -83,7 +86,7 @@ impl Side {
             .flat_map(|at| at..at + FIRST_SCENES);
         let chosen: Vec<_> =
             [before, first].into_iter().chain(decisive).flatten().chain(packets).collect();
-        // One scene takes no more room than the words that it is left out.
+        // A gap of one scene is filled: the scene takes no more room than the note that it is left out.
         let is_between =
             |at: usize| at > 0 && chosen.contains(&(at - 1)) && chosen.contains(&(at + 1));
         (0..self.scenes.len())
@@ -155,8 +158,9 @@ fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
         ui.horizontal_wrapped(|ui| {
             ui.label(text::capitalized(from));
             let (way, _) = ui.allocate_exact_size(vec2(56.0, 12.0), Sense::hover());
-            let (start, end, is_lost) =
-                (way.left_center(), way.right_center(), scene.caption.tone == Tone::Lost);
+            let start = way.left_center();
+            let end = way.right_center();
+            let is_lost = scene.caption.tone == Tone::Lost;
             symbol::arrow(ui.painter(), start, end, Stroke::new(1.5, colour), is_lost);
             if done < 1.0 {
                 ui.painter().circle_filled(start.lerp(end, done), 6.0, colour);

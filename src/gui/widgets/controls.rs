@@ -9,9 +9,10 @@ use egui::{
 use lucide_icons::Icon;
 
 use super::button::Button;
-use super::event_text::{self, Level};
-use super::tokens::space;
-use super::{symbol, text, theme};
+use super::symbol;
+use crate::gui::style::tokens::space;
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text::{self, Level};
 use crate::system::Action;
 use crate::world::snapshot::RunState;
 
@@ -36,7 +37,8 @@ pub(crate) fn actions(
     power: bool,
     can_freeze: bool,
 ) -> Option<Action> {
-    let (runs, exists) = (power && *run == RunState::Running, power && run.is_alive());
+    let runs = power && *run == RunState::Running;
+    let exists = power && run.is_alive();
     let start = if exists { Button::new("Start") } else { Button::primary("Start") };
     let mut all = vec![
         (start.icon(Icon::Play).enabled(power && !exists), Action::Start),
@@ -87,7 +89,8 @@ pub(crate) fn fold(
     if response.gained_focus() {
         response.scroll_to_me(None);
     }
-    let (painter, left) = (ui.painter(), rect.left_center());
+    let painter = ui.painter();
+    let left = rect.left_center();
     symbol::fold(painter, left + vec2(space::XS, 0.0), is_open, theme::palette(ui).weak);
     let galley = text::line(painter, title, font, rect.width() - space::L);
     text::put(painter, left + vec2(space::L, 0.0), egui::Align2::LEFT_CENTER, galley, colour);
@@ -174,7 +177,7 @@ pub(crate) fn run_state(power: bool, run: &RunState) -> Option<(&'static str, Le
 pub(crate) fn part_state(ui: &mut Ui, power: bool, run: &RunState) {
     let (text, level) = run_state(power, run).unwrap_or(("Running", Level::Good));
     status(ui, level, text);
-    if let (true, RunState::Failed(reason)) = (power, run) {
+    if power && let RunState::Failed(reason) = run {
         super::dialog::error(ui, reason);
     }
 }
@@ -187,9 +190,13 @@ pub(crate) fn remark(ui: &mut Ui, text: impl Into<String>) -> Response {
 /// A path as it is typed or pasted: with `~` for the home folder, or in quotes.
 pub(in crate::gui) fn typed_path(text: &str) -> PathBuf {
     let text = text.trim().trim_matches('"');
-    text.strip_prefix("~/")
-        .zip(std::env::home_dir())
-        .map_or_else(|| text.into(), |(rest, home)| home.join(rest))
+    if let Some(rest) = text.strip_prefix("~/")
+        && let Some(home) = std::env::home_dir()
+    {
+        home.join(rest)
+    } else {
+        text.into()
+    }
 }
 
 /// Asks the inspector to scroll to the form of the selected part.

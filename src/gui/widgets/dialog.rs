@@ -4,8 +4,8 @@ use egui::{Align2, Frame, Id, Label, Modal, RichText, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::button::Button;
-use super::theme;
-use super::tokens::{NARROW, radius, space};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, radius, space};
 
 /// The width of a dialog with a few fields, and of one with lists or tables; in points.
 pub(crate) const SMALL: f32 = 480.0;
@@ -24,7 +24,8 @@ pub(crate) fn show<R>(
     width: f32,
     content: impl FnOnce(&mut Ui) -> R,
 ) -> Shown<R> {
-    let (screen, style) = (ui.ctx().content_rect().size(), ui.style().clone());
+    let screen = ui.ctx().content_rect().size();
+    let style = ui.style().clone();
     let (outer, inner) =
         if screen.x < NARROW { (space::S, space::M) } else { (space::XL, space::XL) };
     let top = if screen.y < 800.0 || screen.x < NARROW { space::L } else { screen.y / 10.0 };
@@ -48,8 +49,9 @@ pub(crate) fn show<R>(
         });
         (closes.inner, content(ui))
     });
-    let is_closed = modal.should_close() || modal.inner.0;
-    Shown { inner: modal.inner.1, is_closed }
+    let is_dismissed = modal.should_close();
+    let (is_close_clicked, inner) = modal.inner;
+    Shown { inner, is_closed: is_dismissed || is_close_clicked }
 }
 
 /// The part of a dialog that scrolls if the screen is too low. It leaves room for `rows` rows of buttons below it.

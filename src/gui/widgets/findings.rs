@@ -5,10 +5,11 @@ use egui::{Color32, Label, TextFormat, Ui};
 use lucide_icons::Icon;
 
 use super::button::Button;
-use super::event_text::Level;
-use super::theme;
-use super::tokens::Palette;
-use super::{controls, names};
+use super::controls;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::Palette;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::lint::{Finding, Severity};
 use crate::text::{capitalized, visible};
 use crate::verdict::Diagnosis;
@@ -39,7 +40,8 @@ pub(crate) fn show_findings<'a>(ui: &mut Ui, findings: impl Iterator<Item = &'a 
 
 /// A message in which the parts in backticks have the font of code instead.
 pub(crate) fn with_code(ui: &Ui, text: &str, colour: Color32) -> LayoutJob {
-    let (sizes, mut job) = (theme::sizes(ui), LayoutJob::default());
+    let sizes = theme::sizes(ui);
+    let mut job = LayoutJob::default();
     for (piece, is_code) in text.split('`').zip([false, true].into_iter().cycle()) {
         let font = if is_code { sizes.code_font() } else { sizes.font() };
         let background = if is_code { theme::palette(ui).button } else { Color32::TRANSPARENT };

@@ -11,7 +11,8 @@ use crossbeam_channel::{Receiver, RecvTimeoutError};
 use egui::{Context, Id, Ui};
 use web_time::Instant;
 
-use super::{IN_BROWSER, controls, theme};
+use crate::gui::style::theme;
+use crate::gui::widgets::{IN_BROWSER, controls};
 use crate::run::slices::next_slice;
 
 /// How long a frame computes in a browser. On a desktop, it waits this long for a new job, so that a short one shows no

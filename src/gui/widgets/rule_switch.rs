@@ -2,8 +2,9 @@
 
 use egui::{Align2, CursorIcon, Id, Rect, Role, Sense, Ui, WidgetInfo};
 
-use super::tokens::{Sizes, radius, space};
-use super::{part_text, text, theme};
+use crate::gui::style::tokens::{Sizes, radius, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::part_text;
 use crate::mqtt::{BridgeRule, Direction, QoS};
 
 /// What a click changes.
@@ -52,7 +53,7 @@ impl Switch {
 }
 
 pub(crate) fn width(sizes: Sizes) -> f32 {
-    SWITCHES.as_flattened().iter().map(|own| own.width(sizes)).sum::<f32>() + space::XS
+    SWITCHES.as_flattened().iter().map(|switch| switch.width(sizes)).sum::<f32>() + space::XS
 }
 
 /// Shows both switches from the left edge of `rect` on. `ends` are the titles of the board that has the bridge and of the
@@ -63,10 +64,12 @@ pub(crate) fn show(
     rule: &BridgeRule,
     (ends, name): ([&str; 2], &str),
 ) -> Option<Switch> {
-    let (palette, painter) = (theme::palette(ui), ui.painter());
-    let (mut left, mut clicked) = (rect.left(), None);
+    let palette = theme::palette(ui);
+    let painter = ui.painter();
+    let mut left = rect.left();
+    let mut clicked = None;
     for group in SWITCHES {
-        let width: f32 = group.iter().map(|own| own.width(sizes)).sum();
+        let width: f32 = group.iter().map(|switch| switch.width(sizes)).sum();
         let face =
             rect.y_range().shrink(((rect.height() - sizes.line() - space::M) / 2.0).max(0.0));
         painter.rect_filled(
@@ -78,11 +81,11 @@ pub(crate) fn show(
             let place = Rect::from_x_y_ranges(left..=left + switch.width(sizes), rect.y_range());
             left = place.right();
             let (is_chosen, what, hint) = match switch {
-                Switch::Direction(own) => {
-                    (own == rule.direction(), "Direction", part_text::way(own, ends))
+                Switch::Direction(direction) => {
+                    (direction == rule.direction(), "Direction", part_text::way(direction, ends))
                 }
-                Switch::Qos(own) => {
-                    (own == rule.qos(), "QoS", part_text::guarantee(own).to_owned())
+                Switch::Qos(qos) => {
+                    (qos == rule.qos(), "QoS", part_text::guarantee(qos).to_owned())
                 }
             };
             let word = switch.word();
@@ -115,7 +118,9 @@ pub(crate) fn show(
             let response = response
                 .on_hover_cursor(CursorIcon::PointingHand)
                 .on_hover_text(format!("{what} {word}: {hint}"));
-            clicked = (response.clicked() && !is_chosen).then_some(switch).or(clicked);
+            if response.clicked() && !is_chosen {
+                clicked = Some(switch);
+            }
         }
         left += space::XS;
     }

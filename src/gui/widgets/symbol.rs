@@ -1,6 +1,6 @@
 //! Symbols that are drawn as shapes, because their sizes and directions vary. This file defines no colours.
 
-use super::tokens::radius;
+use crate::gui::style::tokens::radius;
 use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, Vec2, pos2, vec2};
 
 /// The symbol of a sensor's state, about `size` points high: a tick, a cross or an empty ring.

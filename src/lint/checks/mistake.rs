@@ -5,6 +5,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use crate::compat::markers::is_about_unreadable;
+use crate::conf::mosquitto::Config;
 use crate::conf::{Mistake, MistakeKind};
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -75,6 +76,24 @@ fn notes(system: &System) -> impl Iterator<Item = &Mistake> {
     system.nodes.iter().flat_map(|node| &node.conf.notes)
 }
 
+/// What could make a mistake false, and the severity that it has for that reason.
+fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
+    let site = conf.site()?;
+    let refuses_all = mistake.kind == MistakeKind::RefusesAll;
+    if refuses_all && !conf.origins.unread_includes.is_empty() {
+        return Some((Severity::Note, "an included file has the logins".to_owned()));
+    }
+    // A line that mosquitto misreads is there, whatever a script adds to the file.
+    if !(mistake.stops_mosquitto() || refuses_all || is_about_unreadable(&mistake.message)) {
+        return None;
+    }
+    // If the files are checked on their own machine, a missing file stops the broker. Nothing in them says whether they are,
+    // or whether another service really makes the file.
+    let is_likely = site.is_about_file_of_other_machine(mistake)
+        || site.writer_of_missing_file(mistake).is_some();
+    Some((if is_likely { Severity::Warning } else { Severity::Note }, site.doubt(mistake)?))
+}
+
 /// Adds a finding for each mistake of this kind. It is only a note if something that was not followed could make it false.
 fn of_kind<'a>(
     system: &System,
@@ -83,24 +102,20 @@ fn of_kind<'a>(
     kind: MistakeKind,
     severity: Severity,
 ) {
-    let sites = LazyCell::new(|| {
-        let confs = system.nodes.iter().filter_map(|node| Some((&node.conf, node.conf.site()?)));
-        let files = confs.flat_map(|(conf, site)| conf.files().map(move |file| (file, site)));
+    let confs = LazyCell::new(|| {
+        let confs = system.nodes.iter().map(|node| &node.conf);
+        let files = confs.flat_map(|conf| conf.files().map(move |file| (file, conf)));
         files.collect::<BTreeMap<_, _>>()
     });
     for mistake in mistakes.into_iter().filter(|mistake| mistake.kind == kind) {
-        // A line that mosquitto misreads is there, whatever a script adds to the file.
-        let may_be_false = mistake.stops_mosquitto()
-            || kind == MistakeKind::RefusesAll
-            || is_about_unreadable(&mistake.message);
-        let site = sites.get(mistake.file.as_str()).filter(|_| may_be_false);
-        let (severity, message) = match site.and_then(|site| site.doubt(mistake)) {
-            Some(doubt) => {
-                // If the files are checked on their own machine, a missing file stops the broker. Nothing in them says
-                // whether they are.
-                let is_likely = site.is_some_and(|site| site.container.is_none())
-                    && is_about_unreadable(&mistake.message);
-                let severity = if is_likely { Severity::Warning } else { Severity::Note };
+        let conf = confs.get(mistake.file.as_str());
+        // What the image may have is listed as not checked.
+        let site = conf.and_then(|conf| conf.site());
+        if site.is_some_and(|site| site.is_about_file_of_image(mistake)) {
+            continue;
+        }
+        let (severity, message) = match conf.and_then(|conf| doubt(conf, mistake)) {
+            Some((severity, doubt)) => {
                 (severity, format!("{}; you can ignore this if {doubt}", mistake.message))
             }
             None => (severity, mistake.message.clone()),

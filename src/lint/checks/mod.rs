@@ -157,7 +157,7 @@ impl Finding {
 }
 
 /// Line numbers in words: `line 3`, `lines 3, 4 and 7`.
-pub(crate) fn lines_text(lines: &[usize]) -> String {
+fn lines_text(lines: &[usize]) -> String {
     match lines {
         [] => String::new(),
         [only] => format!("line {only}"),

@@ -40,7 +40,9 @@ fn similar_name(system: &System, link: &Link<'_>, found: &mut Findings) {
     let others = system.nodes.iter().enumerate().filter(|(at, _)| *at != link.local_node);
     let mut others = others.map(|(_, node)| node);
     let at = link.at(link.lines.line_or_start("address"));
-    let has_other_port = |node: &&Node| node.name == host && !node.conf.listens_on(address.port);
+    let has_other_port = |Node { name, conf, .. }: &&Node| {
+        name == host && !conf.listens_on(address.port) && !conf.may_have_unseen_listeners()
+    };
     if let Some(Node { name, conf, .. }) = others.clone().find(has_other_port) {
         let what = format!(
             "`{name}` does not listen on port {}, so {address} is assumed to be a broker outside these files",

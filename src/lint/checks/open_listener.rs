@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::conf::reach::Login;
+use crate::conf::site::Source;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -22,7 +23,7 @@ fn find(system: &System, found: &mut Findings) {
     for (index, node) in system.nodes.iter().enumerate() {
         for reach in node
             .conf
-            .reach()
+            .known_reach()
             .into_iter()
             .filter(|reach| reach.from_network && reach.login == Login::None)
         {
@@ -38,6 +39,11 @@ fn find(system: &System, found: &mut Findings) {
                 Some((file, line)) if has_users => {
                     format!("change {file}:{line}, which allows anonymous clients, to `false`")
                 }
+                // Another config file replaces that of the image, with its listener.
+                _ if node.conf.site().is_some_and(|site| site.source == Source::Image) => format!(
+                    "start the service with a config file that has `listener {port}`, `allow_anonymous false` and a \
+                     `password_file`"
+                ),
                 _ => "write `allow_anonymous false` and add a `password_file`".to_owned(),
             };
             let clients = reach
@@ -75,6 +81,7 @@ fn find(system: &System, found: &mut Findings) {
                 format!("port {port} accepts {clients} without a password"),
                 fix,
             );
+            found.depends_on_scripts_of(&node.conf);
         }
     }
 }

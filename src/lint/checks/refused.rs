@@ -2,6 +2,8 @@
 
 use crate::broker::reasons::{Ending, Refusal};
 use crate::conf::MistakeKind;
+use crate::conf::mosquitto::Config;
+use crate::conf::site::Container;
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Node, Severity, System};
 
@@ -31,6 +33,10 @@ fn find(system: &System, found: &mut Findings) {
         let is_about_retain =
             refusal == Some(Refusal::WillRetained) || ending == Some(Ending::RetainNotAvailable);
         let (option, fix) = match refusal {
+            _ if is_about_retain && !link.conf.may_know("bridge_outgoing_retain") => (
+                "notifications",
+                "allow retained messages at the remote broker: mosquitto 1 cannot send them without the retain flag",
+            ),
             _ if is_about_retain => ("notifications", "write `bridge_outgoing_retain false`"),
             _ if ending == Some(Ending::StartTypeOnce) => {
                 ("start_type", "write `start_type automatic`")
@@ -50,6 +56,10 @@ fn find(system: &System, found: &mut Findings) {
                 | Refusal::WillSize
                 | Refusal::ServiceWillTopic,
             ) => ("notifications", "write `notifications false`"),
+            Some(Refusal::KeepAlive) => (
+                "keepalive_interval",
+                "give the bridge a `keepalive_interval` that is not above the remote broker's `max_keepalive`",
+            ),
             _ => (
                 "address",
                 "change this setting of the remote broker, or change the bridge so that the setting allows it",
@@ -61,6 +71,10 @@ fn find(system: &System, found: &mut Findings) {
             format!("bridge {} never connects: {why}", link.settings.name),
             fix,
         );
+        let remote = system.remote_node(link).map(|node| &node.conf);
+        let has_script =
+            |conf: &&Config| conf.container().is_some_and(Container::may_change_config);
+        found.depends_on_scripts_of(remote.filter(has_script).unwrap_or(link.conf));
         if is_about_retain {
             // Without the state message alone, its first retained message would end the connection.
             found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(false))]);

@@ -28,6 +28,7 @@ fn check(found: &mut Findings, link: &Link<'_>) {
             &what,
             fix,
         );
+        found.depends_on_scripts_of(link.conf);
     };
     let settings = link.settings;
     if let Some(problem) = service.port_problem(port, settings.tls.is_some()) {

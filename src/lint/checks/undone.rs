@@ -25,7 +25,7 @@ fn find(system: &System, found: &mut Findings) {
             let (rule, other) = (&link.settings.rules[*at], &link.settings.rules[*earlier]);
             let what = format!(
                 "this rule is ignored, because mosquitto takes it for a repetition of line {} (`{other}`)",
-                link.lines.rules[*earlier].line
+                link.rule_at(*earlier).1
             );
             let (severity, fix) = if rule == other {
                 (Severity::Note, "remove one of the two lines")
@@ -72,7 +72,7 @@ fn without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direct
             let what = format!("unsubscribes from `{filter}`, so this rule brings nothing in");
             (other, what, "write `both` in one rule, or put the `out` rule first")
         };
-        let what = format!("line {} (`{}`) {what}", link.lines.rules[other].line, rules[other]);
+        let what = format!("line {} (`{}`) {what}", link.rule_at(other).1, rules[other]);
         let place = link.at(link.lines.rules[at].line);
         found.add(Severity::Warning, place, what, fix);
         found.propose([if subscribing.contains_key(filter) {

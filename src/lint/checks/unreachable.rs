@@ -4,8 +4,8 @@ use core::net::IpAddr;
 
 use crate::broker::Address;
 use crate::broker::transport::Protocol;
-use crate::conf::mosquitto::{Config, TLS_PORT};
-use crate::conf::reach::Login;
+use crate::conf::mosquitto::{ADD_TLS, Config, Listener, TLS_PORT};
+use crate::conf::reach::{Login, Reach};
 use crate::conf::site::{Container, Effect, Lead, Source};
 use crate::files::discover::compose::CONF;
 use crate::lint::system::Link;
@@ -33,6 +33,7 @@ fn find(system: &System, found: &mut Findings) {
         {
             let what = format!("bridge {} never connects: {what}", link.settings.name);
             found.add(Severity::Warning, link.at(link.lines.line_or_start("address")), what, fix);
+            found.depends_on_scripts_of(link.conf);
         }
     }
 }
@@ -63,6 +64,9 @@ fn of_text_listeners(conf: &Config, found: &mut Findings) {
 
 fn of_broker(conf: &Config, found: &mut Findings) {
     let Some(site) = conf.site() else { return };
+    if conf.may_have_unseen_listeners() {
+        return;
+    }
     let open = "`listener 1883`, a `password_file` and `allow_anonymous false`; then each client needs a login";
     let Some(container) = conf.container() else {
         if conf.listeners.is_empty() {
@@ -152,17 +156,35 @@ fn of_addresses(conf: &Config, container: &Container, found: &mut Findings) {
     }
 }
 
-/// The file with a listener's line, or the one that would get it.
-fn file_of(conf: &Config, line: usize) -> &str {
-    if line == 0 { conf.beginning().0 } else { conf.at(line).0 }
+/// What opens a port that only the broker's own machine can reach.
+fn how_to_open(conf: &Config, reach: &Reach) -> String {
+    let Listener { port, line, .. } = reach.listener;
+    if line > 0 {
+        let file = conf.at(line).0;
+        return format!(
+            "in {file}, write `listener {port}` without an address, which opens the port to others"
+        );
+    }
+    // The first `listener` line makes `allow_anonymous false` the default, also for the clients of today.
+    let lines = if conf.lines.options.contains_key("allow_anonymous") {
+        format!("`listener {port}`, which opens the port to others")
+    } else {
+        format!(
+            "`listener {port}` and `allow_anonymous true`, which lets everybody in, or else that listener and a \
+             `password_file`; then each client needs a login"
+        )
+    };
+    match conf.site().map(|site| site.source) {
+        Some(Source::Image | Source::NoConfig) => {
+            format!("start that service with a config file that has {lines}")
+        }
+        _ => format!("in {}, add {lines}", conf.beginning().0),
+    }
 }
 
 /// What is wrong with an address, and what to do.
 fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(String, String)> {
     let has_tls = link.settings.tls.is_some() || link.lines.options.contains_key("bridge_psk");
-    let add_tls =
-        "add `bridge_cafile FILE`, or `bridge_capath /etc/ssl/certs` for a well-known authority"
-            .to_owned();
     let lead = link.conf.site().and_then(|site| site.leads.get(address));
     if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
         let fix = "write the name of the other service with the port of its `listener`, or `host.docker.internal` \
@@ -186,13 +208,25 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
         lead.and_then(Lead::broker).and_then(|(at, port)| Some((system.nodes.get(at)?, port)))
     else {
         let lacks_tls = address.port == TLS_PORT && !has_tls && link.remote_node.is_none();
-        return lacks_tls
-            .then(|| (format!("port {TLS_PORT} is the port for TLS, but the bridge has no option that turns TLS on"), add_tls));
+        if !lacks_tls {
+            return None;
+        }
+        return Some((
+            format!(
+                "port {TLS_PORT} is the port for TLS, but the bridge has no option that turns TLS on; you can ignore \
+                 this if that port has no TLS"
+            ),
+            format!("if the remote port has TLS, {ADD_TLS}"),
+        ));
     };
-    let (name, ports) = (&remote.name, remote.conf.reach());
+    let name = &remote.name;
+    let ports = remote.conf.known_reach();
     let Some(reach) =
         ports.iter().filter(|own| own.listener.port == port).max_by_key(|own| own.from_containers)
     else {
+        if remote.conf.may_have_unseen_listeners() {
+            return None;
+        }
         let fix = format!("write `address {}:{}`", address.host, ports[0].listener.port);
         return matches!(lead, Some(Lead::Named(..)))
             .then(|| (format!("{name} does not listen on port {port}"), fix));
@@ -203,27 +237,24 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
         // The listener has that finding.
         None
     } else if !(reach.from_containers || (address.is_loopback() && reach.from_machine)) {
-        Some((
-            format!("{name} accepts only clients on its own machine"),
-            format!(
-                "in {}, write `listener {port}` without an address, which opens the port to others",
-                file_of(&remote.conf, reach.listener.line)
-            ),
-        ))
+        let fix = how_to_open(&remote.conf, reach);
+        Some((format!("{name} accepts only clients on its own machine"), fix))
     } else if transport.protocol != Protocol::Mqtt || reach.is_text {
         Some((
             format!("port {port} of {name} is not for plain MQTT"),
             "connect to a listener with `protocol mqtt`".to_owned(),
         ))
     } else if transport.tls.is_some() && !has_tls {
-        Some((format!("{name} expects TLS on port {port}"), add_tls))
+        Some((format!("{name} expects TLS on port {port}"), ADD_TLS.to_owned()))
+    } else if has_tls && transport.tls.is_none() && !has_key {
+        Some((
+            format!("{name} has no TLS on port {port}"),
+            format!(
+                "remove the bridge's TLS options, or give {name} a further `listener` with a `certfile` and a \
+                 `keyfile`, and connect to that port"
+            ),
+        ))
     } else {
-        (has_tls && transport.tls.is_none() && !has_key).then(|| {
-            (
-                format!("{name} has no TLS on port {port}"),
-                "give that listener a `certfile` and a `keyfile`; then all its clients need TLS"
-                    .to_owned(),
-            )
-        })
+        None
     }
 }

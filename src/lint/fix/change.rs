@@ -250,13 +250,18 @@ impl Change {
         }
     }
 
+    /// The option that it writes; none for a change of rules.
+    fn option(&self) -> Option<&'static str> {
+        match self {
+            Self::Bridge(_, option) => Some(option.line().0),
+            Self::Broker(_, option) => Some(option.line().0),
+            Self::Rule(..) | Self::RemoveBridge(_) => None,
+        }
+    }
+
     /// Whether only mosquitto 2.1 knows its line.
     pub(super) fn needs_2_1(&self) -> bool {
-        match self {
-            Self::Bridge(_, option) => is_new_in_2_1(option.line().0),
-            Self::Broker(_, option) => is_new_in_2_1(option.line().0),
-            Self::Rule(..) | Self::RemoveBridge(_) => false,
-        }
+        self.option().is_some_and(is_new_in_2_1)
     }
 
     /// Whether there are changes, and the real brokers know their lines.
@@ -269,18 +274,21 @@ impl Change {
             && changes.iter().all(|change| {
                 let conf = &system.nodes[change.node(links)].conf;
                 let is_old = conf.settings.limits.mosquitto_version == MosquittoVersion::V2_0;
-                !(matches!(source(conf), Source::VerneMq | Source::Toml)
-                    || is_old && change.needs_2_1())
+                !(matches!(source(conf), Source::VerneMq | Source::Toml | Source::Unseen)
+                    || is_old && change.needs_2_1()
+                    || change.option().is_some_and(|option| !conf.may_know(option)))
             })
     }
 
-    pub(super) fn cost(&self, links: &[Link<'_>]) -> Option<Cost> {
+    pub(super) fn cost(&self, system: &System, links: &[Link<'_>]) -> Option<Cost> {
         match self {
             Self::Bridge(_, BridgeOption::OutgoingRetain(false)) => Some(Cost::NotRetained),
             Self::Broker(_, BrokerOption::UsualQueue) => Some(Cost::Memory),
             Self::Bridge(_, BridgeOption::LocalState) => Some(Cost::NoBridgeState),
-            Self::Bridge(link, BridgeOption::TryPrivate) => {
-                links[*link].remote_node.is_none().then_some(Cost::NeedsMosquitto)
+            Self::Bridge(link, BridgeOption::TryPrivate)
+                if system.may_lead_to_other_broker(&links[*link]) =>
+            {
+                Some(Cost::NeedsMosquitto)
             }
             Self::Rule(link, at, Some(new)) => {
                 match (links[*link].settings.rules[*at].qos(), new.qos()) {

@@ -44,6 +44,21 @@ impl Edit {
         !matches!(self.action, Action::AddBelow(_))
     }
 
+    /// For each line after these edits, and for line 0, its number in the original text. A new line has the number of
+    /// the line above it. `numbers` says the same before the edits, which are in the order of their lines.
+    #[cfg(feature = "live")]
+    pub(crate) fn follow_lines(edits: &[Self], numbers: &mut Vec<usize>) {
+        for edit in edits.iter().rev() {
+            match edit.action {
+                Action::Write(_) => {}
+                Action::AddBelow(_) => numbers.insert(edit.line, numbers[edit.line]),
+                Action::Remove | Action::RemoveBridge => {
+                    debug_assert!(false, "`--fix` removes no line");
+                }
+            }
+        }
+    }
+
     /// The text of a file after these edits, which are in the order of their lines.
     pub(crate) fn apply_all(edits: &[Self], text: &str) -> String {
         let mut document = Document::new(text);
@@ -72,6 +87,12 @@ impl Edit {
 
     /// What to do, for a reader who looks at the file `here`.
     pub(super) fn words(edits: &[Self], here: &str) -> String {
+        let removes_bridge =
+            |edit: &Self| edit.action == Action::RemoveBridge && edit.is_in_a_conf_file();
+        if edits.len() > 1 && edits.iter().all(removes_bridge) {
+            let places = joined(edits.iter().map(|edit| edit.place(here)), "and");
+            return format!("remove the bridges that begin in {places}");
+        }
         let is_one = |one: &Self, other: &Self| {
             (&one.file, one.line) == (&other.file, other.line)
                 && (!one.rewrites() && !other.rewrites() || !one.is_in_a_conf_file())
@@ -84,6 +105,11 @@ impl Edit {
         words.collect::<Vec<_>>().join(", and ")
     }
 
+    fn place(&self, here: &str) -> String {
+        let Self { file, line, .. } = self;
+        if file == here { format!("line {line}") } else { format!("{file}:{line}") }
+    }
+
     fn words_for_one_place(edits: &[Self], here: &str) -> String {
         let Self { file, line, action, source } = &edits[0];
         let added = edits.iter().filter_map(|edit| match &edit.action {
@@ -91,10 +117,14 @@ impl Edit {
             Action::Remove | Action::RemoveBridge => None,
         });
         let added = joined(added, "and");
-        let place = if file == here { format!("line {line}") } else { format!("{file}:{line}") };
+        let place = edits[0].place(here);
         match action {
-            _ if matches!(source, Source::Image | Source::NoConfig) => {
-                format!("give the service in {place} a config file with {added}")
+            _ if *source == Source::Image => format!(
+                "start the service in {place} with a copy of its image's config file, which decides who can connect, \
+                 and add {added} to that copy"
+            ),
+            _ if *source == Source::NoConfig => {
+                format!("start the service in {place} with `-c` and a config file that has {added}")
             }
             Action::Write(_) | Action::AddBelow(_) if *source == Source::Compose => {
                 format!("write {added} in the config of the service in {place}")

@@ -105,7 +105,7 @@ impl Fix {
         let mut edits: Vec<_> = edits.collect();
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
         edits.dedup_by(|one, other| one.0 == other.0);
-        let cost = changes.iter().filter_map(|change| change.cost(links)).max();
+        let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
         let (edits, changes) = edits.into_iter().unzip();
         let mut locations = confs.values().filter_map(Config::site).map(|site| site.location);
         let bad_location =
@@ -171,7 +171,9 @@ impl Fix {
             }
             Some(Cost::NotQueued) => "; then its messages are not queued during a cut".to_owned(),
             Some(Cost::NeedsMosquitto) => {
-                "; a remote broker that is not mosquitto may then refuse the bridge".to_owned()
+                "; do that only if the remote broker is mosquitto, because others may then refuse the bridge. With those, \
+                 forward each topic in one direction only"
+                    .to_owned()
             }
             Some(Cost::Duplicates) => {
                 "; with QoS 1 instead of 2, a message can be delivered twice".to_owned()
@@ -189,7 +191,11 @@ impl Fix {
             }
         };
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
-        let version = if needs_2_1 { "; this needs mosquitto 2.1" } else { "" };
+        let version = if needs_2_1 {
+            "; this needs mosquitto 2.1: with 2.0, use `bridge_protocol_version mqttv311` for a persistent session"
+        } else {
+            ""
+        };
         let switches_on = self
             .changes
             .iter()

@@ -91,10 +91,10 @@ fn sessions(link: &Link<'_>, is_incoming: bool) -> Proposals {
     if !(is_incoming && lacks_expiry(link)) {
         return vec![keep];
     }
-    let expiry = Change::Bridge(link.number, BridgeOption::SessionExpiry);
     // Mosquitto 2.0 has no option for the expiry.
-    let older = Change::Bridge(link.number, BridgeOption::Mqtt311);
-    [expiry, older].map(|last| keep.iter().cloned().chain([last]).collect()).into()
+    let options = [BridgeOption::SessionExpiry, BridgeOption::Mqtt311].into_iter();
+    let known = options.filter(|option| link.conf.may_know(option.line().0));
+    known.map(|option| [&keep[..], &[Change::Bridge(link.number, option)]].concat()).collect()
 }
 
 /// Whether the session at the remote broker ends with the connection, whatever `cleansession` says.

@@ -22,7 +22,7 @@ use crate::conf::mosquitto::Config;
 use crate::conf::site::{Image, Lead, Location, StoreRival};
 use crate::experiment::{InFlight, Outcome, Retained};
 use crate::files::folder::transaction::Protection;
-use crate::lint::limits::{gaps_of_bridge, gaps_of_broker};
+use crate::lint::limits::{Place, gaps_of_bridge, gaps_of_broker};
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, Node, System};
 use crate::lint::{Finding, find_all};
@@ -43,16 +43,16 @@ pub(crate) enum Risk {
     Protected(String, Protection),
     #[error("{0} is read more than once, or by several brokers")]
     SharedFile(String),
-    #[error("{file}:{line} has the finding `{id}`, which must be corrected first")]
-    OtherFinding { file: String, line: usize, id: &'static str },
+    #[error("{place} has the finding `{id}`, which must be corrected first")]
+    OtherFinding { place: Place, id: &'static str },
     #[error("{0} has a mistake, which must be corrected first")]
-    Mistake(String),
+    Mistake(Place),
     #[error("messages go round in a loop, which must be corrected first")]
     Loop,
     #[error("{0} has no listener, so it may be a part of another config file")]
     MayBeIncluded(String),
     #[error("`check` did not follow {0}")]
-    NotFollowed(String),
+    NotFollowed(Place),
     #[error(
         "with the limits of broker `{0}`, a burst of QoS 1 messages can be dropped or held back"
     )]
@@ -89,6 +89,18 @@ pub(crate) enum Risk {
     NewFinding(&'static str),
     #[error("the system is too large to simulate all its messages")]
     TooLarge,
+}
+
+impl Risk {
+    /// The place that it names, if that can be a line.
+    pub(crate) fn place_mut(&mut self) -> Option<&mut Place> {
+        match self {
+            Self::OtherFinding { place, .. } | Self::Mistake(place) | Self::NotFollowed(place) => {
+                Some(place)
+            }
+            _ => None,
+        }
+    }
 }
 
 /// A fix, or a part of one that is useful by itself, and whether it is safe.
@@ -218,7 +230,7 @@ impl<'a> Judge<'a> {
         }
         let (file, line) = (edit.file.clone(), edit.line);
         let id = self.mistakes.get(&(file.clone(), line)).filter(|_| edit.rewrites())?;
-        Some(Risk::OtherFinding { file, line, id })
+        Some(Risk::OtherFinding { place: Place { file, line: Some(line) }, id })
     }
 
     /// What stands against any change of a broker. A missing password file or certificate does not: people keep those out
@@ -232,16 +244,13 @@ impl<'a> Judge<'a> {
             own.conf.files().any(|file| file == mistake.file)
                 && !is_about_unreadable(&mistake.message)
         });
-        let place = |file: &str, line: Option<usize>| {
-            line.map_or(file.to_owned(), |line| format!("{file}:{line}"))
-        };
-        let gap = || Some(Risk::NotFollowed(gaps_of_broker(own).into_iter().next()?.subject));
-        mistake.map(|own| Risk::Mistake(place(&own.file, own.line))).or_else(gap)
+        let gap = || Some(Risk::NotFollowed(gaps_of_broker(own).into_iter().next()?.place));
+        mistake.map(|mistake| Risk::Mistake(Place::of(mistake))).or_else(gap)
     }
 
     /// The same for a bridge and its two brokers.
     fn of_bridge(&self, link: &Link<'_>) -> Option<Risk> {
-        let gap = || Some(Risk::NotFollowed(gaps_of_bridge(link).into_iter().next()?.subject));
+        let gap = || Some(Risk::NotFollowed(gaps_of_bridge(link).into_iter().next()?.place));
         ends(link).find_map(|node| self.of_broker(node)).or_else(gap)
     }
 

@@ -11,12 +11,12 @@ use crate::text::capitalized;
 use crate::trace::{Endpoint, Event, names};
 use crate::verdict::journey::{self, HopState, Journey, JourneyKey};
 use crate::world::Snapshot;
-use crate::world::advice::is_mosquitto;
-use crate::world::follower::Follower;
 use crate::world::history::{Change, What};
+use crate::world::reading::advice::is_mosquitto;
+use crate::world::reading::follower::Follower;
+use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
+use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::ProgramView;
-use crate::world::truth::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
-use crate::world::truth::{Owner, Tile};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {

@@ -12,9 +12,10 @@ use crate::system::{Action, CableName, Command, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{HopState, Loss};
 use crate::verdict::ledger::Ledger;
+use crate::world::Snapshot;
 use crate::world::fixtures::{SimLab, doors};
+use crate::world::reading::truth;
 use crate::world::snapshot::NodeView;
-use crate::world::{Snapshot, truth};
 
 const BRIDGE: &str = "bridge_to_broker1";
 

@@ -10,7 +10,7 @@ use crate::trace::{Endpoint, names};
 use crate::verdict::journey::{
     Beginning, Hop, HopState, Journey, JourneyKey, Origin, Receiver, text,
 };
-use crate::world::follower::Follower;
+use crate::world::reading::follower::Follower;
 use crate::world::snapshot::{ProgramView, RunState};
 use crate::world::{Snapshot, is_at_rest};
 

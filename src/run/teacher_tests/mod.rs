@@ -18,9 +18,10 @@ use crate::conf::scenario::PrivateStep;
 use crate::system::command::to_command;
 use crate::system::{Command, NodeName};
 use crate::trace::Event;
+use crate::world::Snapshot;
+use crate::world::reading::truth;
 use crate::world::sim::World;
 use crate::world::snapshot::{BridgeState, RunState};
-use crate::world::{Snapshot, truth};
 
 /// A system is at rest when no packet has passed for so long.
 const QUIET: Duration = Duration::from_millis(700);

@@ -1,9 +1,12 @@
 //! The fix for each problem: in terms of MQTT, and then for the usual library of the program's language.
+//! A fix asks for nothing that the trace shows the program to do already.
 
 use super::Plan;
-use super::problem::Problem;
+use super::problem::{Need, Problem, WhyOffline, WhyOnline};
+use crate::mqtt::QoS;
+use crate::text::joined;
 use crate::verdict::Cause;
-use crate::world::conduct::Attempts;
+use crate::world::reading::conduct::Attempts;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Language {
@@ -29,12 +32,25 @@ impl Language {
     }
 }
 
-pub(super) fn fix(problem: &Problem, plan: &Plan) -> Option<String> {
+/// `has_lost_network_thread` says that an error has ended that thread of the program.
+pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool) -> Option<String> {
+    let needs_network_thread = problem.is_lateness()
+        || matches!(problem, Problem::GaveUp(_) | Problem::StillOffline { .. });
+    if has_lost_network_thread && needs_network_thread && !matches!(problem, Problem::NoAttempt(_))
+    {
+        return Some(
+            "correct or catch this error: one that leaves a callback ends paho's network thread"
+                .to_owned(),
+        );
+    }
     let library = plan.language.and_then(|language| in_library(problem, language));
     let option = match problem {
         _ if plan.is_in_lab => "",
-        Problem::Ended(_) | Problem::EndedWithoutBroker(_) => {
+        Problem::Ended(_) | Problem::EndedWithoutBroker(_) if !plan.is_supervised => {
             "; if a supervisor starts it again, test it with `--restart`"
+        }
+        _ if problem.is_lateness() && !plan.patience.is_zero() => {
+            "; if it is only slow, raise `--patience`"
         }
         _ if problem.is_lateness() => "; if it is only slow, test it with `--patience SECONDS`",
         _ => "",
@@ -43,9 +59,9 @@ pub(super) fn fix(problem: &Problem, plan: &Plan) -> Option<String> {
     Some(format!("{}{library}{option}", in_mqtt(problem)?))
 }
 
-fn in_mqtt(problem: &Problem) -> Option<&'static str> {
+fn in_mqtt(problem: &Problem) -> Option<String> {
     use Problem as P;
-    Some(match problem {
+    let fix = match problem {
         P::Ended(_) => "catch the error, and connect again in a loop",
         P::EndedWithoutBroker(_) | P::NoFirstConnection(_) => {
             "repeat the first connection until it succeeds"
@@ -55,7 +71,7 @@ fn in_mqtt(problem: &Problem) -> Option<&'static str> {
             "after each lost connection, connect again until that succeeds"
         }
         P::GaveUp(_) => "try again after the CONNACK \"server unavailable\"",
-        P::NoPause { .. } => Attempts::FIX,
+        P::NoPause { .. } | P::ShortPause { .. } => Attempts::FIX,
         P::MoreConnections { .. } | P::KeepsReconnecting(_) => {
             "reconnect in one place only: the library may already do it for the old client"
         }
@@ -67,35 +83,81 @@ fn in_mqtt(problem: &Problem) -> Option<&'static str> {
             "start timers and add handlers once, and not after each connection"
         }
         P::Changed(_) => "use the same code for the first connection and for later ones",
-        P::DroppedReadings { .. } => {
+        P::DroppedReadings { qos: QoS::AtMostOnce, .. } => {
             "if each reading counts, keep it while there is no connection, and publish it with QoS 1"
         }
-        P::CleanSession => Cause::CleanSession.fix()?,
+        P::DroppedReadings { .. } => "if each reading counts, keep it while there is no connection",
+        P::CleanSession(needs) => {
+            return Some(format!("if it needs them, {}", session_steps(needs)));
+        }
+        P::NoExpiry(needs) => return Some(session_steps(needs)),
+        P::ChangedId { .. } => Cause::AbandonedSession.fix()?,
         P::Qos0Subscription => Cause::Qos0Subscription.fix()?,
         P::NotRepublished(_) => "publish the retained state after each connection",
         P::NoKeepAlive => "set a keep-alive, such as 60 s",
+        P::NotNoticed { has_pinged: true, .. } => "connect again if a PINGREQ gets no answer",
         P::NotNoticed { .. } => {
             "send PINGREQ within the keep-alive, and connect again if no answer comes"
         }
         P::NoAnswer(_) => "let the message handler receive and answer on the new connection",
+        P::StateOverwritten { is_subscribed: true, .. } => {
+            "publish no default after a connection; at the start, wait for the retained state"
+        }
         P::StateOverwritten { .. } => {
             "publish no default after a connection; at the start, subscribe to that topic, and wait for the retained state"
         }
-        P::StillOffline { .. } => Cause::StaleWill.fix()?,
-        P::StillOnline { is_will_retained: false, .. } => "set the retain flag of the will",
-        P::StillOnline { .. } => {
-            "publish the payload of the will before DISCONNECT, with the retain flag"
+        P::StillOffline { why, .. } => match why {
+            WhyOffline::NotPublished => Cause::StaleWill.fix()?,
+            WhyOffline::NotRetained => {
+                "set the retain flag of the status that it publishes after a connection"
+            }
+            WhyOffline::PublishesWill => {
+                "publish the payload of the will only before a DISCONNECT, and not when a connection is lost"
+            }
+            WhyOffline::LateWill => {
+                "use the same client id for each connection, so that the broker ends the old one first"
+            }
+        },
+        P::StillOnline { why, .. } => match why {
+            WhyOnline::WillNotRetained => "set the retain flag of the will",
+            WhyOnline::NoFarewell => {
+                "publish the payload of the will before DISCONNECT, with the retain flag"
+            }
+            WhyOnline::FarewellNotRetained => {
+                "set the retain flag of the status that it publishes before DISCONNECT"
+            }
+        },
+        P::NoWill { is_retained: true, .. } => {
+            "give CONNECT a retained will such as `offline` on that topic"
         }
-        P::NoWill { .. } => "give CONNECT a retained will such as `offline` on that topic",
+        P::NoWill { .. } => {
+            "retain the status, and give CONNECT a retained will such as `offline` on that topic"
+        }
         P::NotStopped(_) => "end within ten seconds after SIGTERM",
         P::BadPayload(..) if !problem.is_failure() => {
             "raise the library's limit on packets, or set `max_packet_size` in the broker"
         }
-        P::BadPayload(..) | P::LostConnection | P::Unacknowledged(_) | P::LoopEnded => {
+        P::BadPayload(..)
+        | P::LostConnection
+        | P::Unacknowledged(_)
+        | P::LoopEnded
+        | P::NetworkThreadEnded => {
             "check each payload before you use it, and catch errors in the message callback"
         }
         P::NoAttempt(_) | P::Undecided(_) => return None,
-    })
+    };
+    Some(fix.to_owned())
+}
+
+fn session_steps(needs: &[Need]) -> String {
+    let steps = needs.iter().map(|need| match need {
+        Need::FixedId => "give it a fixed client id",
+        Need::PersistentSession => "turn Clean Session off",
+        Need::NoCleanStart => "turn Clean Start off",
+        Need::Expiry => "set a Session Expiry Interval in its CONNECT",
+        Need::Qos1 => "subscribe with QoS 1",
+    });
+    joined(steps, "and")
 }
 
 fn in_library(problem: &Problem, language: Language) -> Option<&'static str> {
@@ -115,6 +177,12 @@ fn in_library(problem: &Problem, language: Language) -> Option<&'static str> {
             "MQTT.js: keep `reconnectPeriod` above 0, and do not call `end`"
         }
         (P::GaveUp(_), JavaScript) => "MQTT.js: `reconnectOnConnackError: true`",
+        (P::NotNoticed { .. }, JavaScript) => {
+            "MQTT.js 4 notices a silent link only with `reschedulePings: false`"
+        }
+        (P::NoExpiry(_), Python) => {
+            "paho: `SessionExpiryInterval` in the `properties` of `connect`"
+        }
         (P::NotSubscribed(_), Python) => "paho: in `on_connect`",
         (P::NoWill { .. }, Python) => "paho: `will_set` with `retain=True`, before `connect`",
         _ => return None,

@@ -4,12 +4,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::log::Log;
-use super::problem::Problem;
+use super::problem::{Need, Problem, WhyOffline};
 use super::profile::Profile;
+use super::quotation::quoted;
 use super::series::{GREETING, Rhythm, Series, differing_ids};
-use crate::mqtt::QoS;
+use crate::mqtt::packet::{Connect, ProtocolLevel};
+use crate::mqtt::{Message, QoS};
 use crate::text::listed;
-use crate::trace::payload_preview;
+use crate::verdict::TrackedConnection;
 
 pub(super) struct Judge<'a> {
     pub log: &'a Log,
@@ -147,8 +149,11 @@ impl Judge<'_> {
             |series: &Series| self.log.wills().any(|will| will.message.topic == series.topic);
         self.countable().filter(|(series, ..)| !is_status(series)).find_map(|(series, _, rate)| {
             let count = -self.surplus(series, rate)?;
-            (count > (rate * outage / 2.0).max(0.7))
-                .then(|| Problem::DroppedReadings { topic: series.topic.clone(), count })
+            (count > (rate * outage / 2.0).max(0.7)).then(|| Problem::DroppedReadings {
+                topic: series.topic.clone(),
+                count,
+                qos: series.qos,
+            })
         })
     }
 
@@ -157,10 +162,21 @@ impl Judge<'_> {
         let stale = wills.find(|will| self.log.retained.get(&will.topic) == Some(&will.payload));
         let stale = stale.map(|will| Problem::StillOffline {
             topic: will.topic.clone(),
-            payload: payload_preview(&will.payload),
+            payload: quoted(&will.payload),
+            why: self.why_offline(will),
         });
         let has_lost_will = self.log.wills().count() < self.profile.wills().count();
         stale.or(has_lost_will.then(|| Problem::Changed("connects without its will".to_owned())))
+    }
+
+    fn why_offline(&self, will: &Message) -> WhyOffline {
+        let connected = self.log.links().map(|link| link.began).min().unwrap_or_default();
+        match self.log.series_on(&will.topic).filter(|series| series.last() >= connected) {
+            None => WhyOffline::NotPublished,
+            Some(series) if series.payload == will.payload => WhyOffline::PublishesWill,
+            Some(series) if series.is_retained => WhyOffline::LateWill,
+            Some(_) => WhyOffline::NotRetained,
+        }
     }
 
     fn retained(&self) -> Option<Problem> {
@@ -173,15 +189,55 @@ impl Judge<'_> {
 
     /// Why its broker keeps no messages for it while it is away.
     pub(super) fn missed_meanwhile(&self) -> Option<Problem> {
-        self.log.links().filter(|link| !link.subscriptions.is_empty()).find_map(|link| {
-            if link.connect.keeps_session() {
-                link.subscriptions
-                    .values()
-                    .any(|qos| *qos == QoS::AtMostOnce)
-                    .then_some(Problem::Qos0Subscription)
+        let subscribers = self.log.links().filter(|link| !link.subscriptions.is_empty());
+        subscribers.map(|link| (link, self.needs(link))).find_map(|(link, needs)| {
+            if link.connect.keeps_session() && !link.connect.clean_start {
+                needs.contains(&Need::Qos1).then_some(Problem::Qos0Subscription)
+            } else if self.log.always_resumes(&link.connect) {
+                Some(Problem::NoExpiry(needs))
             } else {
-                Some(Problem::CleanSession)
+                Some(Problem::CleanSession(needs))
             }
         })
+    }
+
+    /// What this later connection lacks, so that it gets no messages from the time before it.
+    fn needs(&self, link: &TrackedConnection) -> Vec<Need> {
+        let connect = &link.connect;
+        let has_mqtt5 = connect.level == ProtocolLevel::V5;
+        let mut needs = Vec::new();
+        if connect.client_id.as_str().is_empty() || !self.profile.has_had_id(&connect.client_id) {
+            needs.push(Need::FixedId);
+        }
+        if connect.clean_start {
+            needs.push(if has_mqtt5 { Need::NoCleanStart } else { Need::PersistentSession });
+        }
+        if has_mqtt5 && !connect.keeps_session() {
+            needs.push(Need::Expiry);
+        }
+        if link.subscriptions.values().any(|qos| *qos == QoS::AtMostOnce) {
+            needs.push(Need::Qos1);
+        }
+        needs
+    }
+
+    /// Whether this CONNECT asks for a session that is meant to outlast its process.
+    pub(super) fn wants_lasting_session(&self, connect: &Connect) -> bool {
+        connect.keeps_session() && self.log.always_resumes(connect)
+    }
+
+    /// Whether it has such a session under a new client id now, in place of one that it had at first.
+    pub(super) fn changed_id(&self) -> Option<Problem> {
+        let present = || self.log.links().map(|link| &*link.connect);
+        let is_gone = |old: &Connect| present().all(|connect| connect.client_id != old.client_id);
+        let old = self
+            .profile
+            .first_connections
+            .iter()
+            .find(|old| self.wants_lasting_session(old) && is_gone(old))?;
+        let new = present().find(|new| {
+            self.wants_lasting_session(new) && !self.profile.has_had_id(&new.client_id)
+        })?;
+        Some(Problem::ChangedId { old: old.client_id.clone(), new: new.client_id.clone() })
     }
 }

@@ -1,6 +1,8 @@
-//! What the trace shows of the client that is tested. It judges nothing.
+//! What the trace shows of the client that is tested. It judges nothing. Its connections and their
+//! subscriptions are those of the verdict's [`Tracker`].
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,28 +12,30 @@ use super::series::{BEAT, Series, differing_ids};
 use crate::broker::inventory::PayloadDigest;
 use crate::broker::{self, StateChange};
 use crate::cable::Direction;
-use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Will};
-use crate::mqtt::{ClientId, Filter, Packet, PacketId, QoS, Topic};
+use crate::mqtt::packet::{Connect, Publish, Will};
+use crate::mqtt::{ClientId, Filter, Packet, PacketId, Topic};
 use crate::system::Action;
 use crate::trace::fact::Fact;
 use crate::trace::{Entry, Event, PacketEvent};
-use crate::world::conduct::OtherProtocol;
+use crate::verdict::{Subscriptions, TrackedConnection, Tracker, Transition};
+use crate::world::reading::conduct::OtherProtocol;
 
 /// So many topics are followed.
 pub(super) const MAX_TOPICS: usize = 5_000;
 
-pub(super) type Subscriptions = BTreeMap<Filter, QoS>;
-
 #[derive(Debug, Default)]
 pub(super) struct Log {
-    /// Its open connections, by their numbers.
-    links: BTreeMap<u64, Link>,
+    tracker: Tracker,
+    /// The numbers of its open connections, each with the ids of the messages that it has not acknowledged there.
+    links: BTreeMap<u64, BTreeSet<PacketId>>,
     /// When each connection began that the broker has accepted, and the CONNECT of the last one.
     accepted: Vec<Duration>,
     pub last_connect: Option<Connect>,
-    /// The subscriptions of its persistent sessions, while it is away.
-    pub sessions: BTreeMap<ClientId, Subscriptions>,
-    /// The number of filters in all its SUBSCRIBE packets, and when the last new one came.
+    /// The persistent sessions that the broker has for it.
+    pub sessions: BTreeSet<ClientId>,
+    /// The client ids with which it has asked for a clean start. paho does that only in its first CONNECT.
+    clean_ids: BTreeSet<ClientId>,
+    /// The number of filters in all its SUBSCRIBE packets, and when it has last asked for a new one.
     pub subscribes: u32,
     pub last_new_filter: Duration,
     /// The filters that it has given up by itself.
@@ -50,6 +54,9 @@ pub(super) struct Log {
     /// Its attempts to connect during failures.
     pub attempts: u64,
     pub refusals: u64,
+    /// When it has last made such an attempt, and when it has last sent PINGREQ.
+    pub last_attempt: Option<Duration>,
+    pub last_ping: Option<Duration>,
     /// How often it has connected with the id of one of its open connections.
     pub takeovers: usize,
     /// When it has last closed a connection, and when it has last sent DISCONNECT.
@@ -70,15 +77,6 @@ pub(super) struct Log {
     last_entry: Option<u64>,
 }
 
-#[derive(Debug)]
-pub(super) struct Link {
-    pub connect: Connect,
-    pub began: Duration,
-    is_accepted: bool,
-    pub subscriptions: Subscriptions,
-    pub unacknowledged: BTreeSet<PacketId>,
-}
-
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Process {
     pub started: Duration,
@@ -88,7 +86,8 @@ pub(super) struct Process {
 }
 
 impl Log {
-    pub(super) fn record(&mut self, subject: &Subject, entry: &Entry) {
+    pub(super) fn record(&mut self, subject: &Subject, entry: &Arc<Entry>) {
+        let transition = self.tracker.record(entry);
         let is_next =
             self.last_entry.replace(entry.number).is_none_or(|last| last + 1 == entry.number);
         self.gaps += usize::from(!is_next || matches!(entry.event, Event::Missed { .. }));
@@ -100,9 +99,15 @@ impl Log {
                 if event.outcome.arrived()
                     && event.connection.target.as_board() == Some(&subject.board) =>
             {
-                self.record_packet(subject, entry.at, event);
+                self.record_packet(subject, entry.at, event, transition.as_ref());
             }
-            Event::ConnectionEnded { connection, .. } => self.end_link(connection.number),
+            // The client cannot use a connection whose CONNACK it has not got.
+            Event::Packet(event) if matches!(transition, Some(Transition::ConnAck)) => {
+                self.links.remove(&event.connection.number);
+            }
+            Event::ConnectionEnded { connection, .. } => {
+                self.links.remove(&connection.number);
+            }
             Event::Broker {
                 board,
                 event: broker::Event::Published { packet, topic, retain: true, .. },
@@ -131,6 +136,7 @@ impl Log {
         match fact {
             Fact::Attempts { cable, attempts } if cable == subject.cable() => {
                 self.attempts = attempts.count;
+                self.last_attempt = Some(at);
             }
             Fact::ClosedByClient { connection } if self.links.contains_key(&connection) => {
                 self.closed_at = at;
@@ -149,7 +155,7 @@ impl Log {
             {
                 let kept: BTreeSet<_> = state.retained.items.iter().map(|own| &own.topic).collect();
                 self.retained.retain(|topic, _| kept.contains(topic));
-                self.sessions.retain(|id, _| {
+                self.sessions.retain(|id| {
                     !state.sessions.is_complete()
                         || state.sessions.items.iter().any(|own| own.client == *id)
                 });
@@ -158,23 +164,24 @@ impl Log {
         }
     }
 
-    fn record_packet(&mut self, subject: &Subject, at: Duration, event: &PacketEvent) {
+    fn record_packet(
+        &mut self,
+        subject: &Subject,
+        at: Duration,
+        event: &PacketEvent,
+        transition: Option<&Transition>,
+    ) {
         let (number, is_sent) = (event.connection.number, event.direction == Direction::Out);
         match event.packet() {
-            Some(packet) if self.links.contains_key(&number) => self.follow_link(at, event, packet),
+            Some(packet) if self.links.contains_key(&number) => {
+                self.follow_link(at, event, packet, transition);
+            }
             _ if !subject.has(&event.connection) => {}
             Some(Packet::Connect(connect)) => {
                 let id = Some(&connect.client_id).filter(|id| !id.as_str().is_empty());
                 let is_taken = self.links().any(|link| Some(&link.connect.client_id) == id);
                 self.takeovers += usize::from(is_taken);
-                let link = Link {
-                    connect: Connect::clone(connect),
-                    began: at,
-                    is_accepted: false,
-                    subscriptions: Subscriptions::new(),
-                    unacknowledged: BTreeSet::new(),
-                };
-                self.links.insert(number, link);
+                self.links.insert(number, BTreeSet::new());
             }
             Some(_) => self.has_unknown_link |= self.accepted.is_empty(),
             None => self.other_protocol = self.other_protocol.or(OtherProtocol::of(&event.bytes)),
@@ -189,23 +196,32 @@ impl Log {
         }
     }
 
-    fn follow_link(&mut self, at: Duration, event: &PacketEvent, packet: &Packet) {
-        let (number, is_sent) = (event.connection.number, event.direction == Direction::Out);
-        let Some(link) = self.links.get_mut(&number) else { return };
+    fn follow_link(
+        &mut self,
+        at: Duration,
+        event: &PacketEvent,
+        packet: &Packet,
+        transition: Option<&Transition>,
+    ) {
+        let number = event.connection.number;
+        let is_sent = event.direction == Direction::Out;
+        let Some(unacknowledged) = self.links.get_mut(&number) else { return };
+        let Some(link) = self.tracker.connection(number) else { return };
         match packet {
-            Packet::ConnAck(answer) if answer.reason.is_error() => self.refusals += 1,
-            Packet::ConnAck(answer) => self.accept(number, answer.session_present),
+            Packet::ConnAck(_) if !link.is_accepted => self.refusals += 1,
+            Packet::ConnAck(_) if matches!(transition, Some(Transition::ConnAck)) => {
+                self.accept(number);
+            }
             Packet::Subscribe(request) => {
-                for (filter, options) in &request.filters {
+                for (filter, _) in &request.filters {
                     self.subscribes = self.subscribes.saturating_add(1);
                     self.unsubscribed.remove(filter);
-                    if link.subscriptions.insert(filter.clone(), options.qos).is_none() {
+                    if !link.subscriptions.contains_key(filter) {
                         self.last_new_filter = at;
                     }
                 }
             }
             Packet::Unsubscribe(request) => {
-                link.subscriptions.retain(|own, _| !request.filters.contains(own));
                 self.unsubscribed.extend(request.filters.iter().cloned());
             }
             Packet::Publish(publish) if is_sent => {
@@ -213,49 +229,37 @@ impl Log {
             }
             Packet::Publish(publish) => {
                 self.received += 1;
-                link.unacknowledged.extend(publish.packet_id);
+                unacknowledged.extend(publish.packet_id);
             }
             Packet::PubAck(ack) | Packet::PubRec(ack) if is_sent => {
-                link.unacknowledged.remove(&ack.id);
+                unacknowledged.remove(&ack.id);
             }
+            Packet::PingReq => self.last_ping = Some(at),
             Packet::Disconnect(_) => {
                 if is_sent {
                     self.left_at = at;
                 }
-                self.end_link(number);
+                self.links.remove(&number);
             }
             _ => {}
         }
     }
 
-    fn accept(&mut self, number: u64, session_present: bool) {
-        let Some(mut link) = self.links.remove(&number) else { return };
-        let Connect { client_id, level, clean_start, will, .. } = &link.connect;
-        let same = self
-            .links
-            .iter()
-            .find(|(_, old)| old.is_accepted && old.connect.client_id == *client_id);
-        if let Some((&old, _)) = same.filter(|_| !client_id.as_str().is_empty()) {
-            self.end_link(old);
+    fn accept(&mut self, number: u64) {
+        let Some(link) = self.tracker.connection(number) else { return };
+        if link.connect.keeps_session() {
+            self.sessions.insert(link.session.client.clone());
+        } else {
+            self.sessions.remove(&link.session.client);
         }
-        // MQTT 3.1 has no session present flag.
-        let is_resumed = session_present || *level == ProtocolLevel::V31 && !clean_start;
-        link.subscriptions
-            .extend(self.sessions.remove(client_id).filter(|_| is_resumed).unwrap_or_default());
-        self.wills.extend(
-            will.iter().map(|own| (own.message.topic.clone(), own.message.payload.clone())),
-        );
+        if link.connect.clean_start {
+            self.clean_ids.insert(link.connect.client_id.clone());
+        }
+        if let Some(Will { message, .. }) = &link.connect.will {
+            self.wills.insert(message.topic.clone(), message.payload.clone());
+        }
         self.accepted.insert(self.accepted.partition_point(|at| *at <= link.began), link.began);
-        self.last_connect = Some(link.connect.clone());
-        self.links.insert(number, Link { is_accepted: true, ..link });
-    }
-
-    fn end_link(&mut self, number: u64) {
-        let kept = self
-            .links
-            .remove(&number)
-            .filter(|link| link.is_accepted && link.connect.keeps_session());
-        self.sessions.extend(kept.map(|link| (link.connect.client_id, link.subscriptions)));
+        self.last_connect = Some(Connect::clone(&link.connect));
     }
 
     fn end_process(&mut self, at: Duration, is_success: Option<bool>) {
@@ -274,8 +278,7 @@ impl Log {
             self.note_new_topic(at, topic);
         }
         if let Some(index) = self.indexes.get(topic).copied().or_else(|| self.add_topic(topic)) {
-            self.series[index].add(at);
-            self.series[index].is_retained = publish.retain && !publish.payload.is_empty();
+            self.series[index].add_message(at, publish);
         }
     }
 
@@ -310,8 +313,14 @@ impl Log {
     }
 
     /// Its accepted connections, oldest first.
-    pub(super) fn links(&self) -> impl Iterator<Item = &Link> {
-        self.links.values().filter(|link| link.is_accepted)
+    pub(super) fn links(&self) -> impl Iterator<Item = &TrackedConnection> {
+        let open = self.links.keys().filter_map(|number| self.tracker.connection(*number));
+        open.filter(|link| link.is_accepted && !link.replaced)
+    }
+
+    /// How many messages it has not acknowledged on these connections.
+    pub(super) fn unacknowledged(&self) -> usize {
+        self.links().map(|link| self.links[&link.ends.number].len()).sum()
     }
 
     /// How many of them it has had since this time or longer.
@@ -329,7 +338,16 @@ impl Log {
     }
 
     pub(super) fn subscriptions(&self) -> Subscriptions {
-        self.links().flat_map(|link| link.subscriptions.clone()).collect()
+        self.links().flat_map(|link| Subscriptions::clone(&link.subscriptions)).collect()
+    }
+
+    /// Whether it has always asked to continue its session with the client id of this CONNECT.
+    pub(super) fn always_resumes(&self, connect: &Connect) -> bool {
+        !connect.clean_start && !self.clean_ids.contains(&connect.client_id)
+    }
+
+    pub(super) fn series_on(&self, topic: &Topic) -> Option<&Series> {
+        self.indexes.get(topic).map(|index| &self.series[*index])
     }
 
     pub(super) fn wills(&self) -> impl Iterator<Item = &Will> {

@@ -6,23 +6,28 @@
 //!                         Log ---> Profile: what it does undisturbed ---> Judge ---> Results
 //! ```
 //!
-//! Each grade follows from the trace. The tester reads no clock and owns no world: its caller passes the entries and the
+//! Each grade follows from the trace; an error in the program's output can only shorten a wait. The tester reads no clock and owns no world: its caller passes the entries and the
 //! time in, and carries out the steps.
 
 mod advice;
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only the command has a report"))]
+mod closing;
 mod judge;
 mod log;
 mod payload;
 mod player;
 mod problem;
 mod profile;
+mod quotation;
 mod results;
 mod series;
+mod status;
 mod step;
 mod subject;
 mod tester;
 #[cfg(test)]
 mod tests;
+mod tracebacks;
 
 use std::fmt;
 use std::time::Duration;
@@ -54,6 +59,8 @@ pub(crate) struct Plan {
     /// A message that the client should answer.
     pub command: Option<Message>,
     pub language: Option<Language>,
+    /// The port of a broker that was started for the test.
+    pub port: Option<u16>,
 }
 
 impl Plan {
@@ -70,6 +77,7 @@ impl Plan {
             patience: Duration::ZERO,
             command: None,
             language: None,
+            port: None,
         }
     }
 }

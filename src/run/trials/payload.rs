@@ -14,13 +14,17 @@ pub(super) enum Payload {
     BrokenJson,
     NotUtf8,
     Json(&'static str),
-    /// Only for a client with MQTT 5.
+    /// A request of MQTT 5, with a response topic and correlation data.
     Request,
+    /// The same without the correlation data, which is optional.
+    BareRequest,
+    /// A request with one of the other payloads.
+    BrokenRequest(&'static Self),
     Large,
 }
 
 impl Payload {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 14] = [
         Self::Empty,
         Self::BrokenJson,
         Self::NotUtf8,
@@ -28,21 +32,51 @@ impl Payload {
         Self::Json("[1]"),
         Self::Json(r#"{"a b":{"c":1}}"#),
         Self::Request,
+        Self::BareRequest,
+        Self::BrokenRequest(&Self::Empty),
+        Self::BrokenRequest(&Self::BrokenJson),
+        Self::BrokenRequest(&Self::NotUtf8),
+        Self::BrokenRequest(&Self::Json("null")),
+        Self::BrokenRequest(&Self::Json("[1]")),
         Self::Large,
     ];
 
-    pub(super) fn messages(self, topics: &[Topic]) -> Vec<Message> {
-        let payload: Bytes = match self {
+    pub(super) fn needs_mqtt5(self) -> bool {
+        matches!(self, Self::Request | Self::BareRequest | Self::BrokenRequest(_))
+    }
+
+    /// Whether it would only show again that the `harmful` payloads do harm.
+    pub(super) fn repeats(self, harmful: &[Self]) -> bool {
+        match self {
+            Self::BareRequest => harmful.contains(&Self::Request),
+            Self::BrokenRequest(payload) => {
+                harmful.contains(payload) || harmful.iter().any(|other| other.needs_mqtt5())
+            }
+            _ => false,
+        }
+    }
+
+    fn bytes(self) -> Bytes {
+        match self {
             Self::Empty => Bytes::new(),
             Self::BrokenJson => "{\"".into(),
             Self::NotUtf8 => Bytes::from_static(b"\x80\xff\xc3\x28"),
             Self::Json(text) => text.into(),
-            Self::Request => "{}".into(),
+            Self::Request | Self::BareRequest => "{}".into(),
+            Self::BrokenRequest(payload) => payload.bytes(),
             Self::Large => "x".repeat(LARGE_KB * 1000).into(),
-        };
+        }
+    }
+
+    pub(super) fn messages(self, topics: &[Topic]) -> Vec<Message> {
+        let payload = self.bytes();
         let request =
             [Property::ResponseTopic("test/response"), Property::CorrelationData(b"\x80\x01")];
-        let properties = Properties::of(if self == Self::Request { &request } else { &[] });
+        let properties = Properties::of(match self {
+            Self::Request | Self::BrokenRequest(_) => &request,
+            Self::BareRequest => &request[..1],
+            _ => &[],
+        });
         let message = |topic: &Topic| Message {
             properties: properties.clone(),
             ..Message::new(topic.clone(), payload.clone(), QoS::AtLeastOnce, false)
@@ -60,6 +94,8 @@ impl fmt::Display for Payload {
             Self::NotUtf8 => f.write_str("bytes that are not UTF-8"),
             Self::Json(text) => write!(f, "the JSON `{text}`"),
             Self::Request => f.write_str("a request with a response topic"),
+            Self::BareRequest => f.write_str("a request without correlation data"),
+            Self::BrokenRequest(payload) => write!(f, "a request with {payload}"),
             Self::Large => write!(f, "a large payload of {LARGE_KB} kB"),
         }
     }

@@ -1,13 +1,15 @@
 //! What a trial can find, how bad that is, and its words.
 
 use std::fmt;
+use std::mem::discriminant;
 use std::time::Duration;
 
-use super::Grade;
 use super::payload::Payload;
-use crate::mqtt::{Filter, Topic};
+use super::{Grade, Trial};
+use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::text::{counted, joined, listed};
 
+/// The payloads in its fields are quotations.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Problem {
     /// How the program has ended.
@@ -22,6 +24,11 @@ pub(super) enum Problem {
     /// What it did after a refused CONNECT.
     GaveUp(Box<Self>),
     NoPause {
+        attempts: u64,
+        within: Duration,
+    },
+    /// Fewer attempts than that. A busy machine may have slowed them down.
+    ShortPause {
         attempts: u64,
         within: Duration,
     },
@@ -45,8 +52,16 @@ pub(super) enum Problem {
     DroppedReadings {
         topic: Topic,
         count: f64,
+        qos: QoS,
     },
-    CleanSession,
+    CleanSession(Vec<Need>),
+    /// It asks to continue its session, but with MQTT 5 that ends with the connection.
+    NoExpiry(Vec<Need>),
+    /// Its persistent session has another client id than before.
+    ChangedId {
+        old: ClientId,
+        new: ClientId,
+    },
     Qos0Subscription,
     NotRepublished(Vec<Topic>),
     NoKeepAlive,
@@ -54,6 +69,7 @@ pub(super) enum Problem {
     NotNoticed {
         within: Duration,
         relies_on_tcp: bool,
+        has_pinged: bool,
     },
     NoAnswer(Topic),
     MoreAnswers {
@@ -65,21 +81,25 @@ pub(super) enum Problem {
         topic: Topic,
         state: String,
         first: String,
+        /// Whether it subscribes to that topic.
+        is_subscribed: bool,
     },
     /// The payload of its will is retained while it is connected.
     StillOffline {
         topic: Topic,
         payload: String,
+        why: WhyOffline,
     },
     /// Its other payload on that topic is retained after its end.
     StillOnline {
         topic: Topic,
         payload: String,
-        is_will_retained: bool,
+        why: WhyOnline,
     },
     NoWill {
         topic: Topic,
         payload: String,
+        is_retained: bool,
     },
     NotStopped(Duration),
     /// The harmful payloads, and the effect of the first one. None is named if only all together do harm.
@@ -87,9 +107,60 @@ pub(super) enum Problem {
     LostConnection,
     Unacknowledged(usize),
     LoopEnded,
+    /// The same, and its traceback says so.
+    NetworkThreadEnded,
     /// The failure has not reached a client that is not connected.
     NoAttempt(Duration),
     Undecided(String),
+}
+
+/// What a client lacks, so that its broker keeps no messages for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    FixedId,
+    /// Before MQTT 5, one flag stands for the next two.
+    PersistentSession,
+    NoCleanStart,
+    Expiry,
+    Qos1,
+}
+
+/// What a client has done on the topic of its will since it has connected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WhyOffline {
+    NotPublished,
+    NotRetained,
+    /// It has itself published the payload of its will.
+    PublishesWill,
+    /// The will of an earlier connection has replaced its status.
+    LateWill,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum WhyOnline {
+    WillNotRetained,
+    /// It has sent DISCONNECT without publishing another status.
+    NoFarewell,
+    FarewellNotRetained,
+}
+
+/// Where a problem stands at the end of a report, from the last place to the first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Unknown,
+    /// It is often intended. These words say what the client does.
+    Choice(&'static str),
+    LikelyMistake,
+    /// A likely mistake that misleads other clients.
+    StaleStatus,
+    Failure,
+}
+
+impl Severity {
+    /// Whether such a problem has an entry of its own there.
+    pub(super) fn is_listed(self) -> bool {
+        self >= Self::LikelyMistake
+    }
 }
 
 impl Problem {
@@ -103,7 +174,10 @@ impl Problem {
             | Self::Growing(..)
             | Self::Changed(_)
             | Self::DroppedReadings { .. }
-            | Self::CleanSession
+            | Self::ShortPause { .. }
+            | Self::CleanSession(_)
+            | Self::NoExpiry(_)
+            | Self::ChangedId { .. }
             | Self::Qos0Subscription
             | Self::NotRepublished(_)
             | Self::NoKeepAlive
@@ -114,6 +188,49 @@ impl Problem {
             | Self::NotStopped(_) => Grade::Warning,
             Self::NoAttempt(_) | Self::Undecided(_) => Grade::Undecided,
             _ => Grade::Failed,
+        }
+    }
+
+    pub(super) fn severity(&self, trial: Trial) -> Severity {
+        Severity::Choice(match self {
+            _ if self.is_failure() => return Severity::Failure,
+            Self::NoAttempt(_) | Self::Undecided(_) => return Severity::Unknown,
+            Self::NoWill { .. } => return Severity::StaleStatus,
+            Self::EndedWithoutBroker(_) => "it ends if there is no broker at the start",
+            Self::GaveUp(_) => "it gives up after a refused CONNECT",
+            Self::DroppedReadings { .. } => "it drops its readings during an outage",
+            Self::CleanSession(_) | Self::Qos0Subscription => "it misses messages while it is away",
+            Self::NotRepublished(_) => "it relies on the broker to keep its retained messages",
+            Self::NoKeepAlive => "it has no keep-alive",
+            Self::StateOverwritten { .. } if trial == Trial::Restore => {
+                "it forgets its state when it restarts"
+            }
+            Self::NotStopped(_) => "it does not end soon after SIGTERM",
+            Self::BadPayload(..) => "it cannot receive a large payload",
+            _ => return Severity::LikelyMistake,
+        })
+    }
+
+    /// Whether two trials have shown one mistake.
+    pub(super) fn is_same_as(&self, other: &Self) -> bool {
+        let are_both = |test: fn(&Self) -> bool| test(self) && test(other);
+        match (self, other) {
+            (Self::Changed(one), Self::Changed(other)) => one == other,
+            (Self::StillOnline { why: one, .. }, Self::StillOnline { why: other, .. }) => {
+                one == other
+            }
+            _ => {
+                discriminant(self) == discriminant(other)
+                    || are_both(|problem| {
+                        matches!(
+                            problem,
+                            Self::MoreMessages(_) | Self::Growing(..) | Self::MoreAnswers { .. }
+                        )
+                    })
+                    || are_both(|problem| {
+                        matches!(problem, Self::MoreConnections { .. } | Self::KeepsReconnecting(_))
+                    })
+            }
         }
     }
 
@@ -150,7 +267,10 @@ impl Problem {
             self,
             Self::NoPause { .. }
                 | Self::DroppedReadings { .. }
-                | Self::CleanSession
+                | Self::ShortPause { .. }
+                | Self::CleanSession(_)
+                | Self::NoExpiry(_)
+                | Self::ChangedId { .. }
                 | Self::Qos0Subscription
                 | Self::NoKeepAlive
                 | Self::NotNoticed { .. }
@@ -176,6 +296,10 @@ impl fmt::Display for Problem {
             Self::NoPause { attempts, within } => {
                 format!("it tried to connect {attempts} times in {} s", within.as_secs())
             }
+            Self::ShortPause { attempts, within } => format!(
+                "it tried to connect {attempts} times in {} s, with a very short pause or with none on a busy machine",
+                within.as_secs()
+            ),
             Self::FewerConnections { open: 0, .. } => "it lost its connection again".to_owned(),
             Self::FewerConnections { open, usual } => {
                 format!("it has only {open} of its {usual} connections")
@@ -196,40 +320,44 @@ impl fmt::Display for Problem {
             Self::Growing(what, counts) => {
                 format!("it sends more {what} with each connection ({})", listed(counts, 3))
             }
-            Self::DroppedReadings { topic, count } => {
+            Self::DroppedReadings { topic, count, .. } => {
                 let readings = counted(count.round(), "reading");
                 format!("about {readings} on {topic} from the outage never arrived")
             }
-            Self::CleanSession => format!("its clean session {MISSES}"),
+            Self::CleanSession(_) => format!("its clean session {MISSES}"),
+            Self::NoExpiry(_) => format!("its session has no expiry interval, so it ends with the connection and {MISSES}"),
+            Self::ChangedId { old, new } => format!("its client id changed from `{old}` to `{new}`, so it abandoned its persistent session"),
             Self::Qos0Subscription => format!("its subscription with QoS 0 {MISSES}"),
             Self::NotRepublished(topics) => {
-                let verb = if topics.len() == 1 { "was" } else { "were" };
-                format!("{} {verb} not published again", listed(topics, 2))
+                format!("its retained state on {} was not published again", listed(topics, 2))
             }
-            Self::NoKeepAlive => "with a keep-alive of 0, it cannot notice that".to_owned(),
+            Self::NoKeepAlive => "with a keep-alive of 0, it cannot notice a silent link".to_owned(),
             Self::NotNoticed { within, .. } => {
-                format!("it did not notice that within {} s", within.as_secs())
+                format!("it did not notice the silent link within {} s", within.as_secs())
             }
             Self::NoAnswer(topic) => format!("it no longer answers the command on {topic}"),
             Self::MoreAnswers { topic, count, usual } => {
                 format!("it answers with {count} messages on {topic} in place of {usual}")
             }
-            Self::StateOverwritten { topic, state, first } => {
-                format!("it overwrote `{state}` on {topic} with its first state, `{first}`")
+            Self::StateOverwritten { topic, state, first, .. } => {
+                format!("it overwrote {state} on {topic} with its first state, {first}")
             }
-            Self::StillOffline { topic, payload } => {
-                format!("{topic} says `{payload}` while it is connected")
+            Self::StillOffline { topic, payload, .. } => {
+                format!("its status on {topic} says {payload} while it is connected")
             }
-            Self::StillOnline { topic, payload, is_will_retained } => {
-                let why = if *is_will_retained {
-                    "a broker publishes no will after DISCONNECT"
-                } else {
-                    "the will is not retained"
+            Self::StillOnline { topic, payload, why } => {
+                let why = match why {
+                    WhyOnline::WillNotRetained => "the will is not retained",
+                    WhyOnline::NoFarewell => "a broker publishes no will after DISCONNECT",
+                    WhyOnline::FarewellNotRetained => "its last message there is not retained",
                 };
-                format!("{topic} still says `{payload}`, because {why}")
+                format!("its status on {topic} still says {payload} after its end, because {why}")
             }
-            Self::NoWill { topic, payload } => {
-                format!("{topic} still says `{payload}`, because it has no will there")
+            Self::NoWill { topic, payload, is_retained: true } => {
+                format!("its status on {topic} still says {payload} after its end, because it has no will there")
+            }
+            Self::NoWill { topic, payload, is_retained: false } => {
+                format!("its last message on {topic} is still {payload} after its end, because it has no will there")
             }
             Self::NotStopped(time) => {
                 format!("it had to be killed {} s after SIGTERM", time.as_secs())
@@ -246,6 +374,7 @@ impl fmt::Display for Problem {
                 format!("it left {} without an acknowledgement", counted(count, "message"))
             }
             Self::LoopEnded => "it no longer reconnects, so its network loop has ended".to_owned(),
+            Self::NetworkThreadEnded => "an error ended its network thread".to_owned(),
             Self::NoAttempt(time) => format!(
                 "it did not try to connect within {} s; `--patience` waits longer",
                 time.as_secs()

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::log::{Log, Subscriptions};
+use super::log::Log;
+use super::quotation::quoted;
 use super::series::Rhythm;
+use crate::mqtt::ClientId;
 use crate::mqtt::packet::{Connect, Will};
 use crate::text::{joined, listed};
-use crate::trace::payload_preview;
+use crate::verdict::Subscriptions;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Profile {
@@ -17,6 +19,8 @@ pub(super) struct Profile {
     pub was_dropped: bool,
     /// The CONNECT of each connection that it keeps open.
     pub connections: Vec<Connect>,
+    /// The same before the first trial.
+    pub first_connections: Vec<Connect>,
     pub subscriptions: Subscriptions,
     /// By the indexes of their series.
     pub rhythms: BTreeMap<usize, Rhythm>,
@@ -56,14 +60,23 @@ impl Profile {
 
         if self.stays() {
             let count = log.links_from(now.saturating_sub(LASTING)).max(self.connections.len());
-            self.connections = log.links().take(count).map(|link| link.connect.clone()).collect();
-            self.subscriptions =
-                log.links().take(count).flat_map(|link| link.subscriptions.clone()).collect();
+            self.connections =
+                log.links().take(count).map(|link| Connect::clone(&link.connect)).collect();
+            self.subscriptions = log
+                .links()
+                .take(count)
+                .flat_map(|link| Subscriptions::clone(&link.subscriptions))
+                .collect();
         }
     }
 
     pub(super) fn stays(&self) -> bool {
         self.style == Style::StaysConnected
+    }
+
+    /// Whether it has had this client id before the first trial.
+    pub(super) fn has_had_id(&self, id: &ClientId) -> bool {
+        self.first_connections.iter().any(|first| first.client_id == *id)
     }
 
     /// The longest of its connections.
@@ -119,7 +132,10 @@ impl Profile {
             (!self.rhythms.is_empty())
                 .then(|| format!("publishes regularly on {}", listed(regular, 3))),
             self.wills().next().map(|Will { message, .. }| {
-                format!("has the will `{}` on {}", payload_preview(&message.payload), message.topic)
+                if message.payload.is_empty() {
+                    return format!("has an empty will on {}", message.topic);
+                }
+                format!("has the will {} on {}", quoted(&message.payload), message.topic)
             }),
             match self.style {
                 Style::StaysConnected if self.subscriptions.is_empty() && log.series.is_empty() => {

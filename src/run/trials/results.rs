@@ -1,9 +1,12 @@
 //! The results of a test, and the one ruling that all its reports show.
 
 use std::fmt;
+use std::sync::Arc;
 
 use super::Trial;
+use super::problem::Problem;
 use crate::text::{counted, joined};
+use crate::verdict::Diagnosis;
 
 /// From the best to the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,21 +32,33 @@ impl fmt::Display for Grade {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Outcome {
     pub trial: Trial,
     pub grade: Grade,
     /// What was observed, in a few words.
     pub text: String,
-    /// An error that the program has printed during a trial that it has failed, or after a payload.
+    /// An error that the program has printed during a trial that it has failed or after a payload, or that has ended a thread.
     pub error: Option<String>,
     /// The fixes that no earlier outcome has.
     pub fixes: Vec<String>,
+    /// What was found, the worst first, each with its fix.
+    pub(super) problems: Vec<(Problem, Option<String>)>,
+    /// Whether an error has ended the program's network thread.
+    pub(super) has_lost_network_thread: bool,
 }
 
 impl Outcome {
     pub(super) fn new(trial: Trial, grade: Grade, text: &str) -> Self {
-        Self { trial, grade, text: text.to_owned(), error: None, fixes: Vec::new() }
+        Self {
+            trial,
+            grade,
+            text: text.to_owned(),
+            error: None,
+            fixes: Vec::new(),
+            problems: Vec::new(),
+            has_lost_network_thread: false,
+        }
     }
 }
 
@@ -58,6 +73,8 @@ pub(crate) struct Results {
     pub failure: Option<String>,
     /// Why the test could not go on, although the client is not at fault.
     pub error: Option<String>,
+    /// What the verdict has found in its packets, ordered by the causes.
+    pub diagnoses: Arc<[Diagnosis]>,
     pub(super) has_gaps: bool,
     pub(super) is_done: bool,
 }

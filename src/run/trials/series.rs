@@ -3,12 +3,17 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::mqtt::Topic;
+use bytes::Bytes;
+
+use crate::mqtt::packet::Publish;
+use crate::mqtt::{QoS, Topic};
 
 /// Messages within this time are one beat.
 pub(super) const BEAT: Duration = Duration::from_millis(200);
 /// What a client publishes within this time after it has connected may be a backlog, or come from its connect callback.
 pub(super) const GREETING: Duration = Duration::from_secs(1);
+/// A longer payload is no status.
+const MAX_PAYLOAD: usize = 1_024;
 
 #[derive(Debug, Clone)]
 pub(super) struct Series {
@@ -17,6 +22,9 @@ pub(super) struct Series {
     beats: Vec<Beat>,
     /// Whether the last message is to be retained.
     pub is_retained: bool,
+    /// The QoS of the last message, and the first [`MAX_PAYLOAD`] bytes of its payload.
+    pub qos: QoS,
+    pub payload: Bytes,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +35,21 @@ pub(super) struct Beat {
 
 impl Series {
     pub(super) fn new(topic: Topic) -> Self {
-        Self { topic, beats: Vec::new(), is_retained: false }
+        Self {
+            topic,
+            beats: Vec::new(),
+            is_retained: false,
+            qos: QoS::AtMostOnce,
+            payload: Bytes::new(),
+        }
+    }
+
+    pub(super) fn add_message(&mut self, at: Duration, publish: &Publish) {
+        self.add(at);
+        self.is_retained = publish.retain && !publish.payload.is_empty();
+        self.qos = publish.qos;
+        self.payload =
+            Bytes::copy_from_slice(&publish.payload[..publish.payload.len().min(MAX_PAYLOAD)]);
     }
 
     pub(super) fn add(&mut self, at: Duration) {
@@ -116,6 +138,30 @@ impl Rhythm {
     /// A message is overdue this long after a connection.
     pub(super) fn due(self) -> Duration {
         self.lead.max(self.longest) + self.longest * if self.rate.is_some() { 1 } else { 3 }
+    }
+
+    /// A shorter time between two beats is out of the rhythm.
+    fn shortest(self) -> Duration {
+        self.period * 7 / 10
+    }
+
+    /// Whether a series has messages out of this rhythm in a time: a beat that comes early, or has more messages.
+    pub(super) fn has_extra(self, series: &Series, time: Range<Duration>) -> bool {
+        let usual = (self.rate.unwrap_or_default() * self.period.as_secs_f64()).round();
+        let beats = series.beats(Duration::ZERO..time.end);
+        // A message may have joined the last beat before this time.
+        let first = beats.partition_point(|beat| beat.at + BEAT <= time.start);
+        beats[first.saturating_sub(1)..].windows(2).any(|pair| {
+            let is_early = pair[1].at >= time.start && pair[1].at < pair[0].at + self.shortest();
+            is_early || f64::from(pair[1].messages) > usual
+        })
+    }
+
+    /// Whether a series is in this rhythm now, and a further message would be clearly out of it.
+    pub(super) fn has_room(self, series: &Series, now: Duration) -> bool {
+        let reaction = (self.period * 3 / 10).min(2 * GREETING);
+        now + reaction <= series.last() + self.shortest()
+            && !self.has_extra(series, series.last()..Duration::MAX)
     }
 
     /// The whole periods in which its rate is measured: at least a second.

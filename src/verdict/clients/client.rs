@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cable::Direction;
-use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, SubscribeOptions};
+use crate::mqtt::packet::{Connect, Publish};
 use crate::mqtt::{Filter, Packet, PacketId, QoS, Topic};
 use crate::system::{CableName, HostName, NodeName};
-use crate::trace::{Connection, Endpoint, PacketEvent, payload_preview};
+use crate::trace::{Endpoint, PacketEvent, payload_preview};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::tracker::SessionKey;
+use crate::verdict::tracker::{SessionKey, Subscriptions, TrackedConnection};
 
 /// So many of its last messages are kept.
 const MAX_MESSAGES: usize = 10;
@@ -33,8 +33,8 @@ pub(crate) struct Client {
     pub connection: Option<u64>,
     /// Since when it is connected, or disconnected.
     pub since: Duration,
-    /// With the QoS that the broker has granted.
-    pub subscriptions: Arc<BTreeMap<Filter, QoS>>,
+    /// The first of those that the tracker has for its last connection.
+    pub subscriptions: Arc<Subscriptions>,
     pub published: u64,
     pub received: u64,
     /// Its last messages, newest first.
@@ -50,8 +50,6 @@ pub(crate) struct Client {
     unacknowledged: Arc<BTreeMap<PacketId, Duration>>,
     /// Whether it has asked for a clean session on one of its connections.
     pub(super) has_started_clean: bool,
-    /// The filters of each SUBSCRIBE that has no answer yet.
-    requests: BTreeMap<PacketId, Vec<(Filter, SubscribeOptions)>>,
 }
 
 /// A message of a client.
@@ -66,26 +64,27 @@ pub(crate) struct Seen {
 }
 
 impl Client {
+    /// The client of a connection that its broker has accepted now.
     pub(super) fn new(
         at: Duration,
-        (connection, session): (&Connection, SessionKey),
-        connect: Arc<Connect>,
+        tracked: &TrackedConnection,
         address: Option<SocketAddr>,
     ) -> Self {
+        let connection = &tracked.ends;
         let program = match &connection.dialer {
             Endpoint::Program(name) => Some(name.clone()),
             _ => None,
         };
         Self {
-            session,
+            session: SessionKey::clone(&tracked.session),
             program,
             cable: connection.cable.clone(),
             address,
-            has_started_clean: connect.clean_start,
-            connect,
+            has_started_clean: tracked.connect.clean_start,
+            connect: Arc::clone(&tracked.connect),
             connection: Some(connection.number),
             since: at,
-            subscriptions: Arc::default(),
+            subscriptions: first_subscriptions(tracked),
             published: 0,
             received: 0,
             messages: Arc::default(),
@@ -94,7 +93,6 @@ impl Client {
             topics: Arc::default(),
             last_sent: at,
             unacknowledged: Arc::default(),
-            requests: BTreeMap::new(),
         }
     }
 
@@ -163,19 +161,12 @@ impl Client {
         self.has_left && self.is_anonymous() && self.program.is_none()
     }
 
-    pub(super) fn is_always_resumed(&self) -> bool {
-        self.connect.level == ProtocolLevel::V31 && !self.connect.clean_start
-    }
-
     /// Goes on with the connection of `new`.
-    pub(super) fn reconnect(&mut self, new: Self, is_resumed: bool) {
+    pub(super) fn reconnect(&mut self, new: Self) {
         let Self { published, received, .. } = *self;
         let (messages, topics) = (Arc::clone(&self.messages), Arc::clone(&self.topics));
-        let subscriptions =
-            if is_resumed { Arc::clone(&self.subscriptions) } else { Arc::default() };
         let has_started_clean = self.has_started_clean || new.has_started_clean;
-        *self =
-            Self { subscriptions, published, received, messages, topics, has_started_clean, ..new };
+        *self = Self { published, received, messages, topics, has_started_clean, ..new };
     }
 
     /// Its subscriptions that match a topic.
@@ -184,13 +175,8 @@ impl Client {
         all.filter(|(filter, _)| filter.group().is_none() && filter.matches(topic))
     }
 
-    /// Follows a packet. For SUBACK, this returns the subscriptions that were granted.
-    pub(super) fn packet(
-        &mut self,
-        at: Duration,
-        event: &PacketEvent,
-        packet: &Packet,
-    ) -> Vec<(Filter, SubscribeOptions)> {
+    /// Follows a packet of its connection.
+    pub(super) fn packet(&mut self, at: Duration, event: &PacketEvent, packet: &Packet) {
         let is_sent = event.direction == Direction::Out;
         if is_sent {
             self.last_sent = at;
@@ -203,27 +189,6 @@ impl Client {
         match packet {
             Packet::PubAck(ack) | Packet::PubRec(ack) if is_sent => {
                 Arc::make_mut(&mut self.unacknowledged).remove(&ack.id);
-            }
-            Packet::Subscribe(request) if self.requests.len() < MAX_SUBSCRIPTIONS => {
-                self.requests.insert(request.id, request.filters.clone());
-            }
-            Packet::SubAck(answer) => {
-                let requested = self.requests.remove(&answer.id).unwrap_or_default();
-                let granted = requested.into_iter().zip(&answer.reasons).filter_map(
-                    |((filter, options), reason)| {
-                        let qos = QoS::from_level(*reason as u8)?;
-                        Some((filter, SubscribeOptions { qos, ..options }))
-                    },
-                );
-                let room = MAX_SUBSCRIPTIONS.saturating_sub(self.subscriptions.len());
-                let granted: Vec<_> = granted.take(room).collect();
-                let new = granted.iter().map(|(filter, options)| (filter.clone(), options.qos));
-                Arc::make_mut(&mut self.subscriptions).extend(new);
-                return granted;
-            }
-            Packet::Unsubscribe(request) => {
-                Arc::make_mut(&mut self.subscriptions)
-                    .retain(|own, _| !request.filters.contains(own));
             }
             Packet::Publish(publish) if !publish.dup => {
                 *if is_sent { &mut self.published } else { &mut self.received } += 1;
@@ -239,6 +204,11 @@ impl Client {
             Packet::Disconnect(_) => self.has_left |= is_sent,
             _ => {}
         }
-        Vec::new()
     }
+}
+
+/// The subscriptions of a connection that are followed.
+pub(super) fn first_subscriptions(tracked: &TrackedConnection) -> Arc<Subscriptions> {
+    let first = tracked.subscriptions.iter().take(MAX_SUBSCRIPTIONS);
+    Arc::new(first.map(|(filter, qos)| (filter.clone(), *qos)).collect())
 }

@@ -2,7 +2,7 @@
 //! the system, the programs of the kind `command`, and the lines of the console.
 //!
 //! ```text
-//! packets ---> Client: session, subscriptions, messages ---> one module for each kind of mistake ---> Causes
+//! tracker, packets ---> Client: session, subscriptions, messages ---> one module for each kind of mistake ---> Causes
 //! ```
 //!
 //! A mistake is named only when it has had an effect. Some are the absence of a packet: they stay open while the client
@@ -29,6 +29,7 @@ use std::time::Duration;
 pub(crate) use self::client::Client;
 pub(crate) use self::unseen_twin::TWIN_RETURNS_WITHIN;
 
+use self::client::first_subscriptions;
 use self::presence::RetainedWills;
 use self::publishing::Publishing;
 use self::restoring::Restoring;
@@ -38,12 +39,12 @@ use self::takeovers::{Takeover, Takeovers};
 use self::unseen_twin::UnseenTwins;
 use super::LOST_AFTER;
 use super::causes::{Cause, Causes};
-use super::tracker::{SameBrokers, SessionKey};
+use super::tracker::{SessionKey, TrackedConnection, Tracker, Transition, granted};
 use crate::broker::reasons::Ending;
 use crate::broker::{self, http};
 use crate::cable::{self, Direction};
 use crate::conf::rumqttd;
-use crate::mqtt::packet::{ConnAck, Connect, Publish};
+use crate::mqtt::packet::{ConnAck, Publish};
 use crate::mqtt::{Packet, Topic};
 use crate::system::{Action, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
@@ -51,6 +52,8 @@ use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent}
 
 /// So many clients are followed. The one that was disconnected first makes room for a new one.
 const MAX_CLIENTS: usize = 200;
+/// So many packets are followed that a client sends before its CONNACK.
+const MAX_EARLY: usize = 100;
 /// A connection that ends within this time after a command may have been ended by it.
 const COMMAND_EFFECT: Duration = Duration::from_secs(1);
 
@@ -61,8 +64,8 @@ pub(crate) struct Clients {
     all: BTreeMap<u64, Followed>,
     /// For each accepted connection, the key of its client in `all`.
     accepted: BTreeMap<u64, u64>,
-    /// The CONNECT of each connection that has no CONNACK yet.
-    connecting: BTreeMap<u64, Connecting>,
+    /// The packets of each connection that has no CONNACK yet. A client need not wait for that. [MQTT 3.1.1, section 3.1.4]
+    early: BTreeMap<u64, Vec<PacketEvent>>,
     addresses: BTreeMap<u64, SocketAddr>,
     retained: RetainedTable,
     wills: RetainedWills,
@@ -76,13 +79,6 @@ pub(crate) struct Clients {
     last_command: Option<Duration>,
     /// When the last packet came that may have begun a wait.
     last_packet: Option<Duration>,
-}
-
-#[derive(Debug, Clone)]
-struct Connecting {
-    connect: Arc<Connect>,
-    /// A client need not wait for CONNACK. [MQTT 3.1.1, section 3.1.4]
-    early: Vec<PacketEvent>,
 }
 
 /// A client, and what is needed to find its mistakes.
@@ -210,7 +206,15 @@ impl Clients {
         }
     }
 
-    pub(super) fn record(&mut self, entry: &Entry, same: &SameBrokers, causes: &mut Causes) {
+    /// `tracker` has followed this entry already, and `transition` is what the entry has changed there.
+    pub(super) fn record(
+        &mut self,
+        entry: &Entry,
+        tracker: &Tracker,
+        transition: Option<&Transition>,
+        causes: &mut Causes,
+    ) {
+        let same = &tracker.same_brokers;
         self.cables.record(&entry.event);
         self.twins.record(entry, &self.lab, causes);
         if entry.event.is_command() {
@@ -222,7 +226,9 @@ impl Clients {
                 if self.follows(&event.connection)
                     || self.accepted.contains_key(&event.connection.number) =>
             {
-                self.packet(entry.at, event, same, causes);
+                if let Some(tracked) = tracker.connection(event.connection.number) {
+                    self.packet(entry.at, event, tracked, transition, causes);
+                }
             }
             Event::ConnectionEnded { connection, reason } => {
                 self.end(entry.at, connection, reason, causes);
@@ -323,7 +329,8 @@ impl Clients {
         &mut self,
         at: Duration,
         event: &PacketEvent,
-        same: &SameBrokers,
+        tracked: &TrackedConnection,
+        transition: Option<&Transition>,
         causes: &mut Causes,
     ) {
         let (Some(packet), number) = (event.packet(), event.connection.number) else { return };
@@ -333,33 +340,35 @@ impl Clients {
         if matches!(packet, Packet::Disconnect(_)) && event.direction == Direction::Out {
             self.takeovers.note_end(number);
         }
-        match packet {
-            Packet::Connect(connect) if !self.accepted.contains_key(&number) => {
-                let connect = Arc::new(Connect::clone(connect));
-                self.connecting.insert(number, Connecting { connect, early: Vec::new() });
+        match (packet, transition) {
+            (Packet::Connect(_), Some(Transition::Connect)) if tracked.connack.is_none() => {
+                self.early.insert(number, Vec::new());
             }
-            Packet::ConnAck(answer) => {
-                let Some(Connecting { connect, early }) = self.connecting.remove(&number) else {
-                    return;
-                };
-                if !answer.reason.is_error() {
-                    let session = SessionKey::of(&event.connection, same);
-                    self.accept(at, (&event.connection, session), (connect, answer), causes);
+            (Packet::ConnAck(answer), Some(Transition::ConnAck)) => {
+                if let Some(early) = self.early.remove(&number)
+                    && tracked.is_accepted
+                {
+                    self.accept(at, tracked, answer, causes);
                     for event in &early {
-                        self.packet(at, event, same, causes);
+                        self.packet(at, event, tracked, None, causes);
                     }
                 }
             }
             _ => {
-                if let Some(connecting) = self.connecting.get_mut(&number) {
-                    const MAX_EARLY: usize = 100;
-                    connecting
-                        .early
-                        .extend((connecting.early.len() < MAX_EARLY).then(|| event.clone()));
-                } else if let Some(own) =
+                if let Some(early) = self.early.get_mut(&number) {
+                    if early.len() < MAX_EARLY {
+                        early.push(event.clone());
+                    }
+                } else if let Some(followed) =
                     self.accepted.get(&number).and_then(|key| self.all.get_mut(key))
                 {
-                    own.packet(at, (event, packet), &mut self.retained, causes);
+                    if matches!(
+                        packet,
+                        Packet::SubAck(_) | Packet::Unsubscribe(_) | Packet::UnsubAck(_)
+                    ) {
+                        followed.client.subscriptions = first_subscriptions(tracked);
+                    }
+                    followed.packet(at, (event, packet), transition, &mut self.retained, causes);
                 }
             }
         }
@@ -368,12 +377,13 @@ impl Clients {
     fn accept(
         &mut self,
         at: Duration,
-        (connection, session): (&Connection, SessionKey),
-        (connect, answer): (Arc<Connect>, &ConnAck),
+        tracked: &TrackedConnection,
+        answer: &ConnAck,
         causes: &mut Causes,
     ) {
+        let connection = &tracked.ends;
         let address = self.addresses.get(&connection.number).copied();
-        let new = Client::new(at, (connection, session), connect, address);
+        let new = Client::new(at, tracked, address);
         let same = self.all.iter().find(|(_, old)| old.client.session == new.session);
         let known =
             same.or_else(|| self.all.iter().rfind(|(_, old)| old.client.continues_as(&new)));
@@ -394,19 +404,18 @@ impl Clients {
         }
         own.dismissal = None;
         self.accepted.insert(connection.number, key);
-        // MQTT 3.1 has no session present flag.
-        let is_resumed = answer.session_present || new.is_always_resumed();
+        let is_resumed = !tracked.is_new_session();
         own.subscribing.connect(&own.client, &new, is_resumed);
         own.publishing.connect(&own.client, answer, is_resumed, causes);
         own.retaining.connect(&own.client);
         own.restoring.connect(at);
         causes.rename(&own.client.session, &new.session);
-        own.client.reconnect(new, is_resumed);
+        own.client.reconnect(new);
     }
 
     fn end(&mut self, at: Duration, connection: &Connection, reason: &str, causes: &mut Causes) {
         self.addresses.remove(&connection.number);
-        self.connecting.remove(&connection.number);
+        self.early.remove(&connection.number);
         let is_own_end =
             self.takeovers.end(connection.number, reason != cable::CLOSED_BY_TARGET, causes);
         let is_by_broker =
@@ -505,6 +514,7 @@ impl Followed {
         &mut self,
         at: Duration,
         (event, packet): (&PacketEvent, &Packet),
+        transition: Option<&Transition>,
         retained: &mut RetainedTable,
         causes: &mut Causes,
     ) {
@@ -516,12 +526,18 @@ impl Followed {
             event.topic().into_iter().for_each(|topic| retaining.excuse(topic));
             return;
         }
-        let granted = client.packet(at, event, packet);
+        client.packet(at, event, packet);
         publishing.packet(client, at, (event, packet), causes);
         match (packet, event.topic()) {
             (Packet::Subscribe(request), _) => subscribing.subscribe(request),
-            (Packet::SubAck(_), _) => {
-                retaining.subscribed(at, &granted, retained.of(&client.session.broker));
+            (Packet::SubAck(answers), _) => {
+                if let Some(Transition::Answer(request)) = transition
+                    && let Packet::Subscribe(request) = &**request
+                {
+                    let mut new: Vec<_> = granted(request, answers).collect();
+                    new.retain(|(filter, _)| client.subscriptions.contains_key(filter));
+                    retaining.subscribed(at, &new, retained.of(&client.session.broker));
+                }
             }
             (Packet::Unsubscribe(_), _) => retaining.end(),
             (Packet::PubAck(ack) | Packet::PubRec(ack), Some(topic))

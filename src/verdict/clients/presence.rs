@@ -67,6 +67,12 @@ impl RetainedWills {
     }
 }
 
+/// Whether a payload says that a client is there or gone. Such payloads are meant to replace each other.
+pub(super) fn is_presence(payload: &str) -> bool {
+    const WORDS: [&str; 4] = ["online", "offline", "connected", "disconnected"];
+    WORDS.iter().any(|word| word.eq_ignore_ascii_case(payload.trim()))
+}
+
 /// The broker has ended the connection of a client. `reason` is what the broker has said, if it is Twinboard's.
 pub(super) fn report_drop(
     client: &Client,

@@ -13,6 +13,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::Client;
+use super::presence::is_presence;
 use super::retaining::{MAX_PAYLOAD, RetainedMessage};
 use crate::mqtt::Topic;
 use crate::mqtt::packet::Publish;
@@ -24,8 +25,6 @@ const START_TIME: Duration = Duration::from_secs(2);
 const HANDLING_TIME: Duration = Duration::from_millis(250);
 /// So many topics are followed for one client, and so many of the messages at its start.
 const MAX_TOPICS: usize = 100;
-/// These payloads say whether a client is there. They are meant to replace each other.
-const PRESENCE: [&str; 4] = ["online", "offline", "connected", "disconnected"];
 
 /// The values in a payload by their keys. A payload that is no JSON object has one value, with its topic as the key.
 type State = BTreeMap<String, Value>;
@@ -231,7 +230,7 @@ fn changes<'a>(old: &'a State, new: &'a State) -> impl Iterator<Item = (&'a Stri
 fn state(topic: &Topic, payload: &[u8]) -> Option<State> {
     let text =
         std::str::from_utf8(payload).ok().filter(|text| (1..MAX_PAYLOAD).contains(&text.len()))?;
-    if PRESENCE.iter().any(|word| word.eq_ignore_ascii_case(text.trim())) {
+    if is_presence(text) {
         return None;
     }
     let is_time = |key: &str| {

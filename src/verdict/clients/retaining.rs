@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
+use super::presence::is_presence;
 use super::{Accepted, Client};
 use crate::conf::rumqttd;
 use crate::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
@@ -233,6 +234,12 @@ fn is_command(client: &Client, topic: &Topic, payload: &[u8]) -> bool {
     else {
         return false;
     };
+    // A status may be among the topics of commands, as `pi/command/status` is.
+    let is_will_topic =
+        client.connect.will.as_ref().is_some_and(|will| will.message.topic == *topic);
+    if is_will_topic || is_presence(text) {
+        return false;
+    }
     // A setpoint is meant to be applied again. 0 and 1 are usually off and on.
     let is_setpoint = || text.trim().parse::<f64>().is_ok() && !is_one_of(&["0", "1"], text);
     let is_order = || match serde_json::from_str::<BTreeMap<String, Value>>(text) {

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cable::CableCommand;
-use crate::mqtt::packet::{FilterAck, Notice, ProtocolLevel, Publish, Subscribe};
+use crate::mqtt::packet::{
+    Connect, FilterAck, Notice, ProtocolLevel, Publish, Subscribe, Unsubscribe,
+};
 use crate::mqtt::{Filter, Message, Packet, QoS, Reason, Topic};
 use crate::system::{CableName, NodeName};
 use crate::trace::fact::Fact;
@@ -221,6 +223,7 @@ fn a_retained_command_comes_again_but_a_retained_state_should() {
         ("heating/set", "heating/set", "21.5", false),
         ("lamp/state", "lamp/state", "on", false),
         ("#", "lamp/set", "on", false),
+        ("cmd/+", "cmd/hub", "Offline", false),
     ] {
         let mut trace = TestTrace::outside();
         let publisher = trace.client("pub", false);
@@ -232,6 +235,53 @@ fn a_retained_command_comes_again_but_a_retained_state_should() {
         }
         trace.expect(is_command.then_some((Cause::RetainedCommand, "again when it reconnected")));
     }
+}
+
+#[test]
+fn the_will_of_a_client_is_no_command_for_it() {
+    for (topic, payload) in
+        [("pi/command/status", "gone"), ("cmnd/pi/LWT", "0"), ("pi", "shutdown")]
+    {
+        let mut trace = TestTrace::outside();
+        let will =
+            Message::new(Topic::parse(topic).expect("a topic"), payload, QoS::AtLeastOnce, true);
+        for _ in 0..3 {
+            let connect =
+                Connect { will: Some(will.clone().into()), ..trace.connect_packet("pi", true) };
+            let device = trace.open("front", None, Endpoint::Outside("broker".to_owned()), connect);
+            trace.accept(device, false);
+            trace.subscribe(device, topic);
+            trace.pass(device, topic, payload, true);
+            trace.disconnect(device);
+        }
+        trace.expect(None);
+    }
+}
+
+/// MQTT 3.1.1, sections 3.1.2.4, 3.9.3 and 3.10.4.
+#[test]
+fn a_subscription_counts_from_its_suback_until_its_unsubscribe_or_the_end_of_its_session() {
+    let filter = |text| Filter::parse(text).expect("a filter");
+    let subscriptions = |trace: &TestTrace| -> Vec<String> {
+        let client = trace.ledger.clients.iter().next().expect("the lamp");
+        client.subscriptions.iter().map(|(filter, qos)| format!("{filter} {qos}")).collect()
+    };
+    let mut trace = TestTrace::outside();
+    let lamp = trace.client("lamp", false);
+    let filters = ["a", "b", "c"].map(|text| (filter(text), QoS::ExactlyOnce.into()));
+    trace.client_sends(lamp, &Packet::Subscribe(Subscribe::new(id(1), filters.to_vec())));
+    trace.client_sends(lamp, &Packet::Unsubscribe(Unsubscribe::new(id(2), vec![filter("c")])));
+    assert!(subscriptions(&trace).is_empty());
+    let reasons = vec![Reason::GrantedQos1, Reason::UnspecifiedError, Reason::GrantedQos1];
+    trace.broker_sends(lamp, &Packet::SubAck(FilterAck::new(id(1), reasons)));
+    trace.broker_sends(lamp, &Packet::UnsubAck(FilterAck::new(id(2), Vec::new())));
+    assert_eq!(subscriptions(&trace), ["a QoS 1"]);
+    trace.disconnect(lamp);
+    let lamp = trace.client("lamp", true);
+    assert_eq!(subscriptions(&trace), ["a QoS 1"]);
+    trace.disconnect(lamp);
+    trace.client("lamp", false);
+    assert!(subscriptions(&trace).is_empty());
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //!                                      --hop--> a bridge, and a visit at the next broker --hop--> …
 //! ```
 //!
-//! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows (`world::follower`), and only [`text`]
+//! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows (`world::reading::follower`), and only [`text`]
 //! puts them into words.
 
 pub(crate) mod text;

@@ -123,7 +123,7 @@ impl Ledger {
             return self.record_fact(fact, entry);
         }
         let transition = self.protocol.follow(entry);
-        self.clients.record(entry, &self.protocol.tracker.same_brokers, &mut self.causes);
+        self.clients.record(entry, &self.protocol.tracker, transition.as_ref(), &mut self.causes);
         match &entry.event {
             Event::Packet(event) => self.record_packet(entry, event, transition),
             Event::ConnectionEnded { .. } => {

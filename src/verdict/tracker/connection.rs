@@ -1,20 +1,26 @@
 //! One connection: what CONNECT and CONNACK agreed, and which packets wait for an answer.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Transition;
 use super::handshakes::{Handshakes, Receiving, SendContext, Sending, Violation};
 use super::rule::ProtocolRule;
 use super::session_key::SessionKey;
 use crate::cable::Direction;
-use crate::mqtt::packet::{ConnAck, Connect, FilterAck, ProtocolLevel, Publish};
-use crate::mqtt::{Packet, PacketId, QoS};
+use crate::mqtt::packet::{
+    ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe, SubscribeOptions,
+};
+use crate::mqtt::{Filter, Packet, PacketId, QoS};
 use crate::trace::Endpoint;
 use crate::trace::{Connection, Entry, PacketEvent, PacketOutcome};
 
+/// The filters that a broker has granted, each with its QoS.
+pub(crate) type Subscriptions = BTreeMap<Filter, QoS>;
+
 #[derive(Debug, Clone)]
-pub(in crate::verdict) struct TrackedConnection {
+pub(crate) struct TrackedConnection {
     pub ends: Arc<Connection>,
     /// The client's session at the target broker.
     pub session: Arc<SessionKey>,
@@ -22,8 +28,12 @@ pub(in crate::verdict) struct TrackedConnection {
     pub bridge: Option<Arc<SessionKey>>,
     pub connect: Arc<Connect>,
     pub connect_entry: u64,
+    /// The time of its CONNECT.
+    pub began: Duration,
     /// The first CONNACK, and its session present flag.
     pub connack: Option<(Arc<Entry>, bool)>,
+    /// Whether that CONNACK has accepted the client.
+    pub is_accepted: bool,
     /// Whether a newer connection has taken over the session.
     pub replaced: bool,
     /// Whether a packet was dropped on it.
@@ -32,8 +42,12 @@ pub(in crate::verdict) struct TrackedConnection {
     pub subscribed: bool,
     /// The SUBSCRIBE and UNSUBSCRIBE packets that have arrived, and have no answer yet.
     pub requests: Vec<Packet>,
-    /// Those of its session, from CONNACK until another connection asks for that session.
-    pub handshakes: Option<Handshakes>,
+    /// The subscriptions of its session. A new one counts from its SUBACK on.
+    pub subscriptions: Arc<Subscriptions>,
+    /// The subscriptions from before this CONNECT. CONNACK decides whether they are still valid.
+    pub(super) earlier_subscriptions: Arc<Subscriptions>,
+    /// The handshakes of its session, from CONNACK until another connection asks for that session.
+    pub(in crate::verdict) handshakes: Option<Handshakes>,
     /// Those from before this CONNECT. CONNACK decides whether they are still valid.
     earlier: Option<Handshakes>,
     /// Whether a broken rule would be certain.
@@ -59,11 +73,15 @@ impl TrackedConnection {
             bridge,
             connect: Arc::new(connect.clone()),
             connect_entry: entry.number,
+            began: entry.at,
             connack: None,
+            is_accepted: false,
             replaced: false,
             dropped: event.outcome == PacketOutcome::Dropped,
             subscribed: false,
             requests: Vec::new(),
+            subscriptions: Arc::default(),
+            earlier_subscriptions: Arc::default(),
             handshakes: None,
             earlier,
             is_checked: true,
@@ -99,6 +117,11 @@ impl TrackedConnection {
 
     /// The broker has accepted it. `is_first` says that its client was not connected before.
     pub(super) fn accept(&mut self, answer: &ConnAck, is_first: bool) {
+        self.is_accepted = true;
+        let earlier_subscriptions = std::mem::take(&mut self.earlier_subscriptions);
+        if !self.is_new_session() {
+            self.subscriptions = earlier_subscriptions;
+        }
         let (to, from) = (Direction::Out as usize, Direction::In as usize);
         self.receive_maximum[to] = answer.properties.receive_maximum();
         let mut handshakes = self.earlier.take().unwrap_or_default();
@@ -153,12 +176,21 @@ impl TrackedConnection {
             Packet::SubAck(answers) | Packet::UnsubAck(answers) if is_by_broker => {
                 let request = self.take_request(packet);
                 let rule = self.check_answer(request.as_ref(), answers);
+                if let Some(request) = &request {
+                    self.apply_answer(request, answers);
+                }
                 transition = request.map(|request| Transition::Answer(Box::new(request)));
                 rule
             }
             Packet::Subscribe(_) | Packet::Unsubscribe(_) if !is_by_broker => {
                 self.subscribed |= matches!(packet, Packet::Subscribe(_));
-                self.requests.extend(event.outcome.arrived().then(|| packet.clone()));
+                if event.outcome.arrived() {
+                    self.requests.push(packet.clone());
+                    // The client may leave without waiting for UNSUBACK.
+                    if let Packet::Unsubscribe(request) = packet {
+                        self.unsubscribe(&request.filters);
+                    }
+                }
                 None
             }
             _ => None,
@@ -183,6 +215,26 @@ impl TrackedConnection {
             _ => false,
         })?;
         Some(self.requests.remove(at))
+    }
+
+    /// Changes the subscriptions as a SUBACK or UNSUBACK says.
+    fn apply_answer(&mut self, request: &Packet, answers: &FilterAck) {
+        match request {
+            Packet::Subscribe(request) => {
+                let new = granted(request, answers).map(|(filter, options)| (filter, options.qos));
+                Arc::make_mut(&mut self.subscriptions).extend(new);
+            }
+            // The SUBACK of an earlier request may have come in between.
+            Packet::Unsubscribe(request) => self.unsubscribe(&request.filters),
+            _ => {}
+        }
+    }
+
+    fn unsubscribe(&mut self, filters: &[Filter]) {
+        let subscriptions = Arc::make_mut(&mut self.subscriptions);
+        for filter in filters {
+            subscriptions.remove(filter);
+        }
     }
 
     /// The rule that a SUBACK or UNSUBACK breaks.
@@ -276,4 +328,15 @@ impl TrackedConnection {
             if is_final { sending.finish(id) } else { sending.pubrec_received(id) }
         }
     }
+}
+
+/// The filters of a SUBSCRIBE that its SUBACK accepts, each with the QoS that was granted.
+pub(in crate::verdict) fn granted(
+    request: &Subscribe,
+    answers: &FilterAck,
+) -> impl Iterator<Item = (Filter, SubscribeOptions)> {
+    request.filters.iter().zip(&answers.reasons).filter_map(|((filter, options), reason)| {
+        let qos = QoS::from_level(reason.code())?;
+        Some((filter.clone(), SubscribeOptions { qos, ..*options }))
+    })
 }

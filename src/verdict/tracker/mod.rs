@@ -1,8 +1,9 @@
 //! Follows connections and their sessions through the packets of a trace: CONNECT and CONNACK, requests and their
-//! answers, and the packet ids of handshakes. The ledger and the protocol checker both read it.
+//! answers, subscriptions, and the packet ids of handshakes. The ledger, the protocol checker, `clients` and the trials of
+//! `twinboard test` all read it.
 //!
 //! ```text
-//!                        .--> Transition: what became of the connection ---> Ledger
+//!                        .--> Transition: what became of the connection ---> Ledger, Clients, trials
 //! entry ---> Tracker ---+
 //!                        '--> the rules that the packet breaks -------> ProtocolChecker
 //! ```
@@ -17,7 +18,8 @@ mod session_key;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(super) use self::connection::TrackedConnection;
+pub(super) use self::connection::granted;
+pub(crate) use self::connection::{Subscriptions, TrackedConnection};
 pub use self::handshakes::UnfinishedMessage;
 pub use self::rule::ProtocolRule;
 pub use self::session_key::{SameBrokers, SessionKey};
@@ -33,7 +35,7 @@ use crate::trace::{Endpoint, Entry, Event, PacketEvent, PacketOutcome};
 
 /// The state of all connections and sessions. See the module.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Tracker {
+pub(crate) struct Tracker {
     pub same_brokers: SameBrokers,
     /// The session of each bridge at its own broker.
     bridges: BTreeMap<CableName, Arc<SessionKey>>,
@@ -55,11 +57,13 @@ struct TrackedSession {
     connection: u64,
     /// Its handshakes after that connection has ended. Until then, the connection has them.
     kept: Option<Handshakes>,
+    /// The same for its subscriptions.
+    subscriptions: Arc<Subscriptions>,
 }
 
 /// What an entry has changed.
 #[derive(Debug)]
-pub(super) enum Transition {
+pub(crate) enum Transition {
     Connect,
     /// The first CONNACK of a connection.
     ConnAck,
@@ -69,8 +73,13 @@ pub(super) enum Transition {
 }
 
 impl Tracker {
+    /// Follows the next entry, for a reader that checks no rules.
+    pub(crate) fn record(&mut self, entry: &Arc<Entry>) -> Option<Transition> {
+        self.follow(entry, &mut Vec::new())
+    }
+
     /// Follows the next entry. Adds the rules that its packet breaks to `violations`.
-    pub(crate) fn follow(
+    pub(super) fn follow(
         &mut self,
         entry: &Arc<Entry>,
         violations: &mut Vec<Violation>,
@@ -154,7 +163,7 @@ impl Tracker {
     }
 
     /// The open handshakes of all sessions.
-    pub(crate) fn handshakes(&self) -> impl Iterator<Item = &Handshakes> {
+    pub(super) fn handshakes(&self) -> impl Iterator<Item = &Handshakes> {
         self.sessions.values().filter_map(|session| {
             let open = self.connections.get(&session.connection);
             open.map_or(&session.kept, |connection| &connection.handshakes).as_ref()
@@ -176,6 +185,12 @@ impl Tracker {
         let session = self.sessions.get_mut(key)?;
         let open = self.connections.get_mut(&session.connection);
         Some(open.map_or(&mut session.kept, |connection| &mut connection.handshakes))
+    }
+
+    fn subscriptions_of(&self, key: &SessionKey) -> Arc<Subscriptions> {
+        let Some(session) = self.sessions.get(key) else { return Arc::default() };
+        let open = self.connections.get(&session.connection);
+        Arc::clone(open.map_or(&session.subscriptions, |connection| &connection.subscriptions))
     }
 
     fn packet(
@@ -214,6 +229,7 @@ impl Tracker {
         let earlier = self.handshakes_mut(&key).and_then(Option::take);
         let bridge = self.bridges.get(&event.connection.cable).cloned();
         let mut new = TrackedConnection::new(entry, event, connect, (key, bridge), earlier);
+        new.earlier_subscriptions = self.subscriptions_of(&new.session);
         if self.has_gap || new.brokers().any(|broker| self.unchecked.contains(broker)) {
             new.stop_checking();
         }
@@ -246,9 +262,9 @@ impl Tracker {
         }) {
             Some(number)
         } else {
-            self.sessions
-                .insert(key, TrackedSession { connection: number, kept: None })
-                .map(|old| old.connection)
+            let session =
+                TrackedSession { connection: number, kept: None, subscriptions: Arc::default() };
+            self.sessions.insert(key, session).map(|old| old.connection)
         };
         if let Some(old) = old.and_then(|old| self.connections.get_mut(&old)) {
             (old.replaced, old.handshakes) = (true, None);
@@ -262,6 +278,7 @@ impl Tracker {
         let session = self.sessions.get_mut(&ended.session);
         if let Some(session) = session.filter(|session| session.connection == number) {
             session.kept = ended.handshakes.take();
+            session.subscriptions = Arc::clone(&ended.subscriptions);
             if !ended.connect.keeps_session() {
                 self.sessions.remove(&ended.session);
             }

@@ -50,7 +50,7 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
 /// Cuts a bridge through which a message has come back too often.
 pub(super) fn watch_fuse<W: WorldBackend>(world: &mut W) {
     let fuse = world.system().fuse;
-    let Some((cable, note)) = world.recorded().blow_fuse(fuse) else { return };
+    let Some((cable, note)) = world.recorded().bridge_to_cut(fuse) else { return };
     if world.cable_state(&cable) != Some(CableState::Whole) {
         return;
     }
@@ -97,7 +97,8 @@ async fn carry_out<W: WorldBackend>(world: &mut W, command: Command) -> Result<(
 
 /// Gives all hosts power except the spare ones, and repairs all cables and disks.
 pub(super) async fn start_everything<W: WorldBackend>(world: &mut W) -> Result<(), String> {
-    let (mut result, cluster) = (Ok(()), cluster_nodes(world));
+    let mut result = Ok(());
+    let cluster = cluster_nodes(world);
     for host in 0..world.system().hosts.len() {
         world.mend_cables(host);
         world.set_disk(host, None);
@@ -119,24 +120,24 @@ fn retry_bridges<W: WorldBackend>(world: &mut W) -> Result<(), String> {
                 broker.engine == Engine::Native || system.is_relay(broker, *bridge)
             };
             for bridge in (0..broker.bridges.len()).filter(takes_commands) {
-                command_bridge_at(world, (index, bridge), &[BridgeCommand::Retry])?;
+                command_bridge_at(world, index, bridge, &[BridgeCommand::Retry])?;
             }
         }
     }
     Ok(())
 }
 
-/// Stops all programs cleanly, then all brokers. First those without a store: such a node of a
-/// cluster tells the others that it leaves.
+/// Stops all programs cleanly, then all brokers. Brokers without persistence stop first, because
+/// such a node of a cluster tells the other nodes that it leaves.
 pub(super) async fn stop_everything<W: WorldBackend>(world: &mut W) {
     let system = Arc::clone(world.system());
-    let turn = |node: &NodeIndex| match &system.node(*node).role {
+    let stop_order = |node: &NodeIndex| match &system.node(*node).role {
         Role::Program(_) => 0,
         Role::Broker(broker) if !broker.settings.persistence => 1,
         Role::Broker(_) | Role::Balancer(_) => 2,
     };
     let mut nodes: Vec<_> = system.indexes().collect();
-    nodes.sort_by_key(turn);
+    nodes.sort_by_key(stop_order);
     for node in nodes {
         world.end(node, true).await;
     }
@@ -276,19 +277,22 @@ fn introduce<W: WorldBackend>(
     let system = Arc::clone(world.system());
     let is_new = |node: &NodeName| *node == system.node(new).name;
     for &index in cluster {
-        let runs = *world.run_state(index) == RunState::Running;
-        let Some(broker) = system.node(index).as_broker().filter(|_| runs) else { continue };
-        for (at, (bridge, settings)) in
-            broker.bridges.iter().zip(&broker.settings.bridges).enumerate()
-        {
-            let Some(remote) = bridge.remote.as_ref().filter(|_| settings.peer) else { continue };
-            let concerns_it = index == new || is_new(remote);
-            if concerns_it && *world.run_state(system.node_index(remote)?) == RunState::Running {
-                command_bridge_at(
-                    world,
-                    (index, at),
-                    &[BridgeCommand::Start, BridgeCommand::Retry],
-                )?;
+        if *world.run_state(index) != RunState::Running {
+            continue;
+        }
+        let Some(broker) = system.node(index).as_broker() else { continue };
+        let bridges = broker.bridges.iter().zip(&broker.settings.bridges);
+        for (bridge_index, (bridge, settings)) in bridges.enumerate() {
+            if !settings.peer {
+                continue;
+            }
+            let Some(remote) = &bridge.remote else { continue };
+            let involves_new_node = index == new || is_new(remote);
+            if involves_new_node
+                && *world.run_state(system.node_index(remote)?) == RunState::Running
+            {
+                let commands = [BridgeCommand::Start, BridgeCommand::Retry];
+                command_bridge_at(world, index, bridge_index, &commands)?;
             }
         }
     }
@@ -319,14 +323,15 @@ fn command_bridge<W: WorldBackend>(
     name: &BridgeName,
     commands: &[BridgeCommand],
 ) -> Result<(), String> {
-    let place = world.system().bridge_index(name)?;
-    command_bridge_at(world, place, commands)
+    let (broker, bridge) = world.system().bridge_index(name)?;
+    command_bridge_at(world, broker, bridge, commands)
 }
 
-/// The same for a bridge at a place that [`System::bridge_index`] returns.
+/// Sends commands to a bridge, given by the indexes that [`System::bridge_index`] returns.
 fn command_bridge_at<W: WorldBackend>(
     world: &mut W,
-    (broker, bridge): (NodeIndex, usize),
+    broker: NodeIndex,
+    bridge: usize,
     commands: &[BridgeCommand],
 ) -> Result<(), String> {
     let system = Arc::clone(world.system());
@@ -337,7 +342,8 @@ fn command_bridge_at<W: WorldBackend>(
         return Err(format!("{name} cannot run without the broker of {host}: start that first"));
     }
     for command in commands {
-        let (bridge, command) = (BridgeNumber(bridge), *command);
+        let bridge = BridgeNumber(bridge);
+        let command = *command;
         world
             .send_to_broker(broker, broker::Input::Bridge { bridge, command })
             .map_err(|error| format!("{name}: {error}"))?;
@@ -495,24 +501,7 @@ async fn restart_everything<W: WorldBackend>(
 async fn change_system<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Result<(), String> {
     let old = Arc::clone(world.system());
     let new = Arc::new(Arc::unwrap_or_clone(new).with_console_of(&old, |_| true));
-    let mut restarted = BTreeSet::new();
-    for programs in [true, false] {
-        for index in old.indexes().filter(|index| is_program(&old, *index) == programs) {
-            let node = old.node(index);
-            let run = world.run_state(index).clone();
-            // A command that the user has not allowed yet is stopped, but not by hand.
-            let is_stopped =
-                matches!(run, RunState::Stopped | RunState::Killed) && !world.awaits_consent(index);
-            if is_stopped || new.has_same(node) {
-                continue;
-            }
-            let stays = new.find(&node.name).is_some();
-            record_request(world, index, if stays { Action::Restart } else { Action::Stop });
-            // A frozen node cannot end cleanly.
-            world.end(index, run != RunState::Frozen).await;
-            restarted.insert(&node.name);
-        }
-    }
+    let restarted = end_changed_nodes(world, &old, &new).await;
     let mut result = world.replace_system(new).await;
     let system = Arc::clone(world.system());
     for (at, host) in system.hosts.iter().enumerate() {
@@ -529,6 +518,34 @@ async fn change_system<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Resu
         }
     }
     result.and(retry_bridges(world))
+}
+
+/// Ends the nodes that `new` does not have, or has in another way: first the programs, then the
+/// brokers and balancers. Returns their names.
+async fn end_changed_nodes<'a, W: WorldBackend>(
+    world: &mut W,
+    old: &'a System,
+    new: &System,
+) -> BTreeSet<&'a NodeName> {
+    let mut ended = BTreeSet::new();
+    let (programs, servers): (Vec<_>, Vec<_>) =
+        old.indexes().partition(|index| is_program(old, *index));
+    for index in programs.into_iter().chain(servers) {
+        let node = old.node(index);
+        let run = world.run_state(index).clone();
+        // A command that the user has not allowed yet is stopped, but not by hand.
+        let is_stopped_by_hand =
+            matches!(run, RunState::Stopped | RunState::Killed) && !world.awaits_consent(index);
+        if is_stopped_by_hand || new.has_same(node) {
+            continue;
+        }
+        let stays = new.find(&node.name).is_some();
+        record_request(world, index, if stays { Action::Restart } else { Action::Stop });
+        // A frozen node cannot end cleanly.
+        world.end(index, run != RunState::Frozen).await;
+        ended.insert(&node.name);
+    }
+    ended
 }
 
 fn record_request<W: WorldBackend>(world: &mut W, node: NodeIndex, action: Action) {

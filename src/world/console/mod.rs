@@ -29,14 +29,14 @@ pub(super) async fn run<W: WorldBackend>(world: &mut W, text: &str) -> Result<()
     let started = async {
         let target = target(world, &line)?;
         let mut system = with_running_clients(world);
-        if system.programs().filter(|(.., program)| program.setup.line().is_some()).count()
-            >= MAX_RUNNING
-        {
+        let clients = system.programs().filter(|(.., program)| program.setup.line().is_some());
+        if clients.count() >= MAX_RUNNING {
             return Err(format!(
                 "{MAX_RUNNING} clients of the console are running. Stop one of them first."
             ));
         }
-        let (host, target) = (target.host, Target::Node(world.system().node(target).name.clone()));
+        let host = target.host;
+        let target = Target::Node(world.system().node(target).name.clone());
         let program = Program { setup, target, second_target: None, spare: true, link: login };
         let index = NodeIndex { host, node: system.hosts[host].nodes.len() };
         system.hosts[host].nodes.push(Node { name: name.clone(), role: Role::Program(program) });

@@ -26,7 +26,7 @@ fn run(lab: &mut SimLab, line: &str) -> String {
 /// What the line with this number has printed.
 fn answer(lab: &mut SimLab, number: usize) -> String {
     let run = lab.snapshot().lab.console.remove(number - 1);
-    let printed = run.output.iter().map(|(_, own)| match own {
+    let printed = run.output.iter().map(|(_, printed)| match printed {
         Printed::Message { text, .. } | Printed::Remark(text) | Printed::Error(text) => &**text,
     });
     printed.collect::<Vec<_>>().join("\n")
@@ -46,7 +46,9 @@ fn state(lab: &mut SimLab, number: usize, to: &str) -> Option<HopState> {
 }
 
 fn is_running(lab: &mut SimLab, name: &str) -> bool {
-    lab.snapshot().programs().any(|(_, own)| own.name.as_str() == name && own.run.is_alive())
+    lab.snapshot()
+        .programs()
+        .any(|(_, program)| program.name.as_str() == name && program.run.is_alive())
 }
 
 #[test]
@@ -195,11 +197,16 @@ fn a_payload_that_a_board_ignores_is_named_but_an_extra_key_is_no_reason() {
     run(&mut lab, &publish(r#"{"sensor_2": false, "rssi": -60}"#));
     let snapshot = lab.snapshot();
     let (_, display) = snapshot.programs().last().expect("the display");
-    assert!(display.state.sensors().any(|own| own.name == 2.into() && own.state == Some(false)));
+    assert!(
+        display
+            .state
+            .sensors()
+            .any(|sensor| sensor.name == 2.into() && sensor.state == Some(false))
+    );
     assert!(snapshot.lab.mistakes.is_empty());
     run(&mut lab, &publish("sensor 2 is broken"));
     let mistakes = lab.snapshot().lab.mistakes;
-    assert!(mistakes.iter().any(|own| own.what.contains("ignored")), "{mistakes:?}");
+    assert!(mistakes.iter().any(|mistake| mistake.what.contains("ignored")), "{mistakes:?}");
 }
 
 #[test]
@@ -222,7 +229,10 @@ fn the_greenhouse_obeys_a_command_over_its_bridge() {
     lab.act("climate", Action::Kill);
     assert_eq!(answer(&mut lab, 1), "ajar\noffline");
     let mistakes = lab.snapshot().lab.mistakes;
-    assert!(mistakes.iter().any(|own| own.what.contains("cannot be \"broken\"")), "{mistakes:?}");
+    assert!(
+        mistakes.iter().any(|mistake| mistake.what.contains("cannot be \"broken\"")),
+        "{mistakes:?}"
+    );
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::system::{Action, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey, text};
 use crate::verdict::ledger::Ledger;
-use crate::world::follower::Follower;
+use crate::world::reading::follower::Follower;
 
 /// So many lines are kept.
 const MAX_LINES: usize = 50;
@@ -25,7 +25,7 @@ pub(in crate::world) struct Transcript {
     entry: u64,
 }
 
-/// A line, and its output.
+/// One command line that the user has entered, and the output of its client.
 #[derive(Debug, Clone)]
 pub(crate) struct Run {
     /// Counts the lines of a world, from 1.
@@ -87,10 +87,13 @@ impl Transcript {
     }
 
     pub(super) fn fail(&mut self, name: &NodeName, why: &str) {
-        self.of(name).into_iter().for_each(|run| run.print(Printed::Error(why.to_owned())));
+        if let Some(run) = self.run_mut(name) {
+            run.print(Printed::Error(why.to_owned()));
+        }
     }
 
-    fn of(&mut self, name: &NodeName) -> Option<&mut Run> {
+    /// The line whose client has this name. What it prints next belongs to the last trace entry.
+    fn run_mut(&mut self, name: &NodeName) -> Option<&mut Run> {
         let run = self.lines.iter_mut().rfind(|run| run.name == *name).map(Arc::make_mut)?;
         run.entry = self.entry;
         Some(run)
@@ -99,30 +102,32 @@ impl Transcript {
     /// Follows an entry that the ledger has recorded already.
     pub(in crate::world) fn record(&mut self, entry: &Arc<Entry>, ledger: &Ledger) {
         self.entry = entry.number;
+        if self.is_empty() {
+            return;
+        }
         let dialer = match &entry.event {
-            _ if self.is_empty() => return,
             Event::Packet(packet) => &packet.connection.dialer,
             Event::ConnectionEnded { connection, .. } => &connection.dialer,
             Event::Node { node, action } => {
-                return self.of(node).into_iter().for_each(|run| run.act(*action));
+                if let Some(run) = self.run_mut(node) {
+                    run.act(*action);
+                }
+                return;
             }
             // The ledger numbers its messages anew.
             Event::Fresh => return self.lines.clear(),
             _ => return,
         };
         let Endpoint::Program(name) = dialer else { return };
-        let Some(run) = self.of(name) else { return };
-        match &entry.event {
-            Event::Packet(packet) => {
-                run.packet(packet);
-                if packet.direction == Direction::Out
-                    && matches!(run.line.work, Work::Publish { .. })
-                {
-                    run.published = ledger.journey_of(entry).or(run.published);
-                }
+        let Some(run) = self.run_mut(name) else { return };
+        if let Event::Packet(packet) = &entry.event {
+            run.packet(packet);
+            if packet.direction == Direction::Out && matches!(run.line.work, Work::Publish { .. }) {
+                run.published = ledger.journey_of(entry).or(run.published);
             }
-            _ if std::mem::replace(&mut run.has_left, true) => {}
-            _ => run.print(Printed::Error("The connection was lost.".to_owned())),
+        } else if !run.has_left {
+            run.has_left = true;
+            run.print(Printed::Error("The connection was lost.".to_owned()));
         }
     }
 
@@ -141,7 +146,8 @@ impl Run {
     pub(crate) fn outcome(&self, follower: &Follower<'_>) -> Vec<String> {
         match self.journey(follower) {
             Some(journey) => text::summary(&journey, &follower.snapshot.system),
-            None => self.published.map(|_| text::FORGOTTEN.to_owned()).into_iter().collect(),
+            None if self.published.is_some() => vec![text::FORGOTTEN.to_owned()],
+            None => Vec::new(),
         }
     }
 
@@ -153,7 +159,9 @@ impl Run {
 
     /// Whether its output has this error.
     pub(crate) fn has_error(&self, text: &str) -> bool {
-        self.output.iter().any(|(_, own)| matches!(own, Printed::Error(error) if error == text))
+        self.output
+            .iter()
+            .any(|(_, printed)| matches!(printed, Printed::Error(error) if error == text))
     }
 
     /// The last error in its output.
@@ -185,16 +193,19 @@ impl Run {
             Action::Start | Action::Restart => "Started again.",
             Action::Freeze | Action::Thaw => return,
         };
-        (self.is_subscribed, self.has_left) = (false, true);
+        self.is_subscribed = false;
+        self.has_left = true;
         self.reader.iter_mut().for_each(Reader::restart);
         self.print(Printed::Remark(text.to_owned()));
     }
 
     fn packet(&mut self, event: &PacketEvent) {
-        let (is_sent, line) = (event.direction == Direction::Out, Arc::clone(&self.line));
-        let Some(packet) = event.packet().filter(|_| is_sent || event.outcome.arrived()) else {
+        let is_sent = event.direction == Direction::Out;
+        let line = Arc::clone(&self.line);
+        let Some(packet) = event.packet() else { return };
+        if !is_sent && !event.outcome.arrived() {
             return;
-        };
+        }
         if line.prints_packets {
             let verb = if is_sent { "sending" } else { "received" };
             self.print(Printed::Remark(format!("{verb} {}", event.describe())));
@@ -242,7 +253,7 @@ impl Run {
                 let printed = Printed::Message { text, is_retained: publish.retain };
                 let is_known = publish.dup
                     && publish.qos == QoS::ExactlyOnce
-                    && self.output.iter().any(|(_, own)| *own == printed);
+                    && self.output.iter().any(|(_, earlier)| *earlier == printed);
                 if !is_known
                     && self.reader.as_mut().is_some_and(|reader| reader.read(topic, publish.retain))
                 {

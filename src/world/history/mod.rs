@@ -70,7 +70,8 @@ pub(crate) enum Problem {
 
 impl Change {
     pub(crate) fn has_value_of(&self, sensor: &SensorState) -> bool {
-        matches!(&self.what, What::Value(state, text) if (*state, text) == (sensor.state, &sensor.text))
+        let What::Value(state, text) = &self.what else { return false };
+        *state == sensor.state && *text == sensor.text
     }
 
     pub(crate) fn command(&self) -> Option<&Event> {
@@ -93,7 +94,8 @@ pub(crate) struct History {
     /// The last command that broke or repaired a part.
     pub last_command: Option<Arc<Entry>>,
     sensors: Arc<BTreeMap<(NodeName, SensorName), Arc<Lane>>>,
-    /// A board and its broker have one name, and so have a program or a bridge and its cable.
+    /// The lanes of boards, nodes and cables, by name. A board and its broker have one name,
+    /// and so have a program or a bridge and its cable.
     parts: Arc<BTreeMap<Arc<str>, Arc<Lane>>>,
     /// The client ids and the numbers of the open connections of each program and bridge.
     connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
@@ -146,7 +148,7 @@ impl History {
         self.readings = Arc::new(self.readings.of(system, ledger));
     }
 
-    /// The ledger has recorded the entry already.
+    /// Adds an entry of the trace to the lanes that it concerns. The ledger must have recorded it.
     pub(super) fn record(&mut self, entry: &Arc<Entry>, ledger: &Ledger) {
         if matches!(entry.event, Event::Fresh) {
             *self = Self {
@@ -172,20 +174,7 @@ impl History {
                 push(lane.or_default(), entry, What::Value(*state, text));
             }
             Event::ConnectionEnded { connection, .. } => {
-                let cable = connection.cable.as_str();
-                if self.requests.is_open(connection.number) {
-                    self.requests_mut().close(connection.number);
-                }
-                let open =
-                    self.connections.get(cable).and_then(|open| open.get(&connection.client));
-                if open == Some(&connection.number)
-                    && let Some(open) = Arc::make_mut(&mut self.connections).get_mut(cable)
-                {
-                    open.remove(&connection.client);
-                    if open.is_empty() {
-                        self.add(cable, entry, What::Disconnected);
-                    }
-                }
+                self.record_connection_end(entry, connection);
             }
             // In slow motion, each packet is released by a command.
             Event::Cable { command: CableCommand::Release { .. }, .. } => {}
@@ -217,17 +206,34 @@ impl History {
         }
     }
 
+    /// A program or a bridge counts as disconnected when its last open connection ends.
+    fn record_connection_end(&mut self, entry: &Entry, connection: &Connection) {
+        let cable = connection.cable.as_str();
+        if self.requests.is_open(connection.number) {
+            self.requests_mut().close(connection.number);
+        }
+        let newest = self.connections.get(cable).and_then(|open| open.get(&connection.client));
+        if newest == Some(&connection.number)
+            && let Some(open) = Arc::make_mut(&mut self.connections).get_mut(cable)
+        {
+            open.remove(&connection.client);
+            if open.is_empty() {
+                self.add(cable, entry, What::Disconnected);
+            }
+        }
+    }
+
     fn record_packet(&mut self, entry: &Entry, packet: &PacketEvent) {
         let Connection { cable, number, dialer, target, client, .. } = &*packet.connection;
         match packet.packet() {
-            Some(own) if !packet.outcome.arrived() && !own.kind().is_ping() => {
-                self.add_problem(cable.as_str(), entry, Problem::LostPacket(own.name()));
+            Some(lost) if !packet.outcome.arrived() && !lost.kind().is_ping() => {
+                self.add_problem(cable.as_str(), entry, Problem::LostPacket(lost.name()));
             }
             Some(Packet::Publish(publish)) => {
-                let is_own = !publish.dup
+                let is_new_fence = !publish.dup
                     && packet.sender().as_board().is_none()
                     && packet.topic().is_some_and(|topic| is_fence(topic.as_str()));
-                self.fences += u64::from(is_own);
+                self.fences += u64::from(is_new_fence);
                 self.has_messages |= packet.message().is_some();
                 self.numbers.record(entry.at, packet);
             }
@@ -275,9 +281,11 @@ fn push(lane: &mut Arc<Lane>, entry: &Entry, what: What) {
     if lane.len() == MAX_CHANGES {
         // Many problems must not take the place of the changes that say what state the part is in.
         let is_problem = |change: &Change| matches!(change.what, What::Problem(_));
-        let has_many = matches!(what, What::Problem(_))
-            && lane.iter().filter(|own| is_problem(own)).count() > MAX_CHANGES / 10;
-        lane.remove(if has_many { lane.iter().position(is_problem).unwrap_or(0) } else { 0 });
+        let has_many_problems = matches!(what, What::Problem(_))
+            && lane.iter().filter(|change| is_problem(change)).count() > MAX_CHANGES / 10;
+        let forgotten =
+            if has_many_problems { lane.iter().position(is_problem).unwrap_or(0) } else { 0 };
+        lane.remove(forgotten);
     }
     lane.push_back(Change { at: entry.at, number: entry.number, what });
 }
@@ -311,7 +319,8 @@ mod tests {
             dialer: Some(Endpoint::Program(NodeName::new("monitor"))),
             target: Endpoint::Board(HostName::new("board")),
         };
-        let (mut builder, mut history) = (TraceBuilder::default(), History::default());
+        let mut builder = TraceBuilder::default();
+        let mut history = History::default();
         let mut is_connected_after = |event: Option<Event>| {
             let entry = Entry { number: 0, at: Duration::ZERO, event: event.expect("an event") };
             history.record(&Arc::new(entry), &Ledger::default());
@@ -338,8 +347,10 @@ mod tests {
 
     #[test]
     fn days_of_changes_take_bounded_memory_and_a_copy_stays_as_it_was() {
-        let (mut history, mut copy) = (History::default(), History::default());
-        let (program, sensor) = (NodeName::new("board"), SensorName::from("air"));
+        let mut history = History::default();
+        let mut copy = History::default();
+        let program = NodeName::new("board");
+        let sensor = SensorName::from("air");
         for number in 0..3 * 86_400 / 10 {
             let value = Some(number.to_string().repeat(100));
             let measured = ProgramEvent::Sensor { sensor: sensor.clone(), state: None, value };

@@ -47,7 +47,7 @@ impl NumbersByProgram {
         let numbers = Arc::make_mut(&mut self.0).entry(program.clone()).or_default();
         let is_resent = publish.dup && publish.qos == QoS::ExactlyOnce;
         let broker = packet.connection.target.as_board();
-        Arc::make_mut(numbers).add(at, (topic, message), broker, is_resent);
+        Arc::make_mut(numbers).add(at, topic, message, broker, is_resent);
     }
 
     pub(super) fn get(&self, program: &NodeName) -> Option<&Numbers> {
@@ -72,11 +72,13 @@ impl Numbers {
     fn add(
         &mut self,
         at: Duration,
-        (topic, message): (&Topic, CountMessage),
+        topic: &Topic,
+        message: CountMessage,
         broker: Option<&HostName>,
         is_resent: bool,
     ) {
-        let (series, number) = ((topic.clone(), message.run), message.n);
+        let series = (topic.clone(), message.run);
+        let number = message.n;
         let is_repeat = self.has(&series, number);
         if is_repeat && is_resent {
             return;
@@ -88,28 +90,44 @@ impl Numbers {
                 && at <= batch.to + PAUSE
         };
         if let Some(batch) = last.filter(continues) {
-            (batch.last, batch.to) = (number, at);
+            batch.last = number;
+            batch.to = at;
             return;
         }
         if self.batches.len() == MAX_BATCHES {
             self.batches.pop_front();
         }
-        let (first, last, broker) = (number, number, broker.cloned());
-        self.batches.push_back(Batch { series, first, last, from: at, to: at, broker, is_repeat });
+        self.batches.push_back(Batch {
+            series,
+            first: number,
+            last: number,
+            from: at,
+            to: at,
+            broker: broker.cloned(),
+            is_repeat,
+        });
     }
 
     fn has(&self, series: &(Topic, CounterRun), number: u64) -> bool {
         self.batches
             .iter()
-            .any(|own| (own.first..=own.last).contains(&number) && own.series == *series)
+            .any(|batch| (batch.first..=batch.last).contains(&number) && batch.series == *series)
     }
 
     /// If numbers just below this batch are missing: how many, and the batch with the number below them.
     pub(crate) fn gap_before(&self, batch: &Batch) -> Option<(u64, &Batch)> {
-        let lower =
-            self.batches.iter().filter(|own| own.first < batch.first && own.series == batch.series);
-        let below = lower.max_by_key(|own| own.last).filter(|_| !batch.is_repeat)?;
-        (below.last + 1 < batch.first).then(|| (batch.first - below.last - 1, below))
+        if batch.is_repeat {
+            return None;
+        }
+        let below = self
+            .batches
+            .iter()
+            .filter(|other| other.first < batch.first && other.series == batch.series)
+            .max_by_key(|other| other.last)?;
+        if below.last + 1 >= batch.first {
+            return None;
+        }
+        Some((batch.first - below.last - 1, below))
     }
 }
 
@@ -119,7 +137,8 @@ mod tests {
 
     #[test]
     fn batches_end_at_a_gap_a_repeat_and_another_broker() {
-        let (mut numbers, topic) = (Numbers::default(), Topic::parse("jobs").expect("a topic"));
+        let mut numbers = Numbers::default();
+        let topic = Topic::parse("jobs").expect("a topic");
         for (n, broker, is_resent) in [
             (1, "a", false),
             (2, "a", false),
@@ -131,13 +150,13 @@ mod tests {
             (4, "b", false),
         ] {
             let message = CountMessage { n, run: CounterRun::new(0) };
-            numbers.add(Duration::ZERO, (&topic, message), Some(&HostName::new(broker)), is_resent);
+            numbers.add(Duration::ZERO, &topic, message, Some(&HostName::new(broker)), is_resent);
         }
-        let gap = |own| numbers.gap_before(own).map_or(0, |(missing, _)| missing);
+        let gap = |batch| numbers.gap_before(batch).map_or(0, |(missing, _)| missing);
         let found: Vec<_> = numbers
             .batches
             .iter()
-            .map(|own| (own.first, own.last, own.is_repeat, gap(own)))
+            .map(|batch| (batch.first, batch.last, batch.is_repeat, gap(batch)))
             .collect();
         let expected = [
             (1, 2, false, 0),

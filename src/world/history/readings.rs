@@ -12,7 +12,7 @@ use crate::system::{HostName, NodeName, System, Target};
 use crate::trace::Entry;
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{Ledger, Publication, SessionKey};
-use crate::world::crossing::{self, Crossing};
+use crate::world::reading::crossing::{self, Crossing};
 
 /// The truth for one tile.
 #[derive(Debug, Clone)]
@@ -27,6 +27,7 @@ pub(crate) struct Reading {
     pub device: Option<SessionKey>,
 }
 
+/// A tile, the setup of the program that shows it, and where its messages come from.
 #[derive(Debug, PartialEq)]
 struct Viewer {
     setup: Setup,
@@ -88,7 +89,8 @@ impl Reading {
 }
 
 impl Readings {
-    /// Those for the tiles of a system that have no sensor in it. A tile whose program goes on keeps its reading.
+    /// The readings for a new system: one for each tile that shows a device, and not a sensor of a
+    /// program. A tile whose program is unchanged keeps its reading.
     pub(super) fn of(&self, system: &System, ledger: &Ledger) -> Self {
         if system.programs().all(|(.., program)| program.setup.tiles.is_empty()) {
             return Self::default();
@@ -101,13 +103,14 @@ impl Readings {
                 .flat_map(|name| [Some(name.as_str()), setup.key_of(name)])
                 .flatten()
         });
-        let (sensors, crossings): (BTreeSet<_>, _) = (sensors.collect(), Crossing::all_of(system));
+        let sensors: BTreeSet<_> = sensors.collect();
+        let crossings = Crossing::all_of(system);
         let mut all = BTreeMap::new();
         for (_, name, program) in system.programs() {
             let has_sensor = |tile: &TileReader| {
                 [tile.sensor.name.as_str(), &tile.sensor.key]
                     .iter()
-                    .any(|own| sensors.contains(own))
+                    .any(|sensor| sensors.contains(sensor))
             };
             for tile in
                 program.setup.tiles.iter().filter(|tile| tile.is_of_device || !has_sensor(tile))
@@ -137,12 +140,12 @@ impl Readings {
         )
     }
 
-    /// The ledger has recorded the entry already.
+    /// Gives a published message to the tiles that show it. The ledger must have recorded the entry.
     pub(super) fn record(readings: &mut Arc<Self>, entry: &Entry, ledger: &Ledger) {
         let Some(message) = ledger.publication(entry) else { return };
-        if readings.iter().any(|own| own.follows(&message)) {
+        if readings.iter().any(|reading| reading.follows(&message)) {
             for reading in
-                Arc::make_mut(readings).0.values_mut().filter(|own| own.follows(&message))
+                Arc::make_mut(readings).0.values_mut().filter(|reading| reading.follows(&message))
             {
                 reading.record(entry, &message, ledger);
             }
@@ -169,14 +172,15 @@ fn sources(
         let mut hosts = system.brokers().map(|(_, host, _)| host);
         hosts.find(|host| host.name.as_str() == name || host.title == name).map(|host| &host.name)
     };
-    let own = match target {
+    let viewer_board = match target {
         Target::Node(name) => board(name.as_str()),
         Target::Outside(_) => None,
     };
-    let mut all = crossing::sources(crossings, own, tile.topic(), false);
+    let mut all = crossing::sources(crossings, viewer_board, tile.topic(), false);
     let named = tile.sensor.of.as_deref().and_then(board);
-    if let Some(named) =
-        named.filter(|named| own.is_some() && all.values().all(|boards| !boards.contains(named)))
+    if let Some(named) = named
+        && viewer_board.is_some()
+        && all.values().all(|boards| !boards.contains(named))
     {
         all.entry(tile.topic().clone()).or_default().insert(named);
     }

@@ -61,11 +61,10 @@ impl Carries {
         let Packet::Connect(connect) = packet.packet()? else { return None };
         let is_shared = matches!(packet.connection.dialer, Endpoint::Program(_))
             && !connect.client_id.as_str().is_empty();
-        http::is_for_http(connect).then_some(if is_shared {
-            Self::ManyRequests
-        } else {
-            Self::OneRequest
-        })
+        if !http::is_for_http(connect) {
+            return None;
+        }
+        Some(if is_shared { Self::ManyRequests } else { Self::OneRequest })
     }
 }
 
@@ -93,7 +92,9 @@ impl Requests {
     /// `peer` is the address from which the packet's connection comes.
     pub(super) fn record(&mut self, entry: &Entry, packet: &PacketEvent, peer: Option<SocketAddr>) {
         let number = packet.connection.number;
-        self.open.extend(Carries::of(packet).map(|carries| (number, carries)));
+        if let Some(carries) = Carries::of(packet) {
+            self.open.insert(number, carries);
+        }
         let is_shared = self.open.get(&number) == Some(&Carries::ManyRequests);
         match (packet.packet(), packet.direction) {
             (Some(Packet::Connect(_)), _) if !is_shared => self.begin(entry, packet, peer),
@@ -112,8 +113,9 @@ impl Requests {
             (Some(Packet::PubAck(ack) | Packet::PubRec(ack)), Direction::In)
                 if is_shared && packet.outcome.arrived() =>
             {
-                let mut open = self.all.iter_mut().filter(|own| own.connection == Some(number));
-                if let Some(request) = open.find(|own| own.status.is_none()) {
+                let mut open =
+                    self.all.iter_mut().filter(|request| request.connection == Some(number));
+                if let Some(request) = open.find(|request| request.status.is_none()) {
                     request.status = Some(status_of(ack.reason, packet));
                 }
             }
@@ -130,25 +132,29 @@ impl Requests {
     pub(crate) fn answered(
         &mut self,
         at: Duration,
-        (board, peer): (HostName, Option<SocketAddr>),
-        (line, status): (String, u16),
+        board: HostName,
+        peer: Option<SocketAddr>,
+        line: String,
+        status: u16,
     ) {
-        let is_its =
-            |own: &&mut HttpRequest| peer.is_some() && own.peer == peer && own.status.is_none();
-        let (line, status) = (Some(line), Some(status));
-        if let Some(request) = self.all.iter_mut().rfind(is_its) {
-            (request.line, request.status) = (line, status);
+        let is_unanswered = |request: &&mut HttpRequest| {
+            peer.is_some() && request.peer == peer && request.status.is_none()
+        };
+        let line = Some(line);
+        let status = Some(status);
+        if let Some(request) = self.all.iter_mut().rfind(is_unanswered) {
+            request.line = line;
+            request.status = status;
             return;
         }
-        let (caller, message, connection) = (outside(), None, None);
         self.push(HttpRequest {
             at,
-            caller,
+            caller: outside(),
             board,
             line,
-            message,
+            message: None,
             status,
-            connection,
+            connection: None,
             entry: 0,
             peer,
         });
@@ -170,7 +176,7 @@ impl Requests {
     }
 
     fn last_of(&mut self, connection: u64) -> Option<&mut HttpRequest> {
-        self.all.iter_mut().rfind(|own| own.connection == Some(connection))
+        self.all.iter_mut().rfind(|request| request.connection == Some(connection))
     }
 
     fn push(&mut self, request: HttpRequest) {

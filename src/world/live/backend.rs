@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use futures_util::StreamExt;
 
 use super::cables::NamedCable;
-use super::host::{Host, Node};
+use super::host::{Host, LiveNode};
 use super::last_states::LastStatesFile;
 use super::{World, WorldContext, probe};
 use crate::broker::StateChange;
@@ -61,9 +61,9 @@ impl WorldBackend for World {
 
     fn public_port(&self, index: NodeIndex) -> Option<u16> {
         match self.node(index) {
-            Node::Broker(broker) => Some(broker.ports.address().port()),
-            Node::Balancer(balancer) => Some(balancer.ports.address().port()),
-            Node::Program(_) | Node::Command(_) => None,
+            LiveNode::Broker(broker) => Some(broker.ports.address().port()),
+            LiveNode::Balancer(balancer) => Some(balancer.ports.address().port()),
+            LiveNode::Program(_) | LiveNode::Command(_) => None,
         }
     }
 
@@ -97,10 +97,13 @@ impl WorldBackend for World {
             return;
         }
         self.follow_brokers().await;
-        let board_port = self.targets_of(index).first().and_then(|own| self.public_port(*own));
+        let board_port =
+            self.targets_of(index).first().and_then(|target| self.public_port(*target));
         let Self { system, data, clock, report_sender, program_path, nats_nodes, hosts, .. } = self;
-        let (clock, reports) = (*clock, &*report_sender);
-        let (folder, has_one_client) = (&self.folder, self.has_one_client);
+        let clock = *clock;
+        let reports = &*report_sender;
+        let folder = &self.folder;
+        let has_one_client = self.has_one_client;
         let context = WorldContext {
             system,
             data,
@@ -115,20 +118,26 @@ impl WorldBackend for World {
         let Host { disk, nodes, .. } = &mut hosts[index.host];
         let node = system.node(index);
         match (&mut nodes[index.node], &node.role) {
-            (Node::Broker(broker), system::Role::Broker(settings)) => {
+            (LiveNode::Broker(broker), system::Role::Broker(settings)) => {
                 broker.start(settings, disk, &context).await;
             }
-            (Node::Balancer(balancer), system::Role::Balancer(_)) => balancer.start(),
-            (Node::Program(program), system::Role::Program(settings)) => {
+            (LiveNode::Balancer(balancer), system::Role::Balancer(_)) => balancer.start(),
+            (LiveNode::Program(program), system::Role::Program(settings)) => {
                 program.start(&node.name, settings, &context);
             }
-            (Node::Command(command), system::Role::Program(settings)) => {
+            (LiveNode::Command(command), system::Role::Program(settings)) => {
                 if command.start(settings, &context, board_port) {
                     let started = Fact::ProgramStarted { program: node.name.clone() };
                     self.record_now(started.into());
                 }
             }
-            (Node::Broker(_) | Node::Program(_) | Node::Command(_) | Node::Balancer(_), _) => {
+            (
+                LiveNode::Broker(_)
+                | LiveNode::Program(_)
+                | LiveNode::Command(_)
+                | LiveNode::Balancer(_),
+                _,
+            ) => {
                 unreachable!("a node has the role that the system gives it")
             }
         }
@@ -136,7 +145,7 @@ impl WorldBackend for World {
         let board = self.system.hosts[index.host].name.clone();
         if was_down
             && self.open_boards.contains(&board)
-            && matches!(self.node(index), Node::Broker(_))
+            && matches!(self.node(index), LiveNode::Broker(_))
             && let Err(why) = self.update_network(&board).await
         {
             self.record_now(Event::Note(why));
@@ -154,29 +163,29 @@ impl WorldBackend for World {
         self.awaiting_consent.remove(&self.system.node(index).name);
         self.set_target(index, &Target::Nowhere);
         match self.node_mut(index) {
-            Node::Broker(broker) => {
+            LiveNode::Broker(broker) => {
                 let had_run = broker.running.is_some();
                 broker.end(cleanly).await;
                 if had_run {
                     self.record_stop(index);
                 }
             }
-            Node::Program(program) => program.end(cleanly).await,
-            Node::Command(command) => command.end(cleanly).await,
-            Node::Balancer(balancer) => balancer.end(cleanly).await,
+            LiveNode::Program(program) => program.end(cleanly).await,
+            LiveNode::Command(command) => command.end(cleanly).await,
+            LiveNode::Balancer(balancer) => balancer.end(cleanly).await,
         }
         self.follow_brokers().await;
     }
 
     async fn freeze(&mut self, index: NodeIndex, frozen: bool) -> Result<(), String> {
         match self.node_mut(index) {
-            Node::Broker(broker) => broker.freeze(frozen).await,
-            Node::Command(command) => command.freeze(frozen),
-            Node::Program(program) => {
+            LiveNode::Broker(broker) => broker.freeze(frozen).await,
+            LiveNode::Command(command) => command.freeze(frozen),
+            LiveNode::Program(program) => {
                 program.freeze(frozen);
                 Ok(())
             }
-            Node::Balancer(balancer) => {
+            LiveNode::Balancer(balancer) => {
                 balancer.freeze(frozen);
                 Ok(())
             }
@@ -184,29 +193,30 @@ impl WorldBackend for World {
     }
 
     fn send_to_broker(&mut self, index: NodeIndex, input: broker::Input) -> Result<(), String> {
-        let Node::Broker(broker) = self.node(index) else { return Ok(()) };
+        let LiveNode::Broker(broker) = self.node(index) else { return Ok(()) };
         let Some(running) = &broker.running else { return Ok(()) };
         let Some(input) = broker.relays.intercept(input) else { return Ok(()) };
         running.send(input).map_err(|error| error.to_string())
     }
 
     async fn broker_status(&self, index: NodeIndex) -> Option<broker::Status> {
-        let Node::Broker(broker) = self.node(index) else { return None };
+        let LiveNode::Broker(broker) = self.node(index) else { return None };
         let Some(RunningBroker::Native(handle)) = &broker.running else { return None };
         handle.status().await
     }
 
     fn connection(&self, index: NodeIndex) -> ConnectionState {
         match self.node(index) {
-            Node::Program(program) => program.state().connection,
-            Node::Command(command) => command.state().connection,
-            Node::Broker(_) | Node::Balancer(_) => ConnectionState::default(),
+            LiveNode::Program(program) => program.state().connection,
+            LiveNode::Command(command) => command.state().connection,
+            LiveNode::Broker(_) | LiveNode::Balancer(_) => ConnectionState::default(),
         }
     }
 
     fn send_input(&mut self, index: NodeIndex, input: Input) -> Result<(), String> {
-        let (now, program) = (self.clock.now(), self.system.node(index).name.clone());
-        if let Node::Command(command) = self.node_mut(index) {
+        let now = self.clock.now();
+        let program = self.system.node(index).name.clone();
+        if let LiveNode::Command(command) = self.node_mut(index) {
             for event in command.click(now, &input)? {
                 self.add(now, Event::Program { program: program.clone(), event });
             }
@@ -239,7 +249,7 @@ impl WorldBackend for World {
     fn erase_disk(&mut self, host: usize) -> Result<(), String> {
         self.data.erase_state(&self.system.hosts[host].name).map_err(|error| error.to_string())?;
         for node in &mut self.hosts[host].nodes {
-            if let Node::Broker(broker) = node {
+            if let LiveNode::Broker(broker) = node {
                 broker.counts = BrokerCounts::default();
             }
         }
@@ -250,7 +260,7 @@ impl WorldBackend for World {
         for named in self.hosts[host].cables() {
             named.cable.apply(CableCommand::Mend);
         }
-        for front in self.hosts[host].nodes.iter().filter_map(Node::front) {
+        for front in self.hosts[host].nodes.iter().filter_map(LiveNode::front) {
             self.observers.switchboard(front.cable_ends.cable.as_str()).mend();
         }
     }
@@ -310,9 +320,10 @@ impl World {
 
     /// Asks each broker that can answer what it retains.
     async fn read_retained(&self) -> RetainedTopics {
-        let (mut inspection, mut probes) = (RetainedTopics::new(), Vec::new());
+        let mut inspection = RetainedTopics::new();
+        let mut probes = Vec::new();
         for (index, host, settings) in self.system.brokers() {
-            let Node::Broker(broker) = self.node(index) else { continue };
+            let LiveNode::Broker(broker) = self.node(index) else { continue };
             let Some(running) = &broker.running else { continue };
             if broker.run == RunState::Frozen {
                 continue; // It does not answer.
@@ -355,18 +366,18 @@ impl World {
         self.hosts.iter().flat_map(Host::cables).find(|cable| cable.cable_ends.cable == *name)
     }
 
-    pub(super) fn node(&self, index: NodeIndex) -> &Node {
+    pub(super) fn node(&self, index: NodeIndex) -> &LiveNode {
         &self.hosts[index.host].nodes[index.node]
     }
 
-    pub(super) fn node_mut(&mut self, index: NodeIndex) -> &mut Node {
+    pub(super) fn node_mut(&mut self, index: NodeIndex) -> &mut LiveNode {
         &mut self.hosts[index.host].nodes[index.node]
     }
 
     fn program_handle(&self, index: NodeIndex) -> Option<&driver::Handle> {
         match self.node(index) {
-            Node::Program(program) => program.handle.as_ref(),
-            Node::Broker(_) | Node::Command(_) | Node::Balancer(_) => None,
+            LiveNode::Program(program) => program.handle.as_ref(),
+            LiveNode::Broker(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => None,
         }
     }
 
@@ -381,7 +392,7 @@ impl World {
     /// Lets the programs that connect to a node dial at once.
     fn retry_programs(&self, node: NodeIndex) {
         for index in self.system.programs_of(&self.system.node(node).name) {
-            if let Node::Program(program) = self.node(index) {
+            if let LiveNode::Program(program) = self.node(index) {
                 program.retry();
             }
         }
@@ -393,8 +404,8 @@ impl World {
         self.last_states = LastStatesFile::open(&self.data, self.clock.now());
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
             match node {
-                Node::Broker(broker) => broker.counts = BrokerCounts::default(),
-                Node::Program(_) | Node::Command(_) | Node::Balancer(_) => {}
+                LiveNode::Broker(broker) => broker.counts = BrokerCounts::default(),
+                LiveNode::Program(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => {}
             }
         }
         self.catch_up(usize::MAX);

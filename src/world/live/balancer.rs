@@ -51,10 +51,12 @@ impl BalancerNode {
         thread: Handle,
     ) -> io::Result<Self> {
         let end = Endpoint::Balancer(name.clone());
-        let (clock, reports) = (observers.clock, observers.report_sender.clone());
+        let clock = observers.clock;
+        let reports = observers.report_sender.clone();
         let board = HostName::new(name.as_str());
         let targets = balancer.targets.iter().map(|(node, cable)| {
-            let (dialer, target) = (end.clone(), Endpoint::Board(HostName::new(node.as_str())));
+            let dialer = end.clone();
+            let target = Endpoint::Board(HostName::new(node.as_str()));
             TargetCable {
                 named: NamedCable::new(cable.as_str(), Some(dialer), target, &observers),
                 node: node.clone(),
@@ -107,7 +109,10 @@ impl BalancerNode {
             return;
         }
         match self.open() {
-            Ok(running) => (self.running, self.run) = (Some(running), RunState::Running),
+            Ok(running) => {
+                self.running = Some(running);
+                self.run = RunState::Running;
+            }
             Err(why) => self.run = RunState::Failed(why),
         }
     }
@@ -115,7 +120,7 @@ impl BalancerNode {
     fn open(&mut self) -> Result<net::Balancer, String> {
         let mut public = self.ports.open()?;
         let http = public.split_off(1).pop();
-        let _within = self.thread.enter();
+        let _runtime_guard = self.thread.enter();
         let brokers = self.targets.iter().map(|cable| {
             let connector = CableConnector {
                 cable: cable.named.cable.clone(),

@@ -46,7 +46,7 @@ pub(crate) struct BrokerNode {
     /// In the order of the settings.
     pub bridges: Vec<DialledCable>,
     pub(super) relays: Relays,
-    /// To the other machine, if this broker has a standby or is one. Both use the same cable.
+    /// The cable to the other machine, if this broker has a standby or is one. Both use the same cable.
     pub link: Option<DialledCable>,
     /// Whether its conf makes it the standby of the other machine.
     pub is_standby: bool,
@@ -57,9 +57,9 @@ pub(crate) struct BrokerNode {
     pub closed_ports: Option<net::ClosedPorts>,
     /// Where cables connect to it, while it runs.
     target: Target,
-    /// For the cables of the user's programs that send lines of text. Each start has its own.
+    /// Translates lines of text to MQTT, for the cables of the user's programs. Each start has its own.
     pub text: Arc<Translator>,
-    /// That of its last start, if it holds text clients as a standby.
+    /// Holds the lines of text clients while the broker is a standby. Each start has its own.
     pub text_hold: Option<Arc<TextHold>>,
     observers: ObserverFactory,
     /// Runs the broker and its cables.
@@ -83,7 +83,7 @@ impl BrokerNode {
         let bridges = broker.settings.bridges.iter().map(|bridge| {
             let targets = bridge.addresses.iter().map(|address| system.broker_at(address));
             // Mosquitto does TLS itself.
-            let tls = bridge.tls.clone().filter(|_| broker.engine == Engine::Native);
+            let tls = if broker.engine == Engine::Native { bridge.tls.clone() } else { None };
             DialledCable::new(system, &bridge.name, dialer(), targets.collect(), tls, &observers)
         });
         let bridges = bridges.collect::<io::Result<_>>()?;
@@ -121,7 +121,7 @@ impl BrokerNode {
         if addresses.is_empty() {
             return Err("this machine is not connected to a network".to_owned());
         }
-        let _within = self.thread.enter();
+        let _runtime_guard = self.thread.enter();
         self.front.open_network(addresses, &self.observers)
     }
 
@@ -162,10 +162,11 @@ impl BrokerNode {
     ) -> Result<RunningBroker, String> {
         self.closed_ports = None;
         let public = self.ports.open()?;
-        let ports = public.iter().map(|own| own.local_addr().map_or(0, |own| own.port()));
+        let ports =
+            public.iter().map(|socket| socket.local_addr().map_or(0, |address| address.port()));
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();
         let origins = &broker.conf.origins;
-        let hold = TextHold::new(&broker.settings).filter(|_| origins.holds_text_clients);
+        let hold = if origins.holds_text_clients { TextHold::new(&broker.settings) } else { None };
         let text = (&origins.text_listeners, hold.as_ref());
         let translators = Translator::with_text_listeners(&listeners, text, &broker.settings)?;
         for translator in translators.iter().flatten() {
@@ -181,10 +182,8 @@ impl BrokerNode {
             Engine::Remote(address) => RunningBroker::Remote(remote_target(address, broker)),
             engine => {
                 if self.starts_empty(broker, context) {
-                    self.change_reporter(context)(
-                        context.clock.now(),
-                        StateChange::Restored(Inventory::default()),
-                    );
+                    let mut report_change = self.change_reporter(context);
+                    report_change(context.clock.now(), StateChange::Restored(Inventory::default()));
                 }
                 let (process, addresses) = match engine {
                     Engine::Mosquitto => self.open_mosquitto(broker, public.len(), context).await,
@@ -196,7 +195,7 @@ impl BrokerNode {
             }
         };
         self.target = running.target(0);
-        let _within = self.thread.enter();
+        let _runtime_guard = self.thread.enter();
         self.front
             .open(public, &translators, |port| running.target(port), &self.observers)
             .map_err(|error| error.to_string())?;
@@ -214,7 +213,8 @@ impl BrokerNode {
     }
 
     fn change_reporter(&self, context: &WorldContext<'_>) -> net::StateHandler {
-        let (board, reports) = (self.host.clone(), context.reports.clone());
+        let board = self.host.clone();
+        let reports = context.reports.clone();
         Box::new(move |at, change| {
             let fact = Box::new(Fact::Broker { board: board.clone(), change });
             reports.send(WorldReport::Fact { at, fact });
@@ -272,7 +272,8 @@ impl BrokerNode {
         } else {
             (StoredState::default(), None)
         };
-        let (name, reports) = (self.host.clone(), reports.clone());
+        let name = self.host.clone();
+        let reports = reports.clone();
         let start = StartOptions {
             name: name.to_string(),
             settings,
@@ -287,7 +288,7 @@ impl BrokerNode {
                 reports.send(WorldReport::Broker { at, board: name.clone(), event });
             }),
         };
-        let _within = self.thread.enter();
+        let _runtime_guard = self.thread.enter();
         BrokerHandle::start_with(start, text_hold, Some(self.change_reporter(context)))
             .map_err(|error| error.to_string())
     }
@@ -337,11 +338,11 @@ impl BrokerNode {
     ) -> Result<(Process, Vec<SocketAddr>), EngineError> {
         let nodes = context.nats_nodes;
         let start = nats::StartOptions {
-            cluster: nodes.get(&self.host).map(|own| nats::ClusterPorts {
-                own: own.address,
+            cluster: nodes.get(&self.host).map(|this_node| nats::ClusterPorts {
+                own: this_node.address,
                 all: nodes
                     .values()
-                    .filter(|node| !node.spare || node.address == own.address)
+                    .filter(|node| !node.spare || node.address == this_node.address)
                     .map(|node| node.address)
                     .collect(),
             }),
@@ -356,10 +357,13 @@ impl BrokerNode {
 
     /// Sends the log of a broker that is another program to the world.
     fn log_forwarder(&self, context: &WorldContext<'_>) -> ProcessEventHandler {
-        let (name, clock, reports) = (self.host.clone(), context.clock, context.reports.clone());
+        let name = self.host.clone();
+        let clock = context.clock;
+        let reports = context.reports.clone();
         Box::new(move |event| match event {
             ProcessEvent::Line(line) => {
-                let (at, board) = (clock.now(), name.clone());
+                let at = clock.now();
+                let board = name.clone();
                 reports.send(WorldReport::EngineLog { at, board, line });
             }
             ProcessEvent::Ended => reports.touch(),
@@ -388,11 +392,10 @@ impl BrokerNode {
     /// # Errors
     /// If it cannot be frozen.
     pub(crate) async fn freeze(&mut self, frozen: bool) -> Result<(), String> {
-        let Some(running) =
-            self.running.as_ref().filter(|_| (self.run == RunState::Frozen) != frozen)
-        else {
+        let Some(running) = &self.running else { return Ok(()) };
+        if (self.run == RunState::Frozen) == frozen {
             return Ok(());
-        };
+        }
         running.freeze(frozen).await.map_err(|error| error.to_string())?;
         self.run = if frozen { RunState::Frozen } else { RunState::Running };
         Ok(())
@@ -408,7 +411,8 @@ impl BrokerNode {
 
     /// To be called when the broker has ended by itself.
     pub(crate) async fn lose(&mut self, why: String) {
-        (self.running, self.relays) = (None, Relays::default());
+        self.running = None;
+        self.relays = Relays::default();
         self.target = Target::Nowhere;
         self.run = RunState::Failed(why);
         self.front.close().await;

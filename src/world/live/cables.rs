@@ -35,7 +35,7 @@ pub(crate) struct DialledCable {
     pub named: NamedCable,
     /// The listeners to dial instead of the targets.
     listeners: Vec<(Target, CableListener)>,
-    /// The same targets in the trace.
+    /// What the trace calls the target of each listener.
     ends: Vec<Endpoint>,
     /// The indexes of the listeners that [`Self::set_open`] has closed.
     closed: BTreeSet<usize>,
@@ -68,13 +68,14 @@ pub(crate) struct ObserverFactory {
     pub report_sender: ReportSender,
     /// All cables. A node that is replaced finds its cable here, with the faults.
     pub cables: Arc<Mutex<BTreeMap<CableName, SharedCable>>>,
-    /// The same for the switchboards at public ports.
+    /// The switchboards at public ports, which also outlast a node that is replaced.
     pub switchboards: Arc<Mutex<BTreeMap<CableName, Switchboard>>>,
 }
 
 impl ObserverFactory {
     pub(crate) fn observer(&self, ends: &Arc<CableEnds>) -> Observer {
-        let (report_sender, ends) = (self.report_sender.clone(), Arc::clone(ends));
+        let report_sender = self.report_sender.clone();
+        let ends = Arc::clone(ends);
         Observer {
             clock: self.clock,
             connection_counter: Arc::clone(&self.connection_counter),
@@ -84,11 +85,13 @@ impl ObserverFactory {
 
     /// Reports the answers of a board's HTTP listener.
     pub(crate) fn answer_handler(&self, board: &str) -> AnswerHandler {
-        let (reports, clock, board) =
-            (self.report_sender.clone(), self.clock, HostName::new(board));
+        let reports = self.report_sender.clone();
+        let clock = self.clock;
+        let board = HostName::new(board);
         Arc::new(move |client, line, status| {
-            let (at, board, line) =
-                (clock.now(), board.clone(), shortened(&line, MAX_REQUEST_LINE));
+            let at = clock.now();
+            let board = board.clone();
+            let line = shortened(&line, MAX_REQUEST_LINE);
             reports.send(WorldReport::Answer { at, board, client, line, status });
         })
     }
@@ -198,8 +201,8 @@ impl DialledCable {
             if let Some(translator) = &translator {
                 translator.report_answers(|| observers.answer_handler(name.as_str()));
             }
-            let (cable, observer) =
-                (self.named.cable.clone(), observers.observer(&self.named.cable_ends));
+            let cable = self.named.cable.clone();
+            let observer = observers.observer(&self.named.cable_ends);
             *listener =
                 CableListener::listen(socket, translator, cable, net::Target::Nowhere, observer)?;
         }
@@ -229,7 +232,8 @@ impl DialledCable {
         observers: &ObserverFactory,
     ) -> io::Result<CableListener> {
         let socket = net::bind((Ipv4Addr::LOCALHOST, port).into()).map_err(io::Error::other)?;
-        let (_within, observer) = (self.runtime.enter(), self.observer(index, observers));
+        let _runtime_guard = self.runtime.enter();
+        let observer = self.observer(index, observers);
         CableListener::listen(
             socket,
             self.translators.get(&index).cloned(),
@@ -253,7 +257,8 @@ impl DialledCable {
     pub(crate) async fn set_open(
         &mut self,
         node: &NodeName,
-        (target, translator): (Option<&net::Target>, Option<&Arc<Translator>>),
+        target: Option<&net::Target>,
+        translator: Option<&Arc<Translator>>,
         observers: &ObserverFactory,
     ) -> io::Result<()> {
         for index in 0..self.listeners.len() {
@@ -266,9 +271,13 @@ impl DialledCable {
             if (target.is_none() || is_outdated) && self.closed.insert(index) {
                 listener.stop_listening().await;
             }
-            if let Some(target) = target.filter(|_| self.closed.contains(&index)) {
+            if let Some(target) = target
+                && self.closed.contains(&index)
+            {
                 let port = listener.address().port();
-                self.translators.extend(translator.map(|own| (index, Arc::clone(own))));
+                if let Some(translator) = translator {
+                    self.translators.insert(index, Arc::clone(translator));
+                }
                 let new = self.listen_at(index, port, observers)?;
                 new.set_target(target.clone());
                 self.closed.remove(&index);
@@ -314,7 +323,8 @@ impl DialledCable {
 
     /// Ends all connections and frees all ports.
     pub(crate) async fn stop(self) {
-        for listener in self.listeners.into_iter().map(|(_, own)| own).chain(self.retired) {
+        for listener in self.listeners.into_iter().map(|(_, listener)| listener).chain(self.retired)
+        {
             listener.stop().await;
         }
     }
@@ -358,7 +368,8 @@ impl FrontCable {
         port: usize,
         observers: &ObserverFactory,
     ) -> io::Result<CableListener> {
-        let ((translator, target), ends) = (self.ports[port].clone(), &self.named.cable_ends);
+        let (translator, target) = self.ports[port].clone();
+        let ends = &self.named.cable_ends;
         let front = (translator, Some(observers.switchboard(ends.cable.as_str())));
         CableListener::listen_with(
             socket,
@@ -378,14 +389,17 @@ impl FrontCable {
         addresses: &[IpAddr],
         observers: &ObserverFactory,
     ) -> Result<(), String> {
-        for at in
-            (0..self.listeners.len()).filter(|at| self.listeners[*at].address().ip().is_loopback())
-        {
+        for index in 0..self.listeners.len() {
+            let address = self.listeners[index].address();
+            if !address.ip().is_loopback() {
+                continue;
+            }
             for ip in addresses {
-                let socket = net::bind((*ip, self.listeners[at].address().port()).into());
+                let socket =
+                    net::bind((*ip, address.port()).into()).map_err(|error| error.to_string())?;
                 let listener =
-                    self.listen(socket.map_err(|error| error.to_string())?, at, observers);
-                self.network.push(listener.map_err(|error| error.to_string())?);
+                    self.listen(socket, index, observers).map_err(|error| error.to_string())?;
+                self.network.push(listener);
             }
         }
         Ok(())
@@ -400,7 +414,8 @@ impl FrontCable {
 
     /// Where it listens for devices on the network now.
     pub(crate) fn network_addresses(&self) -> impl Iterator<Item = SocketAddr> {
-        let configured = self.listeners.iter().filter(|own| !own.address().ip().is_loopback());
+        let configured =
+            self.listeners.iter().filter(|listener| !listener.address().ip().is_loopback());
         configured.chain(&self.network).map(CableListener::address)
     }
 

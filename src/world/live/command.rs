@@ -16,10 +16,10 @@ use crate::net::{Ownership, Target, Translator};
 use crate::program::command::{Mirror, Settings};
 use crate::program::{self, ConnectionState, Input, Program as _, ProgramState};
 use crate::system::{NodeName, Program, System};
-use crate::trace::{Endpoint, Event};
-use crate::world::conduct::{Conduct, Exit, OtherProtocol};
-use crate::world::error_line::error_line;
+use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::world::lab_view::CommandView;
+use crate::world::printed_error::last_error;
+use crate::world::reading::conduct::{Conduct, Exit, OtherProtocol};
 use crate::world::snapshot::RunState;
 
 pub(crate) struct CommandNode {
@@ -29,6 +29,7 @@ pub(crate) struct CommandNode {
     /// `None` while it does not run.
     process: Option<OwnProgram>,
     pub run: RunState,
+    /// Works out what the program shows, from its packets and the user's clicks.
     mirror: Mirror,
     /// The accepted connections of the present process.
     connections: BTreeSet<u64>,
@@ -49,12 +50,13 @@ impl CommandNode {
     /// If there is no free port on loopback.
     pub(crate) fn new(
         system: &System,
-        (name, program): (&NodeName, &Program),
+        name: &NodeName,
+        program: &Program,
         settings: Arc<Settings>,
         observers: ObserverFactory,
     ) -> io::Result<Self> {
-        let (dialer, targets) =
-            (Endpoint::Program(name.clone()), program.targets().cloned().collect());
+        let dialer = Endpoint::Program(name.clone());
+        let targets = program.targets().cloned().collect();
         let mut cable =
             DialledCable::new(system, name.as_str(), dialer, targets, None, &observers)?;
         cable.use_lasting_ports(&observers)?;
@@ -88,8 +90,10 @@ impl CommandNode {
     pub(crate) fn view(&self) -> CommandView {
         let has_unread_click = self.run == RunState::Running
             && self.process.as_ref().is_some_and(OwnProgram::has_unread_input);
+        let (output, line_breaks) = self.output.text_and_line_breaks();
         CommandView {
-            output: self.output.text(),
+            output,
+            line_breaks,
             has_printed: self.output.has_printed(),
             conduct: Conduct { has_unread_click, ..self.conduct.clone() },
         }
@@ -102,8 +106,8 @@ impl CommandNode {
         target: Option<&Target>,
         text: Option<Arc<Translator>>,
     ) -> io::Result<()> {
-        let text = text.filter(|_| self.sends_text);
-        self.cable.set_open(node, (target, text.as_ref()), &self.observers).await
+        let translator = if self.sends_text { text } else { None };
+        self.cable.set_open(node, target, translator.as_ref(), &self.observers).await
     }
 
     /// Notes whether it is without a connection although one of its brokers runs.
@@ -111,7 +115,11 @@ impl CommandNode {
         let is_reachable = has_broker && self.cable.named.cable.watch().borrow().clear;
         let is_absent =
             is_reachable && self.run == RunState::Running && self.connections.is_empty();
-        self.conduct.absent_since = self.conduct.absent_since.or(Some(now)).filter(|_| is_absent);
+        if is_absent {
+            self.conduct.absent_since.get_or_insert(now);
+        } else {
+            self.conduct.absent_since = None;
+        }
     }
 
     /// Starts the process, which the user has allowed. Returns whether there is a new process.
@@ -126,16 +134,20 @@ impl CommandNode {
         }
         let ports: Vec<_> = self.cable.addresses().map(|address| address.port()).collect();
         let mut environment = environment::of_lab(&ports, &self.client_id, &program.link);
+        // The only client is recognized without its id, so it can keep that of the user's shell.
+        if context.has_one_client && std::env::var_os(environment::CLIENT_ID).is_some() {
+            environment.retain(|(name, _)| name != environment::CLIENT_ID);
+        }
         environment.extend(environment::contradicting(std::env::vars_os(), board_port));
-        // Before the process, which may dial at once.
-        let (finder, owns_all) = (
-            Arc::new(OnceLock::<Box<dyn Fn(u16) -> bool + Send + Sync>>::new()),
-            context.has_one_client,
-        );
+        // The route must exist before the process, which may dial at once. Only the process can tell
+        // which sockets are its own, so `owns` waits until `slot` is filled below.
+        let finder = Arc::new(OnceLock::<Box<dyn Fn(u16) -> bool + Send + Sync>>::new());
+        let owns_all = context.has_one_client;
         let slot = Arc::clone(&finder);
         let owns: Ownership = Arc::new(move |address| owns_all || finder.wait()(address.port()));
         self.cable.route_client(&self.client_id, Some(&owns), &self.observers);
-        (self.output_start, self.is_stopping) = (self.output.position(), false);
+        self.output_start = self.output.position();
+        self.is_stopping = false;
         let reports = context.reports.clone();
         let started = OwnProgram::start(OwnProgramOptions {
             words: &self.settings.words,
@@ -150,13 +162,14 @@ impl CommandNode {
         self.mirror = Mirror::new(Arc::clone(&self.settings), seed());
         match started {
             Ok(process) => {
-                (self.process, self.run) = (Some(process), RunState::Running);
-                (self.conduct.started, self.conduct.absent_since) =
-                    (Some(context.clock.now()), None);
+                self.process = Some(process);
+                self.run = RunState::Running;
+                self.conduct.started = Some(context.clock.now());
+                self.conduct.absent_since = None;
             }
             Err(error) => {
-                let (command, folder) =
-                    (program::command::shown(&self.settings.words), context.folder.display());
+                let command = program::command::shown(&self.settings.words);
+                let folder = context.folder.display();
                 self.ended(RunState::Failed(format!(
                     "`{command}` cannot be started in {folder}: {error}"
                 )));
@@ -187,9 +200,10 @@ impl CommandNode {
 
     /// Notices that the program has ended after [`Self::ask_to_stop`].
     pub(crate) async fn has_stopped(&mut self) -> bool {
-        let Some(process) = self.process.as_mut().filter(|_| self.is_stopping) else {
+        if !self.is_stopping {
             return false;
-        };
+        }
+        let Some(process) = &mut self.process else { return false };
         let has_stopped = process.exit_status().await.is_some();
         if has_stopped {
             self.process = None;
@@ -201,14 +215,21 @@ impl CommandNode {
 
     /// Notices that the program has ended by itself. Returns how: "ended with exit status 1".
     pub(crate) async fn check_exit(&mut self, now: Duration) -> Option<String> {
-        let status = self.process.as_mut().filter(|_| !self.is_stopping)?.exit_status().await?;
-        let how = status.code().map_or_else(
-            || format!("ended ({status})"),
-            |code| format!("ended with exit status {code}"),
-        );
-        let own = self.output.since(self.output_start);
-        let last = error_line(&own)
-            .or_else(|| self.view().last_lines(1).pop().filter(|_| !own.is_empty()));
+        if self.is_stopping {
+            return None;
+        }
+        let status = self.process.as_mut()?.exit_status().await?;
+        let how = match status.code() {
+            Some(code) => format!("ended with exit status {code}"),
+            None => format!("ended ({status})"),
+        };
+        let output = self.output.since(self.output_start);
+        let last = if output.is_empty() {
+            None
+        } else {
+            let error = last_error(&output).map(|error| error.to_string());
+            error.or_else(|| self.view().last_lines(1).pop())
+        };
         let last = last.map(|line| format!(": {line}")).unwrap_or_default();
         let command = program::command::shown(&self.settings.words);
         self.process = None;
@@ -236,7 +257,7 @@ impl CommandNode {
 
     /// Adds a line of the lab to the output.
     fn say(&self, what: &str) {
-        let text = self.output.text();
+        let (text, _) = self.output.text_and_line_breaks();
         let start = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
         self.output.push(format!("{start}[{what}]\n").as_bytes());
     }
@@ -267,7 +288,10 @@ impl CommandNode {
             Input::Set(sensor, value) => mirror.click(now, sensor, Some(value)),
             _ => None,
         };
-        if line.zip(self.process.as_ref()).is_some_and(|(line, process)| !process.write(line)) {
+        if let Some(line) = line
+            && let Some(process) = &self.process
+            && !process.write(line)
+        {
             return Err(
                 "it does not read its standard input, so the click does not reach it".to_owned()
             );
@@ -285,45 +309,50 @@ impl CommandNode {
                     self.connections.remove(&connection.number) && self.connections.is_empty();
                 was_last.then(|| Input::Disconnected { reason: reason.clone() })
             }
-            Event::Packet(event) => {
-                let number = event.connection.number;
-                self.conduct.other_protocol =
-                    self.conduct.other_protocol.or(OtherProtocol::of(&event.bytes));
-                self.conduct.has_connected |= matches!(event.packet(), Some(Packet::ConnAck(answer)) if !answer.reason.is_error());
-                match (event.packet(), event.topic().cloned()) {
-                    _ if self.process.is_none() => None,
-                    (Some(Packet::ConnAck(answer)), _) if answer.reason.is_error() => {
-                        let reason =
-                            format!("the broker refused the connection: {}", answer.reason);
-                        self.connections.is_empty().then_some(Input::Disconnected { reason })
-                    }
-                    (Some(Packet::ConnAck(answer)), _) if event.outcome.arrived() => {
-                        self.connections.insert(number);
-                        self.conduct.absent_since = None;
-                        (self.connections.len() == 1)
-                            .then_some(Input::Connected { session_present: answer.session_present })
-                    }
-                    (Some(Packet::Publish(publish)), Some(topic))
-                        if event.direction == Direction::Out =>
-                    {
-                        self.mirror.published(at, &topic, &publish.payload);
-                        None
-                    }
-                    _ if !self.connections.contains(&number) || !event.outcome.arrived() => None,
-                    (Some(Packet::Publish(publish)), Some(topic)) => Some(Input::Message {
-                        topic,
-                        payload: publish.payload.clone(),
-                        retain: publish.retain,
-                    }),
-                    (Some(Packet::SubAck(_)), _) => Some(Input::Subscribed),
-                    _ => None,
-                }
-            }
+            Event::Packet(event) => self.observe_packet(at, event),
             _ => None,
         };
         if let Some(input) = input {
             self.mirror.handle(at, input);
         }
         program::Event::between(&before, self.mirror.state())
+    }
+
+    /// Follows a packet of one of its connections. Returns the input that a built-in program would
+    /// get for it.
+    fn observe_packet(&mut self, at: Duration, event: &PacketEvent) -> Option<Input> {
+        let number = event.connection.number;
+        self.conduct.other_protocol =
+            self.conduct.other_protocol.or(OtherProtocol::of(&event.bytes));
+        self.conduct.has_connected |=
+            matches!(event.packet(), Some(Packet::ConnAck(answer)) if !answer.reason.is_error());
+        match (event.packet(), event.topic().cloned()) {
+            _ if self.process.is_none() => None,
+            (Some(Packet::ConnAck(answer)), _) if answer.reason.is_error() => {
+                if !self.connections.is_empty() {
+                    return None;
+                }
+                let reason = format!("the broker refused the connection: {}", answer.reason);
+                Some(Input::Disconnected { reason })
+            }
+            (Some(Packet::ConnAck(answer)), _) if event.outcome.arrived() => {
+                self.connections.insert(number);
+                self.conduct.absent_since = None;
+                let is_first = self.connections.len() == 1;
+                is_first.then_some(Input::Connected { session_present: answer.session_present })
+            }
+            (Some(Packet::Publish(publish)), Some(topic)) if event.direction == Direction::Out => {
+                self.mirror.published(at, &topic, &publish.payload);
+                None
+            }
+            _ if !self.connections.contains(&number) || !event.outcome.arrived() => None,
+            (Some(Packet::Publish(publish)), Some(topic)) => Some(Input::Message {
+                topic,
+                payload: publish.payload.clone(),
+                retain: publish.retain,
+            }),
+            (Some(Packet::SubAck(_)), _) => Some(Input::Subscribed),
+            _ => None,
+        }
     }
 }

@@ -140,8 +140,10 @@ impl Data {
     /// # Errors
     /// If it cannot be moved there.
     pub(crate) fn erase_state(&self, board: &HostName) -> std::io::Result<()> {
-        let (name, erased) = (folder_name(board.as_str()), self.folder.join("erased"));
-        let (from, to) = (self.state().join(&name), erased.join(&name));
+        let name = folder_name(board.as_str());
+        let erased = self.folder.join("erased");
+        let from = self.state().join(&name);
+        let to = erased.join(&name);
         if !from.exists() {
             return Ok(());
         }
@@ -154,11 +156,12 @@ impl Data {
 
     /// Gives the states of boards their new names, once for each pair of an old and a new name. Boards may swap names.
     pub(crate) fn rename_boards(&self, names: &[(&str, &str)]) -> Result<(), DataError> {
-        let (list, state) = (self.folder.join("renamed"), self.state());
+        let list = self.folder.join("renamed");
+        let state = self.state();
         let mut done = fs::read_to_string(&list).unwrap_or_default();
-        let (place, between) =
-            (|name| state.join(folder_name(name)), |new| state.join(format!("{new}.renamed")));
-        let moved = |from: PathBuf, to: PathBuf| {
+        let folder_of = |name| state.join(folder_name(name));
+        let temporary = |new| state.join(format!("{new}.renamed"));
+        let move_folder = |from: PathBuf, to: PathBuf| {
             if from.exists() && !to.exists() {
                 fs::rename(from, &to).map_err(error("cannot move the state to", &to))
             } else {
@@ -169,14 +172,14 @@ impl Data {
         for (old, new) in names {
             let line = format!("[{old} {new}]\n");
             if !done.contains(&line) {
-                moved(place(old), between(new))?;
+                move_folder(folder_of(old), temporary(new))?;
                 done += &line;
             }
         }
         if done.len() > before {
             fs::write(&list, done).map_err(error("cannot write", &list))?;
         }
-        names.iter().try_for_each(|(_, new)| moved(between(new), place(new)))
+        names.iter().try_for_each(|(_, new)| move_folder(temporary(new), folder_of(new)))
     }
 
     /// Notes that the state belongs to these files from now on. They have no folder of their own yet.
@@ -195,11 +198,12 @@ impl Data {
         let digest = digest(files);
         self.put_edited_state_away()?;
         let has_own_state = self.state().exists() && !files.is_draft();
-        let others = fs::read_dir(self.folder.parent().unwrap_or(&self.folder))
-            .into_iter()
-            .flatten()
-            .flatten();
-        for other in others.map(|entry| Self { folder: entry.path() }).filter(|_| !has_own_state) {
+        if has_own_state {
+            return Ok(false);
+        }
+        let scenarios = fs::read_dir(self.folder.parent().unwrap_or(&self.folder));
+        for entry in scenarios.into_iter().flatten().flatten() {
+            let other = Self { folder: entry.path() };
             // A system that still runs keeps its state.
             if other.edited_by().as_ref() == Some(&digest)
                 && let Ok(_lock) = other.lock()
@@ -214,14 +218,18 @@ impl Data {
         Ok(false)
     }
 
+    /// The digest of the edited system that the state belongs to, if there is one.
     fn edited_by(&self) -> Option<String> {
         let text = fs::read_to_string(self.folder.join(EDITED_BY)).ok()?;
-        (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(text)
+        let is_digest = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_digest.then_some(text)
     }
 
+    /// Moves the state to `edited/<digest>`, if it belongs to an edited system.
     fn put_edited_state_away(&self) -> Result<(), DataError> {
         let Some(digest) = self.edited_by() else { return Ok(()) };
-        let (edited, note) = (self.folder.join(EDITED), self.folder.join(EDITED_BY));
+        let edited = self.folder.join(EDITED);
+        let note = self.folder.join(EDITED_BY);
         let to = edited.join(digest);
         if self.state().exists() {
             fs::create_dir_all(&edited).map_err(error("cannot make the folder", &edited))?;
@@ -288,10 +296,11 @@ impl Data {
     }
 }
 
-/// Of the files that make a system, whatever its name and its place are.
+/// A hash of the files that make a system, whatever its name and its place are.
 fn digest(folder: &Folder) -> String {
     let is_conf = |name: &str| {
-        Path::new(name).extension().is_some_and(|own| own == "conf") && !name.contains('/')
+        Path::new(name).extension().is_some_and(|extension| extension == "conf")
+            && !name.contains('/')
     };
     let mut hasher = Sha256::new();
     for (name, text) in
@@ -299,10 +308,9 @@ fn digest(folder: &Folder) -> String {
     {
         hasher.update(format!("{name}\0{text}\0").as_bytes());
     }
-    format!(
-        "{:016x}",
-        hasher.finalize().iter().take(8).fold(0_u64, |all, byte| all << 8 | u64::from(*byte))
-    )
+    let hash = hasher.finalize();
+    let first_bytes = hash.iter().take(8).fold(0_u64, |all, byte| all << 8 | u64::from(*byte));
+    format!("{first_bytes:016x}")
 }
 
 /// The name of the folder for a scenario or a board.
@@ -387,12 +395,13 @@ mod tests {
 
     #[test]
     fn the_state_of_an_edited_system_goes_with_it() {
-        let (root, now) = (tempfile::tempdir().expect("a folder"), OffsetDateTime::UNIX_EPOCH);
+        let root = tempfile::tempdir().expect("a folder");
+        let now = OffsetDateTime::UNIX_EPOCH;
         let data = |name| Data::new(Some(root.path()), name).expect("a root is given");
         let original = Folder::builtin("dual-board").expect("built in");
         for opens_original_first in [true, false] {
-            let (built_in, saved) =
-                (data("dual-board"), data(if opens_original_first { "one" } else { "two" }));
+            let built_in = data("dual-board");
+            let saved = data(if opens_original_first { "one" } else { "two" });
             let mut edited = original.clone();
             edited.files.insert("third.conf".to_owned(), "listener 1885".to_owned());
             fs::create_dir_all(built_in.state().join("third")).expect("a state");

@@ -3,7 +3,7 @@
 //! The end of a user's program is handled in `own_programs`.
 
 use super::World;
-use super::host::Node;
+use super::host::LiveNode;
 use crate::net::Target;
 use crate::system::NodeIndex;
 use crate::trace::Event;
@@ -17,16 +17,16 @@ impl World {
     /// Whether a node has ended, and the snapshots do not show that yet.
     pub(super) fn has_ended_node(&mut self) -> bool {
         self.hosts.iter_mut().flat_map(|host| &mut host.nodes).any(|node| match node {
-            Node::Broker(broker) => broker.exit_reason().is_some(),
-            Node::Program(program) => program.has_ended(),
-            Node::Command(command) => command.has_ended(),
-            Node::Balancer(balancer) => balancer.has_ended(),
+            LiveNode::Broker(broker) => broker.exit_reason().is_some(),
+            LiveNode::Program(program) => program.has_ended(),
+            LiveNode::Command(command) => command.has_ended(),
+            LiveNode::Balancer(balancer) => balancer.has_ended(),
         })
     }
 
     /// Marks this node as failed if it is a broker that has ended by itself.
     pub(super) async fn check_broker(&mut self, index: NodeIndex) {
-        let Node::Broker(broker) = self.node_mut(index) else { return };
+        let LiveNode::Broker(broker) = self.node_mut(index) else { return };
         let Some(why) = broker.exit_reason() else { return };
         let advice = format!("{why}; start it again");
         broker.lose(advice.clone()).await;
@@ -42,8 +42,8 @@ impl World {
         for index in self.system.indexes() {
             let why = || format!("{} {ENDED_BY_BUG}; start it again", self.system.node(index).name);
             match &mut self.hosts[index.host].nodes[index.node] {
-                Node::Program(program) if program.has_ended() => program.lose(why()),
-                Node::Balancer(balancer) if balancer.has_ended() => balancer.lose(why()).await,
+                LiveNode::Program(program) if program.has_ended() => program.lose(why()),
+                LiveNode::Balancer(balancer) if balancer.has_ended() => balancer.lose(why()).await,
                 _ => continue,
             }
             self.set_target(index, &Target::Nowhere);

@@ -11,6 +11,7 @@ const ADDRESS_WORDS: [&str; 9] =
 /// These come last in a name such as `MQTT_BROKER_PASSWORD`, which has no address.
 const OTHER_WORDS: [&str; 8] =
     ["USER", "USERNAME", "PASS", "PASSWORD", "TOPIC", "PREFIX", "KEEPALIVE", "ID"];
+pub(super) const CLIENT_ID: &str = "MQTT_CLIENT_ID";
 const LAB_ADDRESS: [&str; 3] = ["MQTT_HOST", "MQTT_PORT", "MQTT_SECOND_PORT"];
 
 /// What the lab tells a program. `ports` are those of its cable. A program without a login in the scenario keeps that of
@@ -21,12 +22,14 @@ pub(super) fn of_lab(
     link: &Link,
 ) -> Vec<(String, Option<String>)> {
     let port = |index: usize| ports.get(index).map(u16::to_string);
-    let address = LAB_ADDRESS.into_iter().zip([Some("127.0.0.1".to_owned()), port(0), port(1)]);
-    let login =
-        [("MQTT_USERNAME", link.username.clone()), ("MQTT_PASSWORD", link.password.clone())];
-    let login = login.into_iter().filter(|_| link.username.is_some());
-    let all = address.chain([("MQTT_CLIENT_ID", Some(client.to_string()))]).chain(login);
-    all.map(|(name, value)| (name.to_owned(), value)).collect()
+    let address = [Some("127.0.0.1".to_owned()), port(0), port(1)];
+    let mut variables: Vec<_> = LAB_ADDRESS.into_iter().zip(address).collect();
+    variables.push((CLIENT_ID, Some(client.to_string())));
+    if link.username.is_some() {
+        variables.push(("MQTT_USERNAME", link.username.clone()));
+        variables.push(("MQTT_PASSWORD", link.password.clone()));
+    }
+    variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// The other variables of the user's shell that would lead a program to another broker than that at `board_port`.
@@ -39,7 +42,10 @@ pub(super) fn contradicting(
         let words: Vec<_> = name.strip_prefix("MQTT_")?.split('_').collect();
         let is_address = words.iter().any(|word| ADDRESS_WORDS.contains(word))
             && !OTHER_WORDS.contains(words.last()?);
-        (is_address && !is_board(&value.to_string_lossy(), board_port)).then_some((name, None))
+        if !is_address || is_board(&value.to_string_lossy(), board_port) {
+            return None;
+        }
+        Some((name, None))
     })
 }
 

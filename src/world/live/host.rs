@@ -21,12 +21,14 @@ pub(crate) struct Host {
     /// Stores the state of the nodes.
     pub disk: Disk,
     /// In the order of the system.
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<LiveNode>,
     /// Ends after the nodes.
     pub thread: Arc<HostThread>,
 }
 
-pub(crate) enum Node {
+/// A node of the system with its sockets, tasks and processes. `Program` is a built-in program,
+/// and `Command` is a program of the user.
+pub(crate) enum LiveNode {
     Broker(Box<BrokerNode>),
     Program(Box<ProgramNode>),
     Command(Box<CommandNode>),
@@ -38,12 +40,12 @@ impl Host {
     pub(crate) fn cables(&self) -> impl Iterator<Item = &NamedCable> {
         self.nodes
             .iter()
-            .flat_map(Node::dialled_cables)
-            .chain(self.nodes.iter().filter_map(Node::front))
+            .flat_map(LiveNode::dialled_cables)
+            .chain(self.nodes.iter().filter_map(LiveNode::front))
     }
 }
 
-impl Node {
+impl LiveNode {
     /// A node that does not run yet.
     ///
     /// # Errors
@@ -55,8 +57,10 @@ impl Node {
         observers: &ObserverFactory,
         thread: &Handle,
     ) -> io::Result<Self> {
-        let _within = thread.enter();
-        let (name, observers, thread) = (&node.name, observers.clone(), thread.clone());
+        let _runtime_guard = thread.enter();
+        let name = &node.name;
+        let observers = observers.clone();
+        let thread = thread.clone();
         Ok(match &node.role {
             Role::Broker(broker) => {
                 let name = HostName::new(name.as_str());
@@ -65,10 +69,7 @@ impl Node {
             }
             Role::Program(program) => match program.setup.command().cloned() {
                 Some(settings) => Self::Command(Box::new(CommandNode::new(
-                    system,
-                    (name, program),
-                    settings,
-                    observers,
+                    system, name, program, settings, observers,
                 )?)),
                 None => {
                     Self::Program(Box::new(ProgramNode::new(system, name, program, &observers)?))
@@ -104,7 +105,7 @@ impl Node {
         match self {
             Self::Broker(broker) => {
                 // The primary dials through the cable of its standby.
-                let link = broker.link.iter().filter(|_| broker.is_standby);
+                let link = if broker.is_standby { broker.link.as_ref() } else { None };
                 broker.bridges.iter().chain(link).map(|cable| &cable.named).collect()
             }
             Self::Program(program) => vec![&program.cable.named],

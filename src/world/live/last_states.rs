@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::data::Data;
 use crate::program::Origin;
 use crate::world::Snapshot;
-use crate::world::truth::lost_states::{EarlierStates, LastState, LastStates};
+use crate::world::reading::lost_states::{EarlierStates, LastState, LastStates};
 
 pub(super) struct LastStatesFile {
     path: PathBuf,

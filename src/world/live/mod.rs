@@ -51,7 +51,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
 use self::cables::ObserverFactory;
 use self::data::Data;
-use self::host::{Host, Node};
+use self::host::{Host, LiveNode};
 use self::host_thread::HostThread;
 use self::last_states::LastStatesFile;
 use self::ports::PublicPorts;
@@ -156,9 +156,10 @@ pub(crate) fn start_with(
         .build()?;
     let allows_commands = lab.allows_commands;
     let (mut world, snapshots) = World::new(lab, options, requests.clone());
-    let allowed = system.code().filter(|_| allows_commands);
-    world.allowed =
-        allowed.map(|(_, code)| Launch { folder: world.folder.clone(), code }).collect();
+    if allows_commands {
+        let launches = system.code().map(|(_, code)| Launch { folder: world.folder.clone(), code });
+        world.allowed = launches.collect();
+    }
     runtime.block_on(world.place(Arc::new(system)))?;
     let receiver = forward(receiver)?;
     RunningWorld::spawn("world", requests, snapshots, move || {
@@ -240,10 +241,12 @@ struct World {
     /// The sessions of bridges and programs that were removed from the system, until they are ended.
     left_sessions: BTreeSet<(NodeName, ClientId)>,
     ports: PortChoice,
-    /// The user's own programs, where they run, and what the user has allowed them to execute.
+    /// The user's own programs.
     commands: BTreeMap<NodeName, NodeIndex>,
+    /// The folder in which they run.
     folder: PathBuf,
     has_one_client: bool,
+    /// What the user has allowed to be executed.
     allowed: BTreeSet<Launch>,
     awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The boards that the user has opened to the network.
@@ -342,7 +345,8 @@ impl World {
         }
         self.record_now(Event::Bridges(BridgeFacts::of(&system)));
         self.record_system();
-        self.left_sessions = &(&self.left_sessions | &sessions(&old_system)) - &sessions(&system);
+        let known_sessions = &self.left_sessions | &sessions(&old_system);
+        self.left_sessions = &known_sessions - &sessions(&system);
         self.open_boards.retain(|board| system.host_index(board).is_ok());
         Ok(())
     }
@@ -350,24 +354,9 @@ impl World {
     /// The part of [`Self::place`] that is enough if only programs differ.
     async fn place_nodes(&mut self, system: Arc<System>) -> std::io::Result<()> {
         let old_system = Arc::clone(&self.system);
-        let mut hosts = Vec::new();
-        for host in &system.hosts {
-            let old = old_system.host_index(&host.name).ok().map(|at| &self.hosts[at]);
-            let thread = match old {
-                Some(old) => Arc::clone(&old.thread),
-                None => Arc::new(HostThread::start()?),
-            };
-            let new_node =
-                |node| Node::new(&system, node, self.ports, &self.observers, &thread.handle);
-            let nodes = host.nodes.iter().filter(|node| !old_system.has_same(node)).map(new_node);
-            hosts.push(Host {
-                power: old.is_some_and(|old| old.power),
-                disk: old.map(|old| old.disk.clone()).unwrap_or_default(),
-                nodes: nodes.collect::<std::io::Result<_>>()?,
-                thread,
-            });
-        }
+        let hosts = self.hosts_with_new_nodes(&system)?;
         self.nats_nodes = broker::nats_nodes(&system, &self.nats_nodes)?;
+        // Each place gets its old node if that is unchanged, and otherwise the next new one.
         let mut old_hosts = std::mem::replace(&mut self.hosts, hosts);
         let names = old_system.hosts.iter().flat_map(|host| &host.nodes).map(|node| &node.name);
         let old_nodes = old_hosts.iter_mut().flat_map(|host| std::mem::take(&mut host.nodes));
@@ -378,7 +367,7 @@ impl World {
                 if old_system.has_same(node) {
                     state.nodes.extend(old_nodes.remove(&node.name));
                 } else if let Some(mut new) = new_nodes.next() {
-                    let old = old_nodes.get_mut(&node.name).and_then(Node::ports);
+                    let old = old_nodes.get_mut(&node.name).and_then(LiveNode::ports);
                     if let (Some(ports), Some(old)) = (new.ports(), old) {
                         ports.keep(old);
                     }
@@ -404,6 +393,29 @@ impl World {
         Ok(())
     }
 
+    /// The hosts of a new system, each with only its new and changed nodes. A host that exists
+    /// already keeps its thread, its power and its disk.
+    fn hosts_with_new_nodes(&self, system: &System) -> std::io::Result<Vec<Host>> {
+        let mut hosts = Vec::new();
+        for host in &system.hosts {
+            let old = self.system.host_index(&host.name).ok().map(|index| &self.hosts[index]);
+            let thread = match old {
+                Some(old) => Arc::clone(&old.thread),
+                None => Arc::new(HostThread::start()?),
+            };
+            let new_node =
+                |node| LiveNode::new(system, node, self.ports, &self.observers, &thread.handle);
+            let nodes = host.nodes.iter().filter(|node| !self.system.has_same(node)).map(new_node);
+            hosts.push(Host {
+                power: old.is_some_and(|old| old.power),
+                disk: old.map(|old| old.disk.clone()).unwrap_or_default(),
+                nodes: nodes.collect::<std::io::Result<_>>()?,
+                thread,
+            });
+        }
+        Ok(hosts)
+    }
+
     /// Records the warnings about settings that an engine does not fully support.
     fn warn(&mut self) {
         let brokers = self.system.brokers();
@@ -425,8 +437,10 @@ impl World {
     }
 
     async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
+        // Whether anything has changed since the last snapshot.
         let mut dirty = true;
-        let (mut next_snapshot, mut next_look) = (Instant::now(), Instant::now());
+        let mut next_snapshot = Instant::now();
+        let mut next_look = Instant::now();
         let mut end_checks = interval(CHECK_ENDS_EVERY);
         end_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::World;
-use super::host::Node;
+use super::host::LiveNode;
 use crate::system::{Action, CableName, HostName, NodeIndex, NodeName, Role, Target};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Entry, Event};
@@ -21,7 +21,7 @@ impl World {
         };
         let Endpoint::Program(program) = &connection.dialer else { return };
         let Some(index) = self.commands.get(program).copied() else { return };
-        let Node::Command(command) = self.node_mut(index) else { return };
+        let LiveNode::Command(command) = self.node_mut(index) else { return };
         for event in command.observe(entry.at, &entry.event) {
             self.add(entry.at, Event::Program { program: program.clone(), event });
         }
@@ -31,7 +31,7 @@ impl World {
     pub(super) async fn check_programs(&mut self) {
         for (name, index) in self.commands.clone() {
             let now = self.clock.now();
-            let Node::Command(command) = self.node_mut(index) else { continue };
+            let LiveNode::Command(command) = self.node_mut(index) else { continue };
             if command.has_stopped().await {
                 self.record_now(Event::Node { node: name, action: Action::Stop });
             } else if let Some(how) = command.check_exit(now).await {
@@ -61,13 +61,14 @@ impl World {
             let has_broker = targets.is_empty()
                 || targets.iter().any(|target| *self.node(*target).run() == RunState::Running);
             for target in targets {
-                let (node, broker) = (self.node(target), self.system.node(target).name.clone());
-                let address = node.target().filter(|_| node.run().is_alive());
+                let node = self.node(target);
+                let broker = self.system.node(target).name.clone();
+                let address = if node.run().is_alive() { node.target() } else { None };
                 let text = match node {
-                    Node::Broker(broker) => Some(Arc::clone(&broker.text)),
-                    Node::Program(_) | Node::Command(_) | Node::Balancer(_) => None,
+                    LiveNode::Broker(broker) => Some(Arc::clone(&broker.text)),
+                    LiveNode::Program(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => None,
                 };
-                if let Node::Command(command) = self.node_mut(index)
+                if let LiveNode::Command(command) = self.node_mut(index)
                     && let Err(error) = command.set_open(&broker, address.as_ref(), text).await
                 {
                     self.record.last_error =
@@ -75,7 +76,7 @@ impl World {
                 }
             }
             let now = self.clock.now();
-            if let Node::Command(command) = self.node_mut(index) {
+            if let LiveNode::Command(command) = self.node_mut(index) {
                 command.note_absence(now, has_broker);
             }
         }
@@ -87,7 +88,7 @@ impl World {
         let boards = self
             .targets_of(index)
             .into_iter()
-            .map(|own| HostName::new(self.system.node(own).name.as_str()));
+            .map(|target| HostName::new(self.system.node(target).name.as_str()));
         let boards: Vec<_> = boards.collect();
         let mut connected =
             self.record.ledger.clients.iter().filter(|client| client.connection.is_some());
@@ -95,13 +96,13 @@ impl World {
             connected.any(|client| boards.iter().any(|board| client.is_stranger_at(Some(board))));
         drop(connected);
         match self.node_mut(index) {
-            Node::Command(command)
+            LiveNode::Command(command)
                 if has_stranger && command.run.is_alive() && !command.conduct.has_connected =>
             {
                 command.conduct.is_fault_missed = true;
                 Err(format!(
-                    "{cable} has not used its cable, and may be one of the clients that belong to no known program: let it \
-                     use MQTT_PORT, or write its client id in `client_id`"
+                    "{cable} has not used its cable, and may be one of the clients that belong to \
+                     no known program: let it use MQTT_PORT, or write its client id in `client_id`"
                 ))
             }
             _ => Ok(()),

@@ -41,7 +41,8 @@ impl PublicPorts {
     /// # Errors
     /// If there is no free port.
     pub(crate) fn new(mut listen: Vec<SocketAddr>, choice: PortChoice) -> io::Result<Self> {
-        let (configured, mut reserved) = (listen.clone(), Vec::new());
+        let configured = listen.clone();
+        let mut reserved = Vec::new();
         // Port 0 means any free port. It stays the same after a restart.
         if choice == PortChoice::Free || listen.iter().any(|address| address.port() == 0) {
             for address in &mut listen {
@@ -72,7 +73,7 @@ impl PublicPorts {
         reachable(self.listen[0])
     }
 
-    /// The same for the listener with this index.
+    /// Where clients from outside connect to the listener with this index.
     pub(crate) fn address_of(&self, listener: usize) -> Option<SocketAddr> {
         self.listen.get(listener).copied().map(reachable)
     }
@@ -116,7 +117,8 @@ impl PublicPorts {
 
     fn bind(&mut self, index: usize) -> Result<TcpListener, net::BindError> {
         let address = self.listen[index];
-        let (ip, port) = (address.ip(), address.port());
+        let ip = address.ip();
+        let port = address.port();
         // Text often has port 8080, as many other programs do. The rest of the system does not depend on that port.
         let may_move = self.choice == PortChoice::ConfOrFree
             || self.choice == PortChoice::Conf && index > 0 && self.text.contains(&index);

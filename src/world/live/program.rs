@@ -46,7 +46,8 @@ impl ProgramNode {
         if program.link.http {
             cable.serve_http(system, observers)?;
         }
-        let (run, state) = (RunState::Stopped, ProgramState::default());
+        let run = RunState::Stopped;
+        let state = ProgramState::default();
         let remote = joined(system.remote_targets(program), "or");
         Ok(Self { handle: None, run, state, cable, remote })
     }
@@ -69,7 +70,9 @@ impl ProgramNode {
             return;
         }
         let link = program.link.clone();
-        let (name, reports, clock) = (name.clone(), context.reports.clone(), context.clock);
+        let name = name.clone();
+        let reports = context.reports.clone();
+        let clock = context.clock;
         let report = move |report| match report {
             driver::Report::State(_) => reports.touch(),
             driver::Report::Event { at, event } => {
@@ -131,18 +134,19 @@ impl ProgramNode {
 
     /// Freezes or thaws the program.
     pub(crate) fn freeze(&mut self, frozen: bool) {
-        let Some(handle) = self.handle.as_ref().filter(|handle| handle.gate.is_frozen() != frozen)
-        else {
+        let Some(handle) = &self.handle else { return };
+        if handle.gate.is_frozen() == frozen {
             return;
-        };
+        }
         handle.gate.freeze(frozen);
         self.run = if frozen { RunState::Frozen } else { RunState::Running };
     }
 
     /// Lets the program dial at once, if it waits.
     pub(crate) fn retry(&self) {
-        let handle = self.handle.as_ref();
-        if let Some(Err(error)) = handle.map(|handle| handle.send(driver::Command::RetryNow)) {
+        if let Some(handle) = &self.handle
+            && let Err(error) = handle.send(driver::Command::RetryNow)
+        {
             tracing::debug!(%error, "a program cannot be told to dial at once");
         }
     }

@@ -76,8 +76,13 @@ impl ReportSender {
     /// The sender and the receiver.
     pub(crate) fn new() -> (Self, mpsc::Receiver<WorldReport>) {
         let (sender, receiver) = mpsc::channel(MAX_WAITING);
-        let (lost, waiting_bytes, changed) = (Arc::default(), Arc::default(), Arc::default());
-        (Self { sender, lost, waiting_bytes, changed }, receiver)
+        let reports = Self {
+            sender,
+            lost: Arc::default(),
+            waiting_bytes: Arc::default(),
+            changed: Arc::default(),
+        };
+        (reports, receiver)
     }
 
     /// Sends a report. Never waits.

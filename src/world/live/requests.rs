@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::World;
-use super::host::Node;
+use super::host::LiveNode;
 use crate::broker::transport::Protocol;
 use crate::cable::CableCommand;
 use crate::program::driver::http;
@@ -37,8 +37,11 @@ impl World {
             }
             LiveRequest::CutClient { session, is_cut } => self.cut_client(&session, is_cut),
             LiveRequest::OpenToNetwork { board, is_open } => {
-                self.open_boards.remove(&board);
-                self.open_boards.extend(is_open.then(|| board.clone()));
+                if is_open {
+                    self.open_boards.insert(board.clone());
+                } else {
+                    self.open_boards.remove(&board);
+                }
                 self.update_network(&board).await?;
             }
             LiveRequest::SendHttp(board, call) => self.send_http(&board, call)?,
@@ -52,20 +55,25 @@ impl World {
     fn send_http(&mut self, board: &HostName, call: HttpCall) -> Result<(), String> {
         let index = self.system.node_index(&NodeName::new(board.as_str()))?;
         let settings = self.system.node(index).as_broker();
-        let is_http = settings.and_then(|own| own.transports.get(call.listener));
-        let is_http =
-            is_http.is_some_and(|own| own.protocol == Protocol::Http && own.tls.is_none());
-        let address = self.node_mut(index).ports().and_then(|own| own.address_of(call.listener));
-        let address = address.filter(|_| is_http).ok_or("this is no listener for plain HTTP")?;
-        // An answer to an earlier request goes to the old place.
-        let (place, reports) = (Arc::default(), self.report_sender.clone());
-        self.http_answers.insert(board.clone(), Arc::clone(&place));
+        let transport = settings.and_then(|broker| broker.transports.get(call.listener));
+        let is_plain_http = transport.is_some_and(|transport| {
+            transport.protocol == Protocol::Http && transport.tls.is_none()
+        });
+        let ports = self.node_mut(index).ports();
+        let address = match ports.and_then(|ports| ports.address_of(call.listener)) {
+            Some(address) if is_plain_http => address,
+            _ => return Err("this is no listener for plain HTTP".to_owned()),
+        };
+        // Each request has its own slot, so that a late answer to an earlier one is not shown.
+        let slot = Arc::default();
+        let reports = self.report_sender.clone();
+        self.http_answers.insert(board.clone(), Arc::clone(&slot));
         tokio::spawn(async move {
             let login = Some(call.login.as_str()).filter(|login| !login.is_empty());
             let answer =
                 timeout(HTTP_LIMIT, http::send(address, (call.path, call.body), login)).await;
             let answer = answer.unwrap_or_else(|_| Err("the listener does not answer".to_owned()));
-            *place.lock() =
+            *slot.lock() =
                 Some(answer.map(|(status, body)| {
                     (status.as_u16(), String::from_utf8_lossy(&body).into())
                 }));
@@ -92,10 +100,12 @@ impl World {
     fn cut_client(&mut self, session: &SessionKey, is_cut: bool) {
         let known = self.record.ledger.clients.iter().find(|client| client.session == *session);
         let port = known.map_or(session.broker.name(), |client| client.cable.as_str());
-        let (switchboard, name) =
-            (self.observers.switchboard(port), format!("{port}/{}", session.client));
+        let switchboard = self.observers.switchboard(port);
+        let name = format!("{port}/{}", session.client);
         let command = if let Some(client) = known.filter(|client| client.is_anonymous()) {
-            client.connection.into_iter().for_each(|number| switchboard.cut_connection(number));
+            if let Some(number) = client.connection {
+                switchboard.cut_connection(number);
+            }
             CableCommand::Reset
         } else {
             switchboard.set_cut(&session.client, is_cut);
@@ -107,7 +117,7 @@ impl World {
     /// Lets a board's broker listen on the network, or only on this machine, as its switch says.
     pub(super) async fn update_network(&mut self, board: &HostName) -> Result<(), String> {
         let index = self.system.node_index(&NodeName::new(board.as_str()))?;
-        let Node::Broker(broker) = &mut self.hosts[index.host].nodes[index.node] else {
+        let LiveNode::Broker(broker) = &mut self.hosts[index.host].nodes[index.node] else {
             return Ok(());
         };
         broker.front.close_network().await;
@@ -126,8 +136,10 @@ impl World {
 /// The IPv4 addresses that this machine has in its networks.
 pub(super) fn network_addresses() -> Vec<IpAddr> {
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default().into_iter();
-    let mut all: Vec<_> =
-        interfaces.map(|own| own.ip()).filter(|ip| ip.is_ipv4() && !ip.is_loopback()).collect();
+    let mut all: Vec<_> = interfaces
+        .map(|interface| interface.ip())
+        .filter(|ip| ip.is_ipv4() && !ip.is_loopback())
+        .collect();
     all.dedup();
     all
 }

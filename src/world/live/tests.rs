@@ -8,8 +8,8 @@ use crate::cable::{CableCommand, Direction, Fault};
 use crate::files::folder::Folder;
 use crate::program::ConnectionState;
 use crate::system::{Action, CableName, HostName, NodeName};
+use crate::world::reading::lost_states::{LossReason, lost_states};
 use crate::world::snapshot::{ProgramView, RunState};
-use crate::world::truth::lost_states::{LossReason, lost_states};
 
 /// Starts the dual board with this port in the conf file of board 1, and another one that is in use for board 2.
 fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpListener) {
@@ -140,7 +140,8 @@ fn a_port_that_the_user_chose_is_not_replaced() {
 
 #[test]
 fn a_bridge_that_ends_leaves_no_held_packet() {
-    let (data, (_taken, port)) = (tempfile::tempdir().expect("a folder"), occupy());
+    let data = tempfile::tempdir().expect("a folder");
+    let (_taken, port) = occupy();
     let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
     let send = |command| world.commands.send(command).expect("the world runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
@@ -151,7 +152,7 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     wait_until(&world, |snapshot| !snapshot.lab.held.is_empty());
     send(Command::Node { node: NodeName::new("board2"), action: Action::Kill });
     wait_until(&world, |snapshot| {
-        snapshot.commands_done == 3 && snapshot.cables.iter().all(|own| own.held.is_empty())
+        snapshot.commands_done == 3 && snapshot.cables.iter().all(|cable| cable.held.is_empty())
     });
     world.end();
 }
@@ -186,7 +187,10 @@ fn the_end_of_a_program_is_noticed_long_after_the_end_of_its_output() {
     let world = start_files(&[("scenario.toml", scenario), ("one.conf", conf)], folder.path());
     wait_until(&world, |snapshot| {
         let mut programs = snapshot.programs();
-        programs.any(|(_, program)| matches!(&program.run, RunState::Failed(why) if why.contains("status 7")))
+        programs.any(|(_, program)| match &program.run {
+            RunState::Failed(why) => why.contains("status 7"),
+            _ => false,
+        })
     });
     world.end();
 }

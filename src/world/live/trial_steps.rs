@@ -5,7 +5,7 @@ use tokio::sync::watch;
 use super::World;
 use super::broker::BrokerNode;
 use super::command::CommandNode;
-use super::host::Node;
+use super::host::LiveNode;
 use crate::cable::CableCommand;
 use crate::engine::RunningBroker;
 use crate::mqtt::Message;
@@ -22,8 +22,9 @@ impl World {
         match request {
             TrialRequest::AskToStop(program) => self.command_named(&program)?.ask_to_stop(),
             TrialRequest::WatchClosedPorts { broker, program } => {
-                let own = &self.command_named(&program)?.cable;
-                let (address, cable) = (own.addresses().next(), own.named.cable.clone());
+                let program_cable = &self.command_named(&program)?.cable;
+                let address = program_cable.addresses().next();
+                let cable = program_cable.named.cable.clone();
                 let broker = self.broker_named(&broker)?;
                 let addresses = broker.ports.addresses().iter().copied().chain(address);
                 broker.closed_ports =
@@ -60,14 +61,14 @@ impl World {
 
     fn command_named(&mut self, name: &NodeName) -> Result<&mut CommandNode, String> {
         match self.node_mut(self.system.node_index(name)?) {
-            Node::Command(command) => Ok(command),
+            LiveNode::Command(command) => Ok(command),
             _ => Err(format!("{name} is not one of your programs")),
         }
     }
 
     fn broker_named(&mut self, name: &NodeName) -> Result<&mut BrokerNode, String> {
         match self.node_mut(self.system.node_index(name)?) {
-            Node::Broker(broker) => Ok(broker),
+            LiveNode::Broker(broker) => Ok(broker),
             _ => Err(format!("{name} is not a broker")),
         }
     }

@@ -1,9 +1,11 @@
 //! Records what is reported to the live world, and makes its snapshots.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::World;
-use super::host::{Host, Node};
+use super::broker::BrokerNode;
+use super::host::{Host, LiveNode};
 use crate::broker::Input;
 use crate::broker::status::Status;
 use crate::conf::Engine;
@@ -12,14 +14,14 @@ use crate::engine::{RunningBroker, mosquitto};
 use crate::mqtt::ClientId;
 use crate::net::{CableEvent, CableEventKind, DiskState};
 use crate::system::DiskFault;
-use crate::system::{NodeIndex, Role};
+use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Event};
 use crate::world::backend::WorldBackend;
 use crate::world::commands::watch_fuse;
-use crate::world::conduct::Attempts;
 use crate::world::lab_view::{LiveView, NetworkView};
 use crate::world::live::reports::WorldReport;
+use crate::world::reading::conduct::Attempts;
 use crate::world::snapshot::Snapshot;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 use crate::world::{cable_events, observed};
@@ -48,7 +50,7 @@ impl World {
             }
             WorldReport::Cable { ends, event } => self.record_cable_event(&ends, event),
             WorldReport::Answer { at, board, client, line, status } => {
-                self.record.history.requests_mut().answered(at, (board, client), (line, status));
+                self.record.history.requests_mut().answered(at, board, client, line, status);
             }
         }
     }
@@ -70,14 +72,9 @@ impl World {
         {
             for (index, host, broker) in self.system.brokers() {
                 if broker.engine != Engine::Native
-                    && let Node::Broker(node) = &mut self.hosts[index.host].nodes[index.node]
+                    && let LiveNode::Broker(node) = &mut self.hosts[index.host].nodes[index.node]
                 {
-                    observed::add_topic(
-                        &mut node.observed_topics,
-                        (&host.name, broker),
-                        at,
-                        packet,
-                    );
+                    observed::add_topic(&mut node.observed_topics, &host.name, broker, at, packet);
                 }
             }
         }
@@ -91,40 +88,23 @@ impl World {
 
     fn live_view(&self) -> LiveView {
         let programs = self.commands.iter().filter_map(|(name, index)| {
-            let Node::Command(command) = self.node(*index) else { return None };
+            let LiveNode::Command(command) = self.node(*index) else { return None };
             Some((name.clone(), command.view()))
         });
         let switchboards = self.observers.switchboards.lock();
-        let cut = switchboards
-            .iter()
-            .flat_map(|(name, own)| own.cut_clients().into_iter().map(|id| (name.clone(), id)));
+        let cut = switchboards.iter().flat_map(|(name, switchboard)| {
+            switchboard.cut_clients().into_iter().map(|id| (name.clone(), id))
+        });
         let network = self.system.brokers().filter_map(|(index, host, settings)| {
-            let Node::Broker(broker) = self.node(index) else { return None };
-            let has_switch = settings.listen.iter().all(|own| own.ip().is_loopback());
-            let addresses = broker.front.network_addresses().flat_map(|own| {
-                let all = if own.ip().is_unspecified() {
-                    self.own_addresses.clone()
-                } else {
-                    vec![own.ip()]
-                };
-                all.into_iter().map(move |ip| (ip, own.port()).into())
-            });
-            let access =
-                settings.listen.iter().map(|own| settings.settings.access.at(Some(own.port())));
-            let view = NetworkView {
-                has_switch,
-                is_open: !has_switch || self.open_boards.contains(&host.name),
-                addresses: addresses.collect(),
-                needs_password: access.into_iter().all(|own| !own.allow_anonymous),
-            };
-            Some((host.name.clone(), view))
+            let LiveNode::Broker(broker) = self.node(index) else { return None };
+            Some((host.name.clone(), self.network_view(&host.name, settings, broker)))
         });
         let held_lines = self.system.brokers().filter_map(|(index, host, _)| {
-            let Node::Broker(broker) = self.node(index) else { return None };
+            let LiveNode::Broker(broker) = self.node(index) else { return None };
             Some((host.name.clone(), broker.text_hold.as_ref()?.held_messages()))
         });
         let ports = self.system.brokers().filter_map(|(index, host, _)| {
-            let Node::Broker(broker) = self.node(index) else { return None };
+            let LiveNode::Broker(broker) = self.node(index) else { return None };
             Some((host.name.clone(), broker.ports.all()))
         });
         LiveView {
@@ -144,6 +124,29 @@ impl World {
         }
     }
 
+    /// Whether and where devices on the network can connect to a board's broker.
+    fn network_view(&self, board: &HostName, broker: &Broker, node: &BrokerNode) -> NetworkView {
+        let mut addresses = Vec::new();
+        for address in node.front.network_addresses() {
+            if address.ip().is_unspecified() {
+                addresses.extend(
+                    self.own_addresses.iter().map(|ip| SocketAddr::new(*ip, address.port())),
+                );
+            } else {
+                addresses.push(SocketAddr::new(address.ip(), address.port()));
+            }
+        }
+        let has_switch = broker.listen.iter().all(|address| address.ip().is_loopback());
+        let allows_anonymous =
+            |address: &SocketAddr| broker.settings.access.at(Some(address.port())).allow_anonymous;
+        NetworkView {
+            has_switch,
+            is_open: !has_switch || self.open_boards.contains(board),
+            addresses,
+            needs_password: !broker.listen.iter().any(allows_anonymous),
+        }
+    }
+
     pub(super) fn record_now(&mut self, event: Event) {
         self.add(self.clock.now(), event);
     }
@@ -152,8 +155,8 @@ impl World {
     pub(super) fn record_totals(&mut self) {
         let mut facts = Vec::new();
         for named in self.hosts.iter().flat_map(Host::cables) {
-            let (cable, (count, most_per_second)) =
-                (&named.cable_ends.cable, named.cable.attempts());
+            let cable = &named.cable_ends.cable;
+            let (count, most_per_second) = named.cable.attempts();
             let attempts = Attempts { count, most_per_second };
             if attempts
                 != self.record.ledger.totals.attempts.get(cable).copied().unwrap_or_default()
@@ -162,7 +165,7 @@ impl World {
             }
         }
         for (index, host, _) in self.system.brokers() {
-            if let Node::Broker(broker) = self.node(index)
+            if let LiveNode::Broker(broker) = self.node(index)
                 && let Some(count @ 1..) = broker.text_hold.as_ref().map(|hold| hold.take_dropped())
             {
                 facts.push(Fact::LinesDropped { board: host.name.clone(), count });
@@ -209,14 +212,14 @@ impl World {
         let mut nodes = Vec::new();
         for index in self.system.indexes().filter(|index| index.host == host) {
             nodes.push(match self.node(index) {
-                Node::Broker(_) => NodeInfo::Broker(self.broker_info(index).await),
-                Node::Program(program) => {
+                LiveNode::Broker(_) => NodeInfo::Broker(self.broker_info(index).await),
+                LiveNode::Program(program) => {
                     NodeInfo::Program { run: program.run.clone(), state: program.state() }
                 }
-                Node::Command(command) => {
+                LiveNode::Command(command) => {
                     NodeInfo::Program { run: command.run.clone(), state: command.state() }
                 }
-                Node::Balancer(balancer) => NodeInfo::Balancer {
+                LiveNode::Balancer(balancer) => NodeInfo::Balancer {
                     run: balancer.run.clone(),
                     port: balancer.ports.address().port(),
                     http: balancer.ports.second(),
@@ -235,7 +238,7 @@ impl World {
 
     async fn broker_info(&mut self, index: NodeIndex) -> BrokerInfo {
         self.check_broker(index).await;
-        let (Role::Broker(settings), Node::Broker(broker)) =
+        let (Role::Broker(settings), LiveNode::Broker(broker)) =
             (&self.system.node(index).role, &mut self.hosts[index.host].nodes[index.node])
         else {
             unreachable!("called only for brokers");
@@ -282,7 +285,8 @@ impl World {
 
     fn cable_views(&self) -> view::Cables {
         let cables = self.hosts.iter().flat_map(Host::cables).map(|named| {
-            let (cable, held) = (named.cable.now(), named.cable.held());
+            let cable = named.cable.now();
+            let held = named.cable.held();
             (&*named.cable_ends, cable, held.into_iter().collect())
         });
         view::cables(&self.record, cables)

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::world::{Node, NodeKind, World};
+use super::world::{NodeKind, NodeState, World};
 use super::{ClientNumber, NodeNumber, Sim};
 use crate::broker;
 use crate::cable::{CableCommand, CableState};
@@ -223,7 +223,7 @@ impl WorldBackend for World {
 }
 
 impl World {
-    fn node_mut(&mut self, index: NodeIndex) -> &mut Node {
+    fn node_mut(&mut self, index: NodeIndex) -> &mut NodeState {
         &mut self.hosts[index.host].nodes[index.node]
     }
 

@@ -66,12 +66,13 @@ impl Sim {
     /// Whether each broker gets new clients.
     pub(super) fn are_well(&self, node: NodeNumber) -> Vec<bool> {
         let balancer = self.nodes[node.0].balancer.iter();
-        balancer.flat_map(|own| own.selection.health()).map(Health::is_well).collect()
+        balancer.flat_map(|balancer| balancer.selection.health()).map(Health::is_well).collect()
     }
 
     /// Checks all brokers of a balancer.
     pub(super) fn check_targets(&mut self, node: NodeNumber, start: u64) {
-        let Some(balancer) = self.nodes[node.0].balancer.clone().filter(|own| own.is_running)
+        let Some(balancer) =
+            self.nodes[node.0].balancer.clone().filter(|balancer| balancer.is_running)
         else {
             return;
         };
@@ -90,7 +91,8 @@ impl Sim {
             } else {
                 Check::Passed { took: Duration::ZERO }
             };
-            let (name, now) = (broker.name.clone(), self.now);
+            let name = broker.name.clone();
+            let now = self.now;
             let Some(balancer) = &mut self.nodes[node.0].balancer else { return };
             let Some(change) = balancer.selection.checked(index, now, check) else { continue };
             let board = self.nodes[node.0].name.clone();
@@ -143,11 +145,15 @@ impl Sim {
         let Some((cable, target)) = targets.into_iter().find(accepts) else {
             return self.close(ConnectionEnd::Node(node, client));
         };
-        let (near, far) = (self.new_conn(node), self.new_conn(target));
+        let near = self.new_conn(node);
+        let far = self.new_conn(target);
         if let Some(balancer) = &mut self.nodes[node.0].balancer {
             balancer.pairs.extend([(client, near), (near, client)]);
         }
-        let ends = (ConnectionEnd::Node(node, near), ConnectionEnd::Node(target, far));
-        self.add_connection(&cable, ends.0, ends.1);
+        self.add_connection(
+            &cable,
+            ConnectionEnd::Node(node, near),
+            ConnectionEnd::Node(target, far),
+        );
     }
 }

@@ -55,11 +55,14 @@ impl Client {
         policy.answer_limit = self.session.link.limits().answer;
         if self.session.link.http {
             let options = &mut self.session.options;
-            (options.clean_session, options.level) = (true, ProtocolLevel::V5);
+            options.clean_session = true;
+            options.level = ProtocolLevel::V5;
             policy.answer_limit = http::ANSWER_LIMIT;
         }
-        (self.endpoint, self.cable) = (endpoint, cable);
-        (self.reconnect_policy, self.session.is_program) = (Some(policy), true);
+        self.endpoint = endpoint;
+        self.cable = cable;
+        self.reconnect_policy = Some(policy);
+        self.session.is_program = true;
         self
     }
 

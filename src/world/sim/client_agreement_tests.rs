@@ -166,7 +166,8 @@ impl dyn Peer + '_ {
     fn connect(&mut self, session_present: bool) {
         self.accept();
         self.expect(PacketKind::CONNECT);
-        let (reason, properties) = (Reason::Success, Properties::NONE);
+        let reason = Reason::Success;
+        let properties = Properties::NONE;
         self.send(&Packet::ConnAck(ConnAck { session_present, reason, properties }));
     }
 
@@ -232,7 +233,8 @@ fn live(publishes: bool, options: ConnectOptions, broker: fn(&mut dyn Peer)) -> 
         let _within = runtime.enter();
         let address = listener.local_addr().expect("an address");
         let (_, address) = watch::channel(vec![address]);
-        let (program, link) = (Box::new(program), Link::default());
+        let program = Box::new(program);
+        let link = Link::default();
         driver::spawn(link.limits(), program, options, link, address, || Duration::ZERO, |_| {})
     };
     let mut peer = LivePeer { level, listener, connection: None };

@@ -66,7 +66,7 @@ pub(super) struct SimConnection {
     last: [Duration; 2],
     /// Whether the target knows of the connection. A silent cable delays that.
     accepted: bool,
-    /// By direction.
+    /// What is under way, by direction.
     streams: [Stream; 2],
     /// The end that has closed while the other does not know.
     pub(super) closed_end: Option<ConnectionEnd>,
@@ -183,9 +183,10 @@ impl Sim {
     /// Applies a command that the trace has already.
     pub(super) fn command_cable(&mut self, name: &CableName, command: CableCommand) {
         let cable = self.connections.cables.entry(name.clone()).or_default();
-        let cuts = cable.reset_count();
+        let resets_before = cable.reset_count();
         cable.apply(command);
-        let (is_cut, silent) = (cable.reset_count() != cuts, cable.state() == CableState::Silent);
+        let is_cut = cable.reset_count() != resets_before;
+        let silent = cable.state() == CableState::Silent;
         for number in self.connections.of_cable(name) {
             if is_cut {
                 self.cut_connection(number);
@@ -209,14 +210,15 @@ impl Sim {
     /// A packet reaches its cable.
     pub(super) fn arrive(&mut self, number: u64, to: ConnectionEnd, bytes: BytesMut) {
         let Some(connection) = self.connections.all.get(&number) else { return };
-        let (from, direction) = (connection.other(to), connection.towards(to));
+        let from = connection.other(to);
+        let direction = connection.towards(to);
         self.crossed += 1;
         let fault = self.faults.remove(&self.crossed);
         if let (ConnectionEnd::RawClient(client), ConnectionEnd::Node(node, conn)) = (from, to) {
             if fault == Some(PacketFault::CutBefore) {
                 return self.cut_connection(number);
             }
-            self.read_raw_bytes(number, client, (node, conn), &bytes);
+            self.read_raw_bytes(number, client, node, conn, &bytes);
             return self.apply_packet_fault(number, fault);
         }
         let bytes = bytes.freeze();
@@ -356,8 +358,8 @@ impl Sim {
                 ConnectionEnd::Node(node, conn) => {
                     // As the reader of a real socket does.
                     let more = if is_from_broker { codec::LARGER_FROM_BROKER } else { 0 };
-                    let (size, limit) =
-                        (bytes.len(), self.nodes[node.0].max_packet_size().saturating_add(more));
+                    let size = bytes.len();
+                    let limit = self.nodes[node.0].max_packet_size().saturating_add(more);
                     if size > limit && !self.nodes[node.0].is_balancing() {
                         let error = codec::DecodeError::TooLarge { size, limit };
                         self.input(node, Input::Malformed { conn, error });
@@ -374,7 +376,8 @@ impl Sim {
     /// Takes `count` bytes from those under way to that end. Their sender may continue.
     fn release_bytes(&mut self, number: u64, to: ConnectionEnd, count: usize) {
         let Some(connection) = self.connections.all.get_mut(&number) else { return };
-        let (from, direction) = (connection.other(to), connection.towards(to));
+        let from = connection.other(to);
+        let direction = connection.towards(to);
         let stream = &mut connection.streams[direction as usize];
         let before = stream.bytes;
         stream.bytes = before.saturating_sub(count);
@@ -449,12 +452,12 @@ impl Sim {
     pub(super) fn drop_end(&mut self, number: u64, end: ConnectionEnd) {
         let Some(connection) = self.connections.all.get_mut(&number) else { return };
         let direction = connection.towards(connection.other(end));
-        let tells = self
+        let other_end_notices = self
             .connections
             .cables
             .get(&connection.cable)
             .is_none_or(|cable| cable.passes_tcp_control(direction));
-        if tells {
+        if other_end_notices {
             self.cut_connection(number);
         } else {
             connection.closed_end = Some(end);

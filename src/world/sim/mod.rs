@@ -77,7 +77,7 @@ use client::Client;
 use connections::SimConnections;
 use disk::Disk;
 use latency::LatencyModel;
-use nodes::{Directory, Node};
+use nodes::{Directory, Machine};
 use raw_clients::RawClient;
 
 /// The number of a broker in a [`Sim`].
@@ -93,9 +93,10 @@ pub struct ClientNumber(pub usize);
 pub struct Sim {
     now: Duration,
     latency_model: LatencyModel,
+    /// Counts the scheduled events. Those that are due at the same time happen in this order.
     order: u64,
     event_queue: BTreeMap<(Duration, u64), SimEvent>,
-    nodes: Vec<Node>,
+    nodes: Vec<Machine>,
     /// Shared with copies, until one of them gets another system.
     directory: Arc<Directory>,
     clients: Vec<Client>,
@@ -155,7 +156,7 @@ enum SimEvent {
         address: Address,
     },
     ClientDials(ClientNumber),
-    /// Never scheduled, but may wait until the client is thawed, as the next one.
+    /// This event and `ClientIsCutOff` are never scheduled. They only wait for a frozen client.
     ClientGets(ClientNumber, Packet),
     ClientIsCutOff(ClientNumber),
     /// The keep alive is due. Ignored if the client has dialled again.
@@ -247,7 +248,7 @@ impl Sim {
         self.event_queue.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Processes the next event if it is due by `until`. If not, it becomes that time.
+    /// Processes the next event if it is due by `until`. If none is, the clock advances to `until`.
     fn step_until(&mut self, until: Duration) -> bool {
         match self.event_queue.first_entry() {
             Some(entry) if entry.key().0 <= until => {

@@ -29,8 +29,9 @@ pub(super) struct Directory {
     ports: BTreeMap<u16, NodeNumber>,
 }
 
+/// A simulated machine with its disk. It runs a broker or a balancer.
 #[derive(Debug, Clone)]
-pub(super) struct Node {
+pub(super) struct Machine {
     pub(super) name: HostName,
     settings: Settings,
     pub(super) broker: Option<Replica>,
@@ -42,13 +43,14 @@ pub(super) struct Node {
     pub(super) is_dark: bool,
     /// Counts the starts: events of an earlier start are ignored.
     start: u64,
+    /// When the broker's next timer is due.
     pub(super) wake: Option<Duration>,
     /// Inputs that wait until the broker is thawed; `None` if it is not frozen.
     frozen: Option<Vec<Input>>,
     next_conn: u64,
 }
 
-impl Node {
+impl Machine {
     /// A broker without power.
     pub(super) fn new(name: HostName, settings: Settings) -> Self {
         Self {
@@ -115,7 +117,7 @@ impl Sim {
         }
         match self.nodes.get_mut(number.0) {
             Some(node) => node.settings = settings,
-            None => self.nodes.push(Node::new(name, settings)),
+            None => self.nodes.push(Machine::new(name, settings)),
         }
         number
     }
@@ -133,7 +135,10 @@ impl Sim {
 
     /// The broker that listens at an address.
     pub(super) fn listener(&self, address: &Address) -> Option<NodeNumber> {
-        self.directory.ports.get(&address.port).copied().filter(|_| address.is_loopback())
+        if !address.is_loopback() {
+            return None;
+        }
+        self.directory.ports.get(&address.port).copied()
     }
 
     /// Cuts a broker's power. It closes no connection and saves nothing.
@@ -143,7 +148,9 @@ impl Sim {
             self.record_change(node, StateChange::Stopped);
         }
         let state = &mut self.nodes[node.0];
-        (state.broker, state.frozen, state.wake) = (None, None, None);
+        state.broker = None;
+        state.frozen = None;
+        state.wake = None;
         if let Some(balancer) = &mut state.balancer {
             balancer.end();
         }
@@ -246,7 +253,8 @@ impl Sim {
             let reason = failure.at(address);
             return self.input(node, Input::DialFailed { bridge, reason });
         };
-        let (conn, remote_conn) = (self.new_conn(node), self.new_conn(remote));
+        let conn = self.new_conn(node);
+        let remote_conn = self.new_conn(remote);
         self.add_connection(
             &cable,
             ConnectionEnd::Node(node, conn),
@@ -285,8 +293,8 @@ impl Sim {
     /// Carries out the outputs of a broker.
     pub(super) fn apply_outputs(&mut self, node: NodeNumber, outputs: Vec<Output>) {
         let start = self.nodes[node.0].start;
-        if let (Some(_), Node { broker: Some(replica), observer, .. }) =
-            (&self.record, &mut self.nodes[node.0])
+        if self.record.is_some()
+            && let Machine { broker: Some(replica), observer, .. } = &mut self.nodes[node.0]
         {
             for change in observer.changes(replica) {
                 self.record_change(node, change);
@@ -317,6 +325,11 @@ impl Sim {
         for conn in stalled {
             self.input(node, Input::Stalled { conn });
         }
+        self.schedule_commit_and_timer(node, start);
+    }
+
+    /// Begins to write a broker's next commit if its disk is idle, and sets its timer.
+    fn schedule_commit_and_timer(&mut self, node: NodeNumber, start: u64) {
         let now = self.now;
         let state = &mut self.nodes[node.0];
         let Some(broker) = &mut state.broker else { return };

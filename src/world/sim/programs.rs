@@ -76,10 +76,8 @@ impl Sim {
     /// Publishes a message through a program's connection, if it is online. The program gets no
     /// event.
     pub fn publish_as_program(&mut self, number: ClientNumber, message: Message) {
-        if self
-            .program_state(number)
-            .is_some_and(|state| matches!(state.connection, ConnectionState::Online { .. }))
-        {
+        let state = self.program_state(number);
+        if state.is_some_and(|state| matches!(state.connection, ConnectionState::Online { .. })) {
             self.client(number).publish(message);
             self.send_pending(number);
         }

@@ -67,7 +67,8 @@ impl Sim {
         &mut self,
         connection: u64,
         number: RawClientNumber,
-        (node, conn): (NodeNumber, ConnId),
+        node: NodeNumber,
+        conn: ConnId,
         bytes: &[u8],
     ) {
         let max_packet_size = self.nodes[node.0].max_packet_size();

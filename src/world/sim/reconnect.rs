@@ -39,8 +39,10 @@ impl ReconnectPolicy {
     /// To be called when the client dials.
     pub(super) fn dials(&mut self, now: Duration) {
         self.dials += 1;
-        (self.began, self.waiting_since, self.pinging, self.is_timer_set) =
-            (now, None, false, false);
+        self.began = now;
+        self.waiting_since = None;
+        self.pinging = false;
+        self.is_timer_set = false;
     }
 
     /// The pause after a connection or an attempt has ended. It doubles until a connection is

@@ -47,7 +47,8 @@ impl PairTest {
         let client =
             |name: &str| Client::new(machines[0], name, false).with_other_broker(machines[1]);
         let reader = client("reader").with_subscription("news", QoS::ExactlyOnce);
-        let (reader, writer) = (sim.add_client(reader), sim.add_client(client("writer")));
+        let reader = sim.add_client(reader);
+        let writer = sim.add_client(client("writer"));
         let mut test = Self { sim, machines, reader, writer, published: Vec::new() };
         test.run(5);
         assert_eq!(test.role(1), Some(Role::Standby { can_take_over: true }));
@@ -494,7 +495,8 @@ fn bridges_continue_after_a_takeover() {
     let client = |node, name: &str| Client::new(node, name, false).with_other_broker(machines[1]);
     let here = client(machines[0], "here").with_subscription("up/#", QoS::ExactlyOnce);
     let there = Client::new(outside, "there", false).with_subscription("down/#", QoS::ExactlyOnce);
-    let (here, there) = (sim.add_client(here), sim.add_client(there));
+    let here = sim.add_client(here);
+    let there = sim.add_client(there);
     sim.run_for(Duration::from_secs(10));
     let mut expected = Vec::new();
     for round in 0..2 {
@@ -551,8 +553,8 @@ fn machines_that_start_together_have_the_roles_of_their_conf_files() {
         test.run(5);
         assert_eq!(test.received(), test.published, "{dies:?}");
         let roles = [0, 1].map(|machine| test.role(machine));
-        let (primary, standby) =
-            (Role::Primary { is_copied: true }, Role::Standby { can_take_over: true });
+        let primary = Role::Primary { is_copied: true };
+        let standby = Role::Standby { can_take_over: true };
         let expected = if dies == Some(0) { [standby, primary] } else { [primary, standby] };
         assert_eq!(roles, expected.map(Some), "{dies:?}");
     }

@@ -15,7 +15,8 @@ use crate::world::Snapshot;
 use crate::world::fixtures::builtin_system;
 
 fn toggle(program: &str, sensor: u8) -> Command {
-    let (program, sensor) = (NodeName::new(program), crate::program::SensorName::from(sensor));
+    let program = NodeName::new(program);
+    let sensor = crate::program::SensorName::from(sensor);
     Command::Toggle { program, sensor }
 }
 
@@ -45,7 +46,9 @@ fn same_seed_gives_same_run_and_a_copy_is_independent() {
         world.run_until(Duration::from_secs(4));
         world
     };
-    let (mut one, mut same, mut other) = (begin(1), begin(1), begin(2));
+    let mut one = begin(1);
+    let mut same = begin(1);
+    let mut other = begin(2);
     let first = trace_lines(&mut one);
     assert_eq!(first, trace_lines(&mut same));
     assert_ne!(first, trace_lines(&mut other));
@@ -61,7 +64,8 @@ fn same_seed_gives_same_run_and_a_copy_is_independent() {
         trace_lines(&mut same),
         "the copy's click changes only the copy"
     );
-    let (one, copy) = (shown(&one.snapshot()), shown(&copy.snapshot()));
+    let one = shown(&one.snapshot());
+    let copy = shown(&copy.snapshot());
     assert_ne!(one, copy);
 }
 

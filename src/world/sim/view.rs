@@ -1,6 +1,6 @@
 //! Makes the views of a simulated world's snapshot.
 
-use super::world::{Node, NodeKind, World};
+use super::world::{NodeKind, NodeState, World};
 use crate::broker::status::TopicTable;
 use crate::system::Role;
 use crate::world::snapshot::BrokerCounts;
@@ -11,7 +11,7 @@ impl World {
         let Self { system, sim, hosts, .. } = self;
         let mut disk = None;
         let nodes = system.hosts[host].nodes.iter().zip(&mut hosts[host].nodes);
-        let nodes = nodes.filter_map(|(node, Node { run, kind })| match (&node.role, kind) {
+        let nodes = nodes.filter_map(|(node, NodeState { run, kind })| match (&node.role, kind) {
             (Role::Broker(broker), NodeKind::Broker { number, counts }) => {
                 disk = sim.disk(*number).fault();
                 let status = sim.status(*number);

@@ -76,7 +76,8 @@ impl Sim {
             ConnectionEnd::Client(client) => Some(self.clients[client.0].endpoint.clone()),
             ConnectionEnd::RawClient(_) => None,
         };
-        let (dialer, target) = (endpoint(dialer), endpoint(target));
+        let dialer = endpoint(dialer);
+        let target = endpoint(target);
         if let (Some(recorded), Some(target)) = (&mut self.record, target) {
             let ends = CableEnds { cable: cable.clone(), dialer, target };
             recorded.record.trace_builder.connection_opened(

@@ -49,9 +49,11 @@ impl Wiring {
             let board = Endpoint::Board(host.name.clone());
             let mut cables = bridges.remove(&board).unwrap_or_default();
             if let Some(primary) = primaries.remove(&host.name)
-                && let Some(options) = host.broker().and_then(|own| own.settings.standby.as_ref())
+                && let Some(options) =
+                    host.broker().and_then(|broker| broker.settings.standby.as_ref())
             {
-                let (cable, target) = (CableName::new(&options.cable), Endpoint::Board(primary));
+                let cable = CableName::new(&options.cable);
+                let target = Endpoint::Board(primary);
                 cables.push(CableEnds { cable, dialer: Some(board), target });
             }
             let mut fronts = Vec::new();

@@ -46,12 +46,12 @@ pub struct World {
 pub(super) struct Host {
     pub(super) power: bool,
     /// In the order of the system.
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<NodeState>,
 }
 
 /// What [`Sim`] does not know of a node.
 #[derive(Debug, Clone)]
-pub(super) struct Node {
+pub(super) struct NodeState {
     pub(super) run: RunState,
     pub(super) kind: NodeKind,
 }
@@ -140,16 +140,21 @@ impl World {
     /// The part of [`Self::place`] that is enough if only programs differ.
     pub(super) fn place_nodes(&mut self, system: &Arc<System>) {
         let old_system = std::mem::replace(&mut self.system, Arc::clone(system));
-        let (mut power, mut old_nodes) = (BTreeSet::new(), BTreeMap::new());
+        let mut power = BTreeSet::new();
+        let mut old_nodes = BTreeMap::new();
         for (host, old) in old_system.hosts.iter().zip(std::mem::take(&mut self.hosts)) {
-            power.extend(old.power.then_some(&host.name));
+            if old.power {
+                power.insert(&host.name);
+            }
             old_nodes.extend(host.nodes.iter().zip(old.nodes).map(|(node, old)| (&node.name, old)));
         }
         for host in &system.hosts {
             let mut nodes = Vec::new();
             for node in &host.nodes {
-                let old = old_nodes.remove(&node.name).filter(|_| old_system.has_same(node));
-                nodes.push(old.unwrap_or_else(|| self.new_node(node)));
+                nodes.push(match old_nodes.remove(&node.name) {
+                    Some(old) if old_system.has_same(node) => old,
+                    _ => self.new_node(node),
+                });
             }
             self.hosts.push(Host { power: power.contains(&host.name), nodes });
         }
@@ -157,7 +162,7 @@ impl World {
     }
 
     /// The state of a node that has never run.
-    fn new_node(&mut self, node: &system::Node) -> Node {
+    fn new_node(&mut self, node: &system::Node) -> NodeState {
         let kind = match &node.role {
             Role::Broker(_) => NodeKind::Broker {
                 number: self.sim.node_number(&node.name),
@@ -170,7 +175,7 @@ impl World {
                 NodeKind::Program { client, state: ProgramState::default() }
             }
         };
-        Node { run: RunState::Stopped, kind }
+        NodeState { run: RunState::Stopped, kind }
     }
 
     fn program_client(&self, name: &NodeName, program: &Program) -> Client {
@@ -209,7 +214,7 @@ impl World {
         self.sim.next_at()
     }
 
-    /// Processes the next event if it is due by `until`. If not, it becomes that time.
+    /// Processes the next event if it is due by `until`. If none is, the clock advances to `until`.
     pub fn step_until(&mut self, until: Duration) -> bool {
         let stepped = self.sim.step_until(until);
         watch_fuse(self);
@@ -269,7 +274,7 @@ impl World {
         })
     }
 
-    pub(super) fn node(&self, index: NodeIndex) -> &Node {
+    pub(super) fn node(&self, index: NodeIndex) -> &NodeState {
         &self.hosts[index.host].nodes[index.node]
     }
 

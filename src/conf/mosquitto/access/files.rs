@@ -173,7 +173,8 @@ fn parse_rule(text: &str) -> Result<Rule, Mistake> {
         text.split_once(' ').map_or(("readwrite", text), |(word, rest)| (word, rest.trim()));
     let permission = permission(word).ok_or_else(|| {
         Mistake::new(format!("`{word}` is not a kind of access"))
-            .with_help("write `read`, `write`, `readwrite` or `deny`")
+            .with_help("write `read`, `write`, `readwrite` or `deny`, and then only the topic; a user's name belongs in \
+                 a line `user NAME` above its rules")
     })?;
     let filter = Filter::parse(filter).map_err(|why| {
         if filter.contains('\t') && Filter::parse(&filter.replace('\t', " ")).is_ok() {

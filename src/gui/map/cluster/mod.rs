@@ -5,11 +5,12 @@ pub(super) mod network;
 use egui::{Rect, Ui, Vec2, vec2};
 use lucide_icons::Icon;
 
+use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::cluster;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::{NARROW, space};
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::controls;
 use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
@@ -26,7 +27,8 @@ pub(super) fn room(ui: &Ui, snapshot: &Snapshot, width: f32) -> Vec2 {
 }
 
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
-    let (all, room) = (ui.max_rect(), room(ui, snapshot, ui.available_width()));
+    let all = ui.max_rect();
+    let room = room(ui, snapshot, ui.available_width());
     if room.y > 0.0 {
         ui.spacing_mut().item_spacing.y = 0.0;
         ui.add_space(space::S);
@@ -51,8 +53,8 @@ fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
     let on_broker =
         |host: &HostView, action| Command::Node { node: NodeName::new(host.name.as_str()), action };
     ui.label("Nodes");
-    let last = running.last().filter(|_| running.len() > 1).copied();
-    if let Some(host) = button(ui, (Icon::Minus, "Stop", "The others go on."), last) {
+    let last = if running.len() > 1 { running.last().copied() } else { None };
+    if let Some(host) = button(ui, Icon::Minus, "Stop", "The others go on.", last) {
         // First cleanly, so that it can tell the others.
         outbox.send(on_broker(host, Action::Stop));
         outbox.send(Command::Power { board: host.name.clone(), on: false });
@@ -60,7 +62,7 @@ fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
     ui.label(running.len().to_string());
     // A broker that was stopped by hand is on the map, with a button of its own.
     let next = stopped.iter().min_by_key(|host| host.power).copied();
-    if let Some(host) = button(ui, (Icon::Plus, "Start", "It joins the others."), next) {
+    if let Some(host) = button(ui, Icon::Plus, "Start", "It joins the others.", next) {
         outbox.send(if host.power {
             on_broker(host, Action::Start)
         } else {
@@ -72,11 +74,13 @@ fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
 /// A button that does something with a host. Returns the host after a click.
 fn button<'a>(
     ui: &mut Ui,
-    (icon, action, effect): (Icon, &str, &str),
+    icon: Icon,
+    action: &str,
+    effect: &str,
     host: Option<&'a HostView>,
 ) -> Option<&'a HostView> {
     let name = format!("{action} {}", host.map_or("a node", |host| &host.title));
     let button = Button::new(name).icon(icon).with_text(false).hint(effect);
     let is_clicked = button.enabled(host.is_some()).clicked(ui);
-    host.filter(|_| is_clicked)
+    if is_clicked { host } else { None }
 }

@@ -9,14 +9,16 @@ use crate::gui::map::layout::Places;
 use crate::gui::map::link::Condition;
 use crate::gui::map::routes::Route;
 use crate::gui::parts::cluster::{self, Outcome};
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::tokens::{radius, space};
-use crate::gui::widgets::{controls, text};
+use crate::gui::style::text;
+use crate::gui::style::tokens::{radius, space};
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::widgets::controls;
 use crate::text::visible;
 use crate::world::snapshot::HostView;
 
-/// The room above a row of boards, and the height of the bar in it; in points.
+/// The room above a row of boards, in points.
 pub(in crate::gui::map) const HEIGHT: f32 = 64.0;
+/// The height of the bar in that room, in points.
 const BAR: f32 = 24.0;
 
 /// The line from the network to a node.
@@ -83,11 +85,12 @@ pub(in crate::gui::map) fn way(places: &Places, from: usize, to: usize) -> Vec<P
 }
 
 pub(in crate::gui::map) fn show(canvas: &Canvas<'_>, taps: &[Tap], places: &Places) {
-    let Some(all) = places.boards.iter().copied().reduce(Rect::union).filter(|_| !taps.is_empty())
-    else {
+    if taps.is_empty() {
         return;
-    };
-    let (painter, palette) = (canvas.ui.painter(), canvas.palette);
+    }
+    let Some(all) = places.boards.iter().copied().reduce(Rect::union) else { return };
+    let painter = canvas.ui.painter();
+    let palette = canvas.palette;
     let left = if places.rows.len() > 1 { spine(places) - space::XS } else { all.left() };
     let bar = |top: f32| {
         Rect::from_min_max(pos2(left, top - HEIGHT), pos2(all.right(), top - HEIGHT + BAR))
@@ -110,7 +113,8 @@ pub(in crate::gui::map) fn show(canvas: &Canvas<'_>, taps: &[Tap], places: &Plac
 }
 
 pub(in crate::gui::map) fn show_labels(canvas: &Canvas<'_>, taps: &[Tap], places: &Places) {
-    let (painter, palette) = (canvas.ui.painter(), canvas.palette);
+    let painter = canvas.ui.painter();
+    let palette = canvas.palette;
     for (index, (tap, board)) in taps.iter().zip(&places.boards).enumerate() {
         let Some(words) = tap.texts.first() else { continue };
         let (fill, colour) = match tap.level {

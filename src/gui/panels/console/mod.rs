@@ -5,18 +5,17 @@ mod rows;
 mod tests;
 
 use egui::text::{CCursor, CCursorRange};
-use egui::{
-    Align2, Event, Key, Modifiers, Rect, Response, Role, TextEdit, TextStyle, Ui, WidgetInfo,
-};
+use egui::{Align2, Event, Key, Modifiers, Rect, Role, TextEdit, TextStyle, Ui, WidgetInfo};
 use lucide_icons::Icon;
 
 use self::rows::Notes;
 use crate::conf::scenario::PrivateStep;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::controls;
 use crate::program::console::{self, Line, Work};
 use crate::system::run_control::RunControl;
 use crate::system::{Action, Command, NodeName};
@@ -80,7 +79,8 @@ impl Console {
         if running.is_empty() && self.kept.is_empty() {
             return 0.0;
         }
-        let (mut clicked, mut removed) = (None, None);
+        let mut clicked = None;
+        let mut removed = None;
         let row = ui.horizontal_wrapped(|ui| {
             ui.spacing_mut().item_spacing = egui::Vec2::splat(space::XS);
             for (index, text) in self.kept.iter().enumerate() {
@@ -89,11 +89,9 @@ impl Console {
                     .icon(Icon::Play)
                     .named(format!("Run {label}"))
                     .hint(visible(text));
-                clicked = ui
-                    .push_id(index, |ui| button.clicked(ui))
-                    .inner
-                    .then(|| text.clone())
-                    .or(clicked.take());
+                if ui.push_id(index, |ui| button.clicked(ui)).inner {
+                    clicked = Some(text.clone());
+                }
                 if Button::symbol(Icon::X, "Remove").of(&format!("the button {label}")).clicked(ui)
                 {
                     removed = Some(index);
@@ -122,13 +120,18 @@ impl Console {
         row.response.rect.height()
     }
 
+    /// The line that *Keep as a button* would keep: the typed one, or else the last one that was run.
+    fn line_to_keep(&self) -> Option<String> {
+        let typed = self.typed.trim();
+        let text = if typed.is_empty() { self.history.last()?.as_str() } else { typed };
+        let can_keep = self.kept.len() < MAX_KEPT
+            && !self.kept.iter().any(|kept| kept == text)
+            && Line::parse(text).is_ok();
+        if can_keep { Some(text.to_owned()) } else { None }
+    }
+
     fn show_field(&mut self, ui: &mut Ui, rect: Rect, snapshot: &Snapshot, outbox: &Outbox) {
-        let to_keep = Some(self.typed.trim())
-            .filter(|text| !text.is_empty())
-            .or(self.history.last().map(String::as_str));
-        let to_keep = to_keep
-            .filter(|text| self.kept.len() < MAX_KEPT && !self.kept.iter().any(|own| own == text));
-        let to_keep = to_keep.filter(|text| Line::parse(text).is_ok()).map(str::to_owned);
+        let to_keep = self.line_to_keep();
         let buttons = vec![
             Button::new("Run").of("the line"),
             Button::symbol(Icon::History, "Earlier line")
@@ -145,11 +148,12 @@ impl Console {
             let pressed =
                 |key| i8::from(ui.input_mut(|input| input.consume_key(Modifiers::NONE, key)));
             step = pressed(Key::ArrowDown) - pressed(Key::ArrowUp);
-            if self.typed.is_empty() && ui.input(|input| input.events.contains(&Event::Copy)) {
-                running(snapshot)
-                    .pop()
-                    .into_iter()
-                    .for_each(|node| outbox.send(Command::Node { node, action: Action::Stop }));
+            // Ctrl+C in the empty field stops the newest client, as in a terminal.
+            if self.typed.is_empty()
+                && ui.input(|input| input.events.contains(&Event::Copy))
+                && let Some(node) = running(snapshot).pop()
+            {
+                outbox.send(Command::Node { node, action: Action::Stop });
             }
         }
         let edit = TextEdit::singleline(&mut self.typed)
@@ -158,16 +162,14 @@ impl Console {
             .align(Align2::LEFT_CENTER);
         let edit = ui.put(place, edit.hint_text("mosquitto_pub -t …"));
         edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Line of the console"));
-        let clicks: Vec<_> = button::row_at_right(ui, id.with("buttons"), rect, buttons)
-            .iter()
-            .map(Response::clicked)
-            .collect();
-        if clicks[0] || edit.lost_focus() && ui.input(|input| input.key_pressed(Key::Enter)) {
+        let responses = button::row_at_right(ui, id.with("buttons"), rect, buttons);
+        let [runs, recalls, keeps] = [0, 1, 2].map(|index| responses[index].clicked());
+        if runs || edit.lost_focus() && ui.input(|input| input.key_pressed(Key::Enter)) {
             let text = std::mem::take(&mut self.typed);
             self.run(text.trim(), snapshot, outbox);
             edit.request_focus();
         }
-        if clicks[1] || step != 0 {
+        if recalls || step != 0 {
             self.recall(step <= 0);
             let mut state = TextEdit::load_state(ui.ctx(), id).unwrap_or_default();
             state
@@ -176,7 +178,9 @@ impl Console {
             state.store(ui.ctx(), id);
             ui.ctx().request_repaint();
         }
-        self.kept.extend(to_keep.filter(|_| clicks[2]));
+        if keeps && let Some(line) = to_keep {
+            self.kept.push(line);
+        }
     }
 
     /// Shows the line before the present one in the field, or the one after it.
@@ -185,7 +189,9 @@ impl Console {
             self.recalled.take().unwrap_or_else(|| (self.history.len(), self.typed.clone()));
         let index = if is_earlier { index.saturating_sub(1) } else { index + 1 };
         self.typed = self.history.get(index).unwrap_or(&typed).clone();
-        self.recalled = (index < self.history.len()).then_some((index, typed));
+        if index < self.history.len() {
+            self.recalled = Some((index, typed));
+        }
     }
 
     fn run(&mut self, text: &str, snapshot: &Snapshot, outbox: &Outbox) {

@@ -3,8 +3,9 @@
 use egui::text::LayoutJob;
 use egui::{Align, Label, ScrollArea, TextFormat, TextStyle, Ui};
 
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::theme;
+use crate::gui::widgets::controls;
 use crate::text::{counted, shortened, visible};
 use crate::world::Snapshot;
 use crate::world::console::Printed;
@@ -20,6 +21,7 @@ type Order = (u64, u64);
 /// What the console itself has answered, without a client.
 #[derive(Debug, Default)]
 pub(super) struct Notes {
+    /// Each typed line, with the help or the error that it has got.
     all: Vec<(Order, String, Result<String, String>)>,
     /// The rows up to here are hidden.
     cleared: Option<Order>,
@@ -44,7 +46,8 @@ impl Notes {
     }
 
     pub(super) fn clear(&mut self, snapshot: &Snapshot) {
-        (self.all, self.cleared) = (Vec::new(), Some(now(snapshot)));
+        self.all = Vec::new();
+        self.cleared = Some(now(snapshot));
     }
 }
 
@@ -67,7 +70,7 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, notes: &mut Notes) {
         }
         let mut last = "";
         for (client, row) in &rows {
-            let text = job(ui, row, *client != last);
+            let text = row_text(ui, row, *client != last);
             ui.add(Label::new(text).wrap());
             last = client;
         }
@@ -95,22 +98,24 @@ fn rows<'a>(cx: &'a ViewContext, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)> {
         let name = run.name.as_str();
         let order = (run.after, run.number);
         rows.push((order, name, Row::Typed(&run.line.text)));
-        let first = run.output.front().filter(|_| run.dropped > 0);
-        rows.extend(
-            first.map(|(entry, _)| ((*entry, run.number), name, Row::Dropped(name, run.dropped))),
-        );
-        rows.extend(
-            run.output
-                .iter()
-                .map(|(entry, own)| ((*entry, run.number), name, Row::Printed(name, own))),
-        );
+        if run.dropped > 0
+            && let Some((entry, _)) = run.output.front()
+        {
+            rows.push(((*entry, run.number), name, Row::Dropped(name, run.dropped)));
+        }
+        for (entry, printed) in &run.output {
+            rows.push(((*entry, run.number), name, Row::Printed(name, printed)));
+        }
         // With `-d`, the answer follows the packets.
         let end = run.output.back().map_or(order, |(entry, _)| (*entry, run.number));
         rows.extend(outcome.iter().map(|text| (end, name, Row::Answer(text))));
     }
     rows.retain(|(order, ..)| notes.cleared.is_none_or(|cleared| *order > cleared));
     for (order, line, answer) in &notes.all {
-        let answer = answer.as_ref().map_or_else(|why| Row::Error(why), |text| Row::Help(text));
+        let answer = match answer {
+            Ok(text) => Row::Help(text),
+            Err(why) => Row::Error(why),
+        };
         rows.extend([(*order, "", Row::Typed(line)), (*order, "", answer)]);
     }
     rows.sort_by_key(|(order, ..)| *order);
@@ -118,8 +123,10 @@ fn rows<'a>(cx: &'a ViewContext, notes: &'a Notes) -> Vec<(&'a str, Row<'a>)> {
     rows.into_iter().skip(first).map(|(_, name, row)| (name, row)).collect()
 }
 
-fn job(ui: &Ui, row: &Row<'_>, names_client: bool) -> LayoutJob {
-    let (palette, font) = (theme::palette(ui), TextStyle::Monospace.resolve(ui.style()));
+/// The coloured text of a row. With `names_client`, a printed line begins with the name of its client.
+fn row_text(ui: &Ui, row: &Row<'_>, names_client: bool) -> LayoutJob {
+    let palette = theme::palette(ui);
+    let font = TextStyle::Monospace.resolve(ui.style());
     let mut job = LayoutJob::default();
     let mut add =
         |text: &str, colour| job.append(text, 0.0, TextFormat::simple(font.clone(), colour));

@@ -55,7 +55,7 @@ fn a_line_is_run_again_from_the_history_or_with_its_button() {
     app.frames(10);
     let lines = app.snapshot().lab.console;
     let payloads: Vec<_> =
-        lines.iter().filter_map(|own| own.line.text.rsplit(' ').next()).collect();
+        lines.iter().filter_map(|run| run.line.text.rsplit(' ').next()).collect();
     assert_eq!(payloads, ["on", "off", "dim", "off", "on"]);
     app.click("Remove the button lamp on");
     assert!(app.find("Run lamp on").is_none());

@@ -14,7 +14,8 @@ use crate::world::snapshot::{BalancerView, HostView};
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &BalancerView) {
     controls::part_state(ui, board.power, &view.run);
     controls::remark(ui, format!("Port {} on 127.0.0.1", view.port));
-    if let Some(http) = view.http.filter(|_| snapshot.run_status.is_none())
+    if let Some(http) = view.http
+        && snapshot.run_status.is_none()
         && Button::new("Status page")
             .icon(Icon::ExternalLink)
             .hint(format!("Port {http}"))
@@ -26,13 +27,14 @@ pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &Ba
     for broker in balancer::brokers(snapshot, view) {
         show_broker(ui, &broker);
     }
-    if let Some(Role::Balancer(own)) = snapshot.system.find(&view.name).map(|node| &node.role) {
-        let choice = if own.round_robin {
+    if let Some(Role::Balancer(settings)) = snapshot.system.find(&view.name).map(|node| &node.role)
+    {
+        let choice = if settings.round_robin {
             "the healthy brokers in turn"
         } else {
             "the first healthy broker"
         };
-        let every = own.check_every.as_secs_f32();
+        let every = settings.check_every.as_secs_f32();
         controls::remark(
             ui,
             format!(

@@ -7,13 +7,13 @@ use egui::{Grid, Label, RichText, ScrollArea, Ui};
 use crate::broker::transport::Protocol;
 use crate::conf::mosquitto::without_passwords;
 use crate::conf::reach::{COLUMNS, Reach};
+use crate::gui::context::outbox::{AppRequest, Outbox};
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts;
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::{self, Level};
-use crate::gui::widgets::outbox::{AppRequest, Outbox};
-use crate::gui::widgets::part_text::queued_text;
-use crate::gui::widgets::{controls, dialog, names};
+use crate::gui::widgets::{controls, dialog};
 use crate::mqtt::ClientId;
 use crate::program::fence::is_fence;
 use crate::system::Command;
@@ -37,7 +37,7 @@ pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, bro
         format!("Port {} on 127.0.0.1, broker software: {}", broker.port, broker.engine),
     );
     let settings = parts::broker(&snapshot.system, &board.name);
-    let transports = settings.into_iter().flat_map(|own| &own.transports);
+    let transports = settings.into_iter().flat_map(|broker| &broker.transports);
     for (index, transport) in transports.enumerate().skip(1) {
         let protocol = match transport.protocol {
             _ if settings
@@ -102,7 +102,9 @@ pub(super) fn show_sections(
     if runs && controls::section(ui, "sessions", &title, !parts::has_any(&cx.system)) {
         sessions(ui, cx, host, broker, outbox);
     }
-    let Some(conf) = parts::broker(&cx.system, &host.name).map(|own| &own.conf) else { return };
+    let Some(conf) = parts::broker(&cx.system, &host.name).map(|broker| &broker.conf) else {
+        return;
+    };
     let ports = &conf.origins.reach;
     let is_unusual = ports.iter().any(|port| port.from_network || !port.from_machine);
     if controls::section(ui, "reach", "Who can reach it", is_unusual) {
@@ -149,7 +151,8 @@ fn sessions(
         }
         let hint = "Remove the session of this client, with its queued messages";
         if Button::new("Remove").of(&format!("session {}", session.client)).hint(hint).clicked(ui) {
-            let (board, client) = (host.name.clone(), ClientId::new(&session.client));
+            let board = host.name.clone();
+            let client = ClientId::new(&session.client);
             outbox.send(Command::EndSession { board, client });
         }
     }
@@ -164,14 +167,10 @@ fn sessions(
 fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
     let state = if session.connected { "connected" } else { "not connected" };
     let level = if session.connected { Level::Good } else { Level::Warn };
-    let waits_for = session.waits_for.iter();
-    let waits_for =
-        waits_for.map(|subscriber| format!(", paused until the queue of {subscriber} has room"));
-    let queued = queued_text(session.queued);
     let text = format!(
-        "{}: {state}{queued}{}",
+        "{}: {state}{}",
         names::client(&snapshot.system, &session.client),
-        waits_for.collect::<String>()
+        super::waiting_text(session)
     );
     controls::status(ui, level, &text);
     let subscriptions =
@@ -209,7 +208,9 @@ mod tests {
     fn counts_are_shown_for_a_running_broker_or_from_disk() {
         let check = |power, run: RunState, persistent, counts, expected: Option<&str>| {
             let mut broker = fixtures::dual_board().hosts[0].broker().expect("a broker").clone();
-            (broker.run, broker.persistent, broker.counts) = (run, persistent, counts);
+            broker.run = run;
+            broker.persistent = persistent;
+            broker.counts = counts;
             assert_eq!(holdings_text(power, &broker).as_deref(), expected);
         };
         let some = BrokerCounts { retained: 3, sessions: 2, queued: 4, refused: 0 };

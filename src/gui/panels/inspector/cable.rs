@@ -8,15 +8,17 @@ use lucide_icons::Icon;
 use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
 use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
 use crate::gui::boards::keys::cut_or_mend;
+use crate::gui::context::clock::Clock;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, standby::Replication};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{Palette, space};
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
+use crate::gui::texts::part_text;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::part_text;
-use crate::gui::widgets::tokens::{Palette, space};
-use crate::gui::widgets::{controls, names, theme};
+use crate::gui::widgets::controls;
 use crate::mqtt::BridgeRule;
 use crate::mqtt::{Packet, PacketKind};
 use crate::system::{CableName, Command};
@@ -43,7 +45,7 @@ pub(super) fn show_pair(ui: &mut Ui, cx: &ViewContext, cables: [&CableName; 2], 
     let bridges = cables.into_iter().filter_map(|cable| cx.bridge_of(cable));
     let name = bridges.clone().map(|(host, _)| &*host.title).collect::<Vec<_>>().join(" and ");
     super::heading(ui, &name);
-    let button = if bridges.into_iter().all(|(_, own)| own.cable == CableState::Whole) {
+    let button = if bridges.into_iter().all(|(_, bridge)| bridge.cable == CableState::Whole) {
         Button::new("Cut both directions").icon(Icon::Scissors)
     } else {
         Button::primary("Mend both directions").icon(Icon::Plug)
@@ -96,12 +98,12 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     show_rules(ui, cx, host, bridge);
     show_end_states(ui, palette, cx, host, bridge);
     let (sent, received) = bridge.crossed;
-    let blocked_by = bridge
-        .waits_for
-        .iter()
-        .map(|subscriber| format!(" · paused until the queue of {subscriber} has room"));
-    let blocked_by: String = blocked_by.collect();
-    let text = format!("{sent} out · {received} in · {} queued{blocked_by}", cx.waiting_at(bridge));
+    let blocked_by = match &bridge.waits_for {
+        Some(subscriber) => format!(" · paused until the queue of {subscriber} has room"),
+        None => String::new(),
+    };
+    let queued = cx.waiting_at(bridge);
+    let text = format!("{sent} out · {received} in · {queued} queued{blocked_by}");
     ui.label(RichText::new(text).color(palette.weak));
 }
 
@@ -117,7 +119,8 @@ fn show_rules(ui: &mut Ui, cx: &ViewContext, host: &HostView, bridge: &BridgeVie
 
 /// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2 with QoS 2, exactly once".
 fn sentence(rule: &BridgeRule, ends: [&str; 2]) -> String {
-    let ([from, to], qos) = (part_text::topics(rule), rule.qos());
+    let [from, to] = part_text::topics(rule);
+    let qos = rule.qos();
     let renamed = if from == to { String::new() } else { format!(" as {to}") };
     format!(
         "{from} goes {}{renamed} with {qos}, {}",
@@ -143,41 +146,16 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
     let held = cable.map_or(&[][..], |cable| &cable.held);
     let is_held = cable.is_some_and(CableView::is_holding);
     let is_open = state == Some(CableState::Whole);
-    // A direction without a held packet would let the next one pass later.
-    let direction = held.first().map_or(Direction::In, |packet| packet.direction);
-    let one = CableCommand::Release { direction: Some(direction), packets: 1 };
-    let hold_all = CableCommand::Set(Fault::both(Hold::default()));
-    let delay = Delay { ms: DELAY_MS, ..Delay::default() };
-    let delay = CableCommand::Set(Fault::both(delay));
-    let silent = "Neither end notices the cut until an answer is overdue";
-    let [cut, rare @ ..] = [
-        if is_open && faults.is_empty() {
-            (
-                Button::new("Cut").icon(Icon::Scissors).hint("Both ends notice it"),
-                CableCommand::cut(),
-            )
-        } else {
-            (
-                Button::primary("Mend").icon(Icon::Plug).hint("Remove all faults of this cable"),
-                CableCommand::Mend,
-            )
-        },
-        (Button::new("Cut silently").hint(silent).enabled(is_open), CableCommand::cut_silently()),
-        if is_held {
-            (
-                Button::new("Release one").hint("Let the first held packet pass").enabled(is_open),
-                one,
-            )
-        } else {
-            (
-                Button::new("Hold packets").hint("Let them pass one by one").enabled(is_open),
-                hold_all,
-            )
-        },
-        (Button::new("Delay").hint("Each packet takes half a second more").enabled(is_open), delay),
-    ];
+    let cut = if is_open && faults.is_empty() {
+        (Button::new("Cut").icon(Icon::Scissors).hint("Both ends notice it"), CableCommand::cut())
+    } else {
+        (
+            Button::primary("Mend").icon(Icon::Plug).hint("Remove all faults of this cable"),
+            CableCommand::Mend,
+        )
+    };
     let what = format!("the cable of {}", cx.name_of(name.as_str()));
-    // Some change their texts, and no button may move then.
+    // Some buttons change their texts. They have a least width, so that no button moves then.
     let show = |ui: &mut Ui, (button, command): (Button<'_>, CableCommand), width: f32| {
         let response = button.of(&what).min_width(width * theme::sizes(ui).text).show(ui);
         if response.clicked() && !response.double_clicked() {
@@ -192,16 +170,19 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
     if controls::fold(ui, ui.scope_id().with(("faults", name)), look, is_held) {
         ui.horizontal_wrapped(|ui| {
             ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
-            rare.into_iter()
-                .zip([0.0, 8.0, 0.0])
-                .for_each(|(button, width)| show(ui, button, width));
+            let widths = [0.0, 8.0, 0.0];
+            for (button, width) in rare_faults(cable, is_open).into_iter().zip(widths) {
+                show(ui, button, width);
+            }
         });
         ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
     }
     // Below the buttons, which stay in their places while faults and packets come and go.
     // The state above the buttons says that it is cut.
-    for fault in faults.iter().filter(|_| is_open) {
-        ui.label(RichText::new(fault.to_string()).color(palette.warn));
+    if is_open {
+        for fault in faults {
+            ui.label(RichText::new(fault.to_string()).color(palette.warn));
+        }
     }
     if state == Some(CableState::Silent) {
         notice_times(ui, cx, name);
@@ -215,6 +196,33 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         let sender = Endpoint::Outside(names::endpoint(&cx.system, &message.sender));
         ui.add(Label::new(UnfinishedMessage { sender, ..message.clone() }.to_string()).wrap());
     }
+}
+
+/// The buttons under *More faults*, each with its command. `is_open` tells that the cable is not cut.
+fn rare_faults(cable: Option<&CableView>, is_open: bool) -> [(Button<'static>, CableCommand); 3] {
+    let silent =
+        Button::new("Cut silently").hint("Neither end notices the cut until an answer is overdue");
+    let hold = if let Some(cable) = cable
+        && cable.is_holding()
+    {
+        // A direction without a held packet would let the next one pass later.
+        let direction = cable.held.first().map_or(Direction::In, |packet| packet.direction);
+        (
+            Button::new("Release one").hint("Let the first held packet pass"),
+            CableCommand::Release { direction: Some(direction), packets: 1 },
+        )
+    } else {
+        (
+            Button::new("Hold packets").hint("Let them pass one by one"),
+            CableCommand::Set(Fault::both(Hold::default())),
+        )
+    };
+    let delay = (
+        Button::new("Delay").hint("Each packet takes half a second more"),
+        CableCommand::Set(Fault::both(Delay { ms: DELAY_MS, ..Delay::default() })),
+    );
+    [(silent, CableCommand::cut_silently()), hold, delay]
+        .map(|(button, command)| (button.enabled(is_open), command))
 }
 
 /// After a silent cut: how long it takes until each end notices it, at the latest.
@@ -336,7 +344,7 @@ fn show_end_states(
     let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let differs = bridge.connected_at_remote.is_some_and(|remote| remote != here)
         || (here && bridge.cable != CableState::Whole);
-    let here = alive.then_some(here);
+    let here = if alive { Some(here) } else { None };
     let colour = if differs { palette.warn } else { palette.weak };
     let ends = [(Some(board), here), (remote, bridge.connected_at_remote)];
     let ends = ends.into_iter().filter_map(|(board, connected)| Some((board?, connected)));

@@ -3,22 +3,23 @@
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
 
+use crate::gui::context::clock::Clock;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
+use crate::gui::texts::clients::{self, OutsideClient};
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
+use crate::gui::texts::part_text::queued_text;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clients::{self, OutsideClient};
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::event_text::Level;
+use crate::gui::widgets::controls;
 use crate::gui::widgets::findings::show_mistake;
-use crate::gui::widgets::names;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::part_text::queued_text;
-use crate::gui::widgets::{controls, theme};
 use crate::program::{command, console};
 use crate::text::{capitalized, counted, visible};
 use crate::trace::payload_preview;
 use crate::verdict::Client;
 use crate::world::Snapshot;
-use crate::world::conduct::Standing;
 use crate::world::lab_view::CommandView;
+use crate::world::reading::conduct::Standing;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
 
@@ -36,7 +37,8 @@ pub(super) fn show_outside(
 ) {
     let name = client.name();
     super::heading(ui, &name);
-    let (command, (state, level)) = (client.cut_or_mend(snapshot), client.state());
+    let command = client.cut_or_mend(snapshot);
+    let (state, level) = client.state();
     let button = if client.is_cut {
         Button::primary("Mend").icon(Icon::Plug).hint("Let this client connect again")
     } else if client.seen.is_some_and(Client::is_anonymous) {
@@ -51,10 +53,11 @@ pub(super) fn show_outside(
     {
         outbox.send(command);
     }
-    let queued = client.at_broker.map(|own| queued_text(own.queued)).unwrap_or_default();
+    let queued = client.at_broker.map(|session| queued_text(session.queued)).unwrap_or_default();
     controls::status(ui, level, &format!("{state}{queued}"));
-    clients::mistakes(snapshot, |own| own.session == client.session)
-        .for_each(|own| show_mistake(ui, snapshot, own));
+    for mistake in clients::mistakes(snapshot, |seen| seen.session == client.session) {
+        show_mistake(ui, snapshot, mistake);
+    }
     match client.seen {
         Some(seen) => session(ui, seen),
         None => drop(controls::remark(ui, format!("{}.", client.session_texts()[0]))),
@@ -67,12 +70,14 @@ pub(super) fn list<'a>(
     snapshot: &'a Snapshot,
     host: &'a HostView,
 ) -> Option<OutsideClient<'a>> {
-    let mut all = OutsideClient::all(snapshot, host).into_iter().enumerate();
-    let is_clicked = |(index, client): &(usize, OutsideClient<'_>)| {
+    let mut clicked = None;
+    for (index, client) in OutsideClient::all(snapshot, host).into_iter().enumerate() {
         let text = format!("{}: {}", client.name(), client.state().0.to_lowercase());
-        ui.push_id(index, |ui| Button::item(text).icon(Icon::Wifi).clicked(ui)).inner
-    };
-    all.by_ref().filter(is_clicked).last().map(|(_, client)| client)
+        if ui.push_id(index, |ui| Button::item(text).icon(Icon::Wifi).clicked(ui)).inner {
+            clicked = Some(client);
+        }
+    }
+    clicked
 }
 
 /// The state and the session of one of the user's programs, or of a client of the console.
@@ -87,7 +92,7 @@ pub(super) fn show_program(
         (true, false) => drop(controls::status(ui, Level::Warn, "Not connected")),
         (false, _) => controls::part_state(ui, host.power, &program.run),
     }
-    let words = program.setup.command().map(|own| command::shown(&own.words));
+    let words = program.setup.command().map(|setup| command::shown(&setup.words));
     let text = words
         .or(program.setup.line().map(|line| visible(console::without_passwords(&line.text))))
         .unwrap_or_default();
@@ -99,8 +104,12 @@ pub(super) fn show_program(
         controls::remark(ui, visible(names::unquoted(&snapshot.system, &remark)) + ".");
     }
     let is_own = |client: &Client| client.belongs_to(&program.name);
-    clients::mistakes(snapshot, is_own).for_each(|own| show_mistake(ui, snapshot, own));
-    snapshot.lab.client_of(&program.name).into_iter().for_each(|client| session(ui, client));
+    for mistake in clients::mistakes(snapshot, is_own) {
+        show_mistake(ui, snapshot, mistake);
+    }
+    if let Some(client) = snapshot.lab.client_of(&program.name) {
+        session(ui, client);
+    }
 }
 
 fn session(ui: &mut Ui, client: &Client) {
@@ -110,8 +119,10 @@ fn session(ui: &mut Ui, client: &Client) {
     } else {
         format!("Client id \"{}\"", connect.client_id)
     };
-    let from =
-        client.address.filter(|_| client.program.is_none()).map(|own| format!(" from {own}"));
+    let from = match client.address {
+        Some(address) if client.program.is_none() => format!(" from {address}"),
+        _ => String::new(),
+    };
     let session = if connect.keeps_session() { "persistent" } else { "clean" };
     let filters: Vec<_> =
         client.subscriptions.iter().map(|(filter, qos)| format!("{filter} ({qos})")).collect();
@@ -126,8 +137,7 @@ fn session(ui: &mut Ui, client: &Client) {
     });
     let lines = [
         format!(
-            "{id}{}, MQTT {}, {session} session, keep-alive {} s",
-            from.unwrap_or_default(),
+            "{id}{from}, MQTT {}, {session} session, keep-alive {} s",
             connect.level.as_str(),
             connect.keep_alive_s
         ),
@@ -142,7 +152,7 @@ fn session(ui: &mut Ui, client: &Client) {
     }
 }
 
-/// Its last messages, newest first.
+/// The last messages of a client, newest first.
 pub(super) fn messages(ui: &mut Ui, clock: Clock, client: &Client) {
     let title =
         format!("{} published, {} received", counted(client.published, "message"), client.received);
@@ -186,11 +196,13 @@ pub(super) fn network(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox:
         return;
     };
     let mut is_open = view.is_open;
+    let hint =
+        "For a microcontroller, a phone or another computer. It is off again at the next start.";
     if !view.has_switch {
         controls::remark(ui, "Its config file lets devices on the network connect.");
     } else if ui
         .checkbox(&mut is_open, "Let devices on the network connect")
-        .on_hover_text("For a microcontroller, a phone or another computer. It is off again at the next start.")
+        .on_hover_text(hint)
         .changed()
     {
         outbox.send(LiveRequest::OpenToNetwork { board: host.name.clone(), is_open });
@@ -206,7 +218,8 @@ pub(super) fn network(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox:
     }
     if view.is_open && !view.needs_password {
         let text = "No password: everyone on the network can read and publish all topics.";
-        controls::status(ui, Level::Warn, text)
-            .on_hover_text("To ask for a password, set `allow_anonymous false` and a `password_file` in its config file.");
+        let hint = "To ask for a password, set `allow_anonymous false` and a `password_file` in \
+                    its config file.";
+        controls::status(ui, Level::Warn, text).on_hover_text(hint);
     }
 }

@@ -3,9 +3,9 @@
 use egui::{Label, Ui};
 
 use crate::gui::boards::keys::cut_or_mend;
+use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::cluster::{self, Member};
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::outbox::Outbox;
 use crate::gui::widgets::{controls, dialog};
 use crate::mqtt::Topic;
 use crate::text::{joined, visible};
@@ -14,7 +14,7 @@ use crate::world::snapshot::HostView;
 
 /// Shows nothing for any other broker, or while the node does not run.
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) {
-    let runs = host.broker().is_some_and(|own| own.run.is_alive());
+    let runs = host.broker().is_some_and(|broker| broker.run.is_alive());
     if !runs || !cluster::is_node(&snapshot.system, &host.name) {
         return;
     }
@@ -43,7 +43,7 @@ pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &O
     }
     super::subheading(ui, "Where a message goes from here");
     let id = egui::Id::unique("topic in a cluster");
-    let last = || cluster::last_forwarding(snapshot).map(|own| own.topic.to_string());
+    let last = || cluster::last_forwarding(snapshot).map(|forwarding| forwarding.topic.to_string());
     let typed = ui.data(|data| data.get_temp::<String>(id));
     let mut text = typed.or_else(last).unwrap_or_default();
     if controls::field(ui, &mut text, f32::INFINITY, "A topic", "Topic of a message").changed() {
@@ -62,8 +62,11 @@ fn destinations(members: &[Member], topic: &Topic) -> String {
         let when = if member.is_up { "" } else { " when it is back" };
         Some(format!("To {}{when}, which wants {}. ", member.title, member.wants(topic)?))
     });
-    let others: Vec<_> =
-        members.iter().filter(|own| own.wants(topic).is_none()).map(|own| &own.title).collect();
+    let others: Vec<_> = members
+        .iter()
+        .filter(|member| member.wants(topic).is_none())
+        .map(|member| &member.title)
+        .collect();
     let mut text: String = wanted.collect();
     if !others.is_empty() {
         text += &format!(

@@ -3,11 +3,12 @@
 use egui::{ComboBox, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
 use lucide_icons::Icon;
 
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::http::{self, Listener};
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::{controls, dialog, names};
+use crate::gui::widgets::{controls, dialog};
 use crate::system::{HostName, System, Target};
 use crate::text::{shortened, visible};
 use crate::world::request::{HttpCall, LiveRequest};
@@ -36,14 +37,15 @@ struct Form {
 impl Form {
     /// It begins with the topic and the login of a program that sends requests to this board.
     fn new(system: &System, board: &HostName) -> Self {
-        let program = system.programs().map(|(.., own)| own).find(|own| {
-            own.link.http
-                && matches!(&own.target, Target::Node(name) if name.as_str() == board.as_str())
+        let program = system.programs().map(|(.., program)| program).find(|program| {
+            program.link.http
+                && matches!(&program.target, Target::Node(name) if name.as_str() == board.as_str())
         });
-        let topic = program.and_then(|own| own.setup.facts.publishes.first());
+        let topic = program.and_then(|program| program.setup.facts.publishes.first());
         let topic = topic.map_or("test", |(topic, _)| topic.as_str());
-        let login =
-            program.and_then(|own| own.link.username.as_deref().zip(own.link.password.as_deref()));
+        let login = program.and_then(|program| {
+            program.link.username.as_deref().zip(program.link.password.as_deref())
+        });
         let login = login.or_else(|| system.known_login(board));
         Self {
             route: 0,
@@ -55,11 +57,15 @@ impl Form {
         }
     }
 
+    fn has_body(&self) -> bool {
+        self.route == 0
+    }
+
     fn call(&self, listener: Listener) -> HttpCall {
         HttpCall {
             listener: listener.index,
             path: ROUTES[self.route].1,
-            body: (self.route == 0).then(|| self.body.clone()),
+            body: if self.has_body() { Some(self.body.clone()) } else { None },
             login: self.login.trim().to_owned(),
         }
     }
@@ -69,7 +75,7 @@ impl Form {
         let name = |index: usize| format!("{} {}", ROUTES[index].0, ROUTES[index].1);
         let routes = routes.show_index(ui, &mut self.route, ROUTES.len(), name);
         routes.widget_info(|| WidgetInfo::labeled(Role::ComboBox, true, "Method and path"));
-        if self.route == 0 {
+        if self.has_body() {
             let body = TextEdit::multiline(&mut self.body)
                 .font(egui::TextStyle::Monospace)
                 .desired_rows(2);
@@ -98,8 +104,8 @@ impl Form {
 /// # Errors
 /// When a text has a null character, which no argument can have.
 fn curl_line(url: &str, call: &HttpCall) -> Result<String, String> {
-    let (url, key) =
-        (format!("{url}{}", call.path), format!("Authorization: Bearer {}", call.login));
+    let url = format!("{url}{}", call.path);
+    let key = format!("Authorization: Bearer {}", call.login);
     let mut words = vec!["curl"];
     if call.login.contains(':') {
         words.extend(["-u", &call.login]);
@@ -146,7 +152,11 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, board: &HostName, outbox: &Out
         dialog::error(ui, &why);
     }
     match cx.lab.live.as_ref().and_then(|live| live.http_answers.get(board)) {
-        None => drop(obstacle.map(|text| controls::remark(ui, text))),
+        None => {
+            if let Some(text) = obstacle {
+                controls::remark(ui, text);
+            }
+        }
         Some(None) => drop(controls::remark(ui, "Waiting for the answer…")),
         Some(Some(Err(why))) => dialog::error(ui, &visible(format!("No answer: {why}."))),
         Some(Some(Ok((status, body)))) => {
@@ -180,7 +190,8 @@ mod tests {
     #[test]
     fn a_shell_reads_the_curl_line_as_the_texts_of_the_form() {
         let words = |body: Option<&str>, login: &str| {
-            let (body, login) = (body.map(str::to_owned), login.to_owned());
+            let body = body.map(str::to_owned);
+            let login = login.to_owned();
             let line =
                 curl_line("http://localhost:1", &HttpCall { listener: 0, path: "/p", body, login });
             shlex::split(&line.expect("a line")).expect("words").join("|")

@@ -14,16 +14,18 @@ use lucide_icons::Icon;
 use crate::gui::boards::content::show_body;
 use crate::gui::boards::program_window::{self, ProgramWindow};
 use crate::gui::boards::sensors;
+use crate::gui::context::outbox::{AppRequest, Outbox};
+use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
 use crate::gui::parts::{self, queue::Queue};
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::clients::OutsideClient;
+use crate::gui::texts::event_text;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::part_text::queued_text;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::clients::OutsideClient;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::outbox::{AppRequest, Outbox};
-use crate::gui::widgets::part_text::queued_text;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{IN_BROWSER, controls, event_text, theme};
+use crate::gui::widgets::{IN_BROWSER, controls};
 use crate::system::{Action, BridgeName, CableName, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState, SessionView};
@@ -64,8 +66,14 @@ pub(crate) fn show(
         }
         (Selection::Http(board), Section::Main) => http::show(ui, cx, board, outbox),
         (Selection::Host(_) | Selection::Http(_), Section::More) => {}
-        (Selection::Node(name), Section::Main) => node(ui, cx, cx.node(name)?, outbox),
-        (Selection::Node(name), Section::More) => node_sections(ui, cx, cx.node(name)?, outbox),
+        (Selection::Node(name), Section::Main) => {
+            let (host, view) = cx.node(name)?;
+            node(ui, cx, host, view, outbox);
+        }
+        (Selection::Node(name), Section::More) => {
+            let (host, view) = cx.node(name)?;
+            node_sections(ui, cx, host, view, outbox);
+        }
         (Selection::Client(session), Section::Main) => {
             client::show_outside(ui, cx, &OutsideClient::find(cx, session)?, outbox);
         }
@@ -80,7 +88,7 @@ pub(crate) fn show(
         }
         (Selection::Cable(name), Section::Main) => {
             let opposite = cx.system.opposite_bridge(&BridgeName::new(name.as_str()));
-            let opposite = opposite.map(|own| CableName::new(own.as_str()));
+            let opposite = opposite.map(|bridge| CableName::new(bridge.as_str()));
             if let Some(opposite) = &opposite {
                 cable::show_pair(ui, cx, [name, opposite], outbox);
             }
@@ -139,16 +147,21 @@ fn board(ui: &mut Ui, cx: &ViewContext, host: &HostView, outbox: &Outbox) -> Opt
     let bridges = bridges.map(|bridge| Selection::Cable(CableName::new(bridge.name.as_str())));
     let list = ui.scope(|ui| {
         ui.spacing_mut().item_spacing.y = 0.0;
-        let clicked = nodes.chain(bridges).filter(|part| {
-            Button::item(cx.name_of(part.name())).icon(Icon::ChevronRight).clicked(ui)
-        });
-        clicked.fold(None, |_, part| Some(part))
+        let mut clicked = None;
+        for part in nodes.chain(bridges) {
+            if Button::item(cx.name_of(part.name())).icon(Icon::ChevronRight).clicked(ui) {
+                clicked = Some(part);
+            }
+        }
+        clicked
     });
     list.inner
 }
 
-fn node(ui: &mut Ui, cx: &ViewContext, (host, node): (&HostView, &NodeView), outbox: &Outbox) {
-    let (id, name) = (node.name(), cx.name_of(node.name().as_str()));
+/// The main section of a broker, a program or a balancer.
+fn node(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView, outbox: &Outbox) {
+    let id = node.name();
+    let name = cx.name_of(node.name().as_str());
     heading(ui, name);
     if cx.system.remote_address(id.as_str()).is_none()
         && let Some(action) = controls::actions(ui, name, node.run(), host.power, true)
@@ -159,52 +172,55 @@ fn node(ui: &mut Ui, cx: &ViewContext, (host, node): (&HostView, &NodeView), out
         }
     }
     match node {
-        NodeView::Broker(own) => {
+        NodeView::Broker(view) => {
             cluster::show(ui, cx, host, outbox);
-            broker::show_state(ui, cx, host, own);
+            broker::show_state(ui, cx, host, view);
             client::network(ui, cx, host, outbox);
             standby::show(ui, cx, host);
         }
         NodeView::Program(program) if program.setup.is_built_in() => {
-            program_part(ui, cx, host, program);
+            show_built_in(ui, cx, host, program);
         }
         NodeView::Program(program) => client::show_program(ui, cx, host, program),
-        NodeView::Balancer(own) => balancer::show(ui, cx, host, own),
+        NodeView::Balancer(view) => balancer::show(ui, cx, host, view),
     }
 }
 
-fn node_sections(
-    ui: &mut Ui,
-    cx: &ViewContext,
-    (host, node): (&HostView, &NodeView),
-    outbox: &Outbox,
-) {
+/// The folded sections of a broker, a program or a balancer.
+fn node_sections(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView, outbox: &Outbox) {
     if let NodeView::Program(program) = node {
-        cx.lab.command(&program.name).into_iter().for_each(|own| client::output(ui, own));
+        if let Some(command) = cx.lab.command(&program.name) {
+            client::output(ui, command);
+        }
         if program.setup.has_window_content() && host.power && program.run == RunState::Running {
             ui.separator();
             content(ui, &ProgramWindow::new(cx, host, program), outbox);
         }
-        cx.lab
-            .client_of(&program.name)
-            .into_iter()
-            .for_each(|own| client::messages(ui, cx.clock, own));
+        if let Some(seen) = cx.lab.client_of(&program.name) {
+            client::messages(ui, cx.clock, seen);
+        }
     }
     let name = CableName::new(node.name().as_str());
     let is_program = matches!(node, NodeView::Program(_));
-    if let Some(own) = cx.cables.iter().find(|found| found.name == name)
-        && controls::section(ui, "cable", "Cable and faults", is_program || !own.faults.is_empty())
+    if let Some(cable) = cx.cables.iter().find(|found| found.name == name)
+        && controls::section(
+            ui,
+            "cable",
+            "Cable and faults",
+            is_program || !cable.faults.is_empty(),
+        )
     {
         cable::faults(ui, cx, &name, outbox);
     }
-    if let NodeView::Broker(own) = node {
-        broker::show_sections(ui, cx, host, own, outbox);
+    if let NodeView::Broker(view) = node {
+        broker::show_sections(ui, cx, host, view, outbox);
     }
 }
 
 /// What the window of a running program shows, without the title and the buttons that the inspector has already.
 fn content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    let (program, sizes) = (window.program, theme::sizes(ui));
+    let program = window.program;
+    let sizes = theme::sizes(ui);
     let height = sensors::least_height(program, sizes) - sizes.control - space::XS;
     let (_, rect) = ui.allocate_space(vec2(ui.available_width(), height));
     controls::show_in(ui, "window", rect, |ui| show_body(ui, window, outbox));
@@ -234,15 +250,19 @@ fn waiting_text(session: &SessionView) -> String {
 /// from the program's own connection state.
 fn session_of(board: &HostView, program: &ProgramView) -> Option<SessionView> {
     let name = program.name.as_str();
-    match board.broker().filter(|_| program.uses_own_broker) {
-        Some(broker) => broker.sessions.iter().find(|session| session.client == name).cloned(),
-        None => {
-            program.state.connection.is_online().then(|| SessionView::connected(name.to_owned()))
-        }
+    if program.uses_own_broker
+        && let Some(broker) = board.broker()
+    {
+        broker.sessions.iter().find(|session| session.client == name).cloned()
+    } else if program.state.connection.is_online() {
+        Some(SessionView::connected(name.to_owned()))
+    } else {
+        None
     }
 }
 
-fn program_part(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, program: &ProgramView) {
+/// The state, the session and the subscriptions of a built-in program.
+fn show_built_in(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, program: &ProgramView) {
     if parts::is_http_client(&snapshot.system, &program.name) {
         controls::part_state(ui, board.power, &program.run);
         controls::remark(ui, parts::http::CLIENT);

@@ -4,32 +4,34 @@ use std::time::Duration;
 
 use egui::Ui;
 
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::standby::Replication;
 use crate::gui::parts::{self, standby};
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::controls;
-use crate::gui::widgets::event_text::Level;
 use crate::system::CableName;
 use crate::world::snapshot::HostView;
 
-/// Shows nothing for a broker that has no standby and is none.
+/// Shows nothing for a broker that is neither a primary nor a standby.
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
-    let options =
-        parts::broker(&cx.system, &host.name).and_then(|own| own.settings.standby.as_ref());
-    let Some(cable) = options.map(|own| &own.cable) else { return };
+    let Some(broker) = parts::broker(&cx.system, &host.name) else { return };
+    let Some(options) = &broker.settings.standby else { return };
+    let cable = &options.cable;
     if let Some(replication) = Replication::of(cx, &CableName::new(cable)) {
         show_link(ui, cx, cable, replication);
     }
 }
 
+/// Shows the roles of the two brokers on this cable, and whether the standby is in sync.
 pub(super) fn show_link(ui: &mut Ui, cx: &ViewContext, cable: &str, replication: Replication) {
     super::subheading(ui, "Primary and standby");
     let mut limit = None;
     for host in &cx.hosts {
-        let options =
-            parts::broker(&cx.system, &host.name).and_then(|own| own.settings.standby.as_ref());
-        let options = options.filter(|own| own.cable == cable);
-        if let Some((options, (texts, level))) = options.zip(standby::role(cx, host)) {
+        if let Some(broker) = parts::broker(&cx.system, &host.name)
+            && let Some(options) = &broker.settings.standby
+            && options.cable == cable
+            && let Some((texts, level)) = standby::role(cx, host)
+        {
             super::row(ui, &host.title, (texts.last().map_or("", |text| text), level));
             limit = Some(options.takeover_after_s);
         }

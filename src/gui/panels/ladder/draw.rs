@@ -7,11 +7,13 @@ use egui::{
 
 use super::fence::without_fence;
 use super::http::Arrow;
-use crate::gui::widgets::event_text::{self, EventText, Level};
-use crate::gui::widgets::text::times;
-use crate::gui::widgets::theme::packet_colour;
-use crate::gui::widgets::tokens::{NARROW, Palette, space};
-use crate::gui::widgets::{names, symbol, text, theme};
+use crate::gui::style::text::times;
+use crate::gui::style::theme::packet_colour;
+use crate::gui::style::tokens::{NARROW, Palette, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text::{self, EventText, Level};
+use crate::gui::texts::names;
+use crate::gui::widgets::symbol;
 use crate::mqtt::Packet;
 use crate::system::System;
 use crate::text::visible;
@@ -37,11 +39,26 @@ pub(crate) struct Diagram<'a> {
     list_width: Option<f32>,
 }
 
+/// An entry of the trace, and where its row is.
+pub(super) struct ShownRow<'a> {
+    /// The visible part of the row.
+    pub rect: Rect,
+    /// Where the scrolled content begins.
+    pub left: f32,
+    /// The colour behind the row.
+    pub fill: Color32,
+    pub time: &'a str,
+    pub entry: &'a Entry,
+    /// The request or answer that is drawn in place of the entry's packet.
+    pub http: Option<&'a Arrow>,
+    pub is_will: bool,
+}
+
 impl<'a> Diagram<'a> {
     /// Uses all of `width`, the visible width in points, and more if there are many columns.
     pub(crate) fn new(columns: &'a [Endpoint], width: f32) -> Self {
         let gap = (width - TIME_WIDTH) / times(columns.len().max(1));
-        let list_width = (width < NARROW && gap < MIN_GAP).then_some(width);
+        let list_width = if width < NARROW && gap < MIN_GAP { Some(width) } else { None };
         Self {
             columns: if list_width.is_some() { &[] } else { columns },
             gap: gap.max(MIN_GAP),
@@ -86,7 +103,8 @@ impl<'a> Diagram<'a> {
     pub(crate) fn draw_commit(
         &self,
         painter: &Painter,
-        (left, y): (f32, f32),
+        left: f32,
+        y: f32,
         commit: &Entry,
         colour: Color32,
     ) -> Option<Rect> {
@@ -99,34 +117,29 @@ impl<'a> Diagram<'a> {
         Some(mark)
     }
 
-    /// Draws an entry in `rect`, the visible part of its row. `fill` is the colour behind it.
-    pub(crate) fn draw_row(
-        &self,
-        ui: &Ui,
-        system: &System,
-        (rect, left, fill): (Rect, f32, Color32),
-        (time, entry, http): (&str, &Entry, Option<&Arrow>),
-        is_will: bool,
-    ) {
-        let (painter, palette, small) = (ui.painter(), theme::palette(ui), theme::sizes(ui).small);
+    pub(super) fn draw_row(&self, ui: &Ui, system: &System, row: &ShownRow<'_>) {
+        let ShownRow { rect, left, fill, time, entry, http, is_will } = *row;
+        let painter = ui.painter();
+        let palette = theme::palette(ui);
+        let small = theme::sizes(ui).small;
         let will = if is_will { " (will message)" } else { "" };
         let marked = |text: &str| without_fence(&entry.event, visible(text)) + will;
-        let colour = match http.map(|own| own.level) {
+        let colour = match http.map(|arrow| arrow.level) {
             None => colour(palette, entry),
             Some(Level::Normal) => palette.accent,
             Some(level) => event_text::state_colour(palette, level),
         };
         if self.list_width.is_some() {
-            let text = http.map_or_else(
-                || super::text(system, &entry.event) + will,
-                |own| own.describe(system),
-            );
+            let text = match http {
+                Some(arrow) => arrow.describe(system),
+                None => super::text(system, &entry.event) + will,
+            };
             return draw_text_row(ui, rect, time, &text, colour);
         }
         let place = pos2(rect.left() + 4.0, rect.center().y);
         painter.text(place, Align2::LEFT_CENTER, time, FontId::monospace(small), palette.weak);
         let clip = without_time(rect).intersect(painter.clip_rect());
-        let canvas = Canvas {
+        let canvas = RowPainter {
             painter: &painter.with_clip_rect(clip),
             rect,
             fill,
@@ -135,7 +148,7 @@ impl<'a> Diagram<'a> {
         let whole = Rangef::new(left + TIME_WIDTH, left + self.width());
         if let Some(arrow) = http {
             if let [Some(from), Some(to)] =
-                arrow.way().map(|end| self.columns.iter().position(|own| own == end))
+                arrow.way().map(|end| self.columns.iter().position(|column| column == end))
             {
                 let ends = (self.x(left, from), self.x(left, to));
                 canvas.arrow(ends, true, colour);
@@ -178,25 +191,27 @@ fn colour(palette: &Palette, entry: &Entry) -> Color32 {
 
 /// The time and the whole text of an entry, in up to three lines.
 fn draw_text_row(ui: &Ui, rect: Rect, time: &str, text: &str, colour: Color32) {
-    let (palette, font) = (theme::palette(ui), theme::sizes(ui).small_font());
+    let palette = theme::palette(ui);
+    let font = theme::sizes(ui).small_font();
     let mut job = LayoutJob::default();
     job.append(time, 0.0, TextFormat::simple(font.clone(), palette.weak));
     job.append(text, space::S, TextFormat::simple(font, colour));
-    (job.wrap.max_width, job.wrap.max_rows) = (rect.width() - space::L, 3);
+    job.wrap.max_width = rect.width() - space::L;
+    job.wrap.max_rows = 3;
     let at = rect.left_center() + vec2(space::S, 0.0);
     text::put(ui.painter(), at, Align2::LEFT_CENTER, ui.painter().layout_job(job), colour);
     ui.painter().hline(rect.x_range(), rect.top(), (1.0, palette.edge));
 }
 
 /// One row, and how to draw in it.
-struct Canvas<'a> {
+struct RowPainter<'a> {
     painter: &'a Painter,
     rect: Rect,
     fill: Color32,
     font: FontId,
 }
 
-impl Canvas<'_> {
+impl RowPainter<'_> {
     /// An arrow at the bottom of the row. The arrow of a lost packet is dashed, and ends with a
     /// cross before the receiver.
     fn arrow(&self, (from, to): (f32, f32), arrived: bool, colour: Color32) {
@@ -222,7 +237,8 @@ impl Canvas<'_> {
     fn mark(&self, x: f32, whole: Rangef, text: &str, colour: Color32) {
         let y = self.rect.center().y;
         self.painter.circle(pos2(x, y), 4.0, self.fill, Stroke::new(1.5, colour));
-        let (left, right) = (x - 10.0 - whole.min, whole.max - x - 10.0);
+        let left = x - 10.0 - whole.min;
+        let right = whole.max - x - 10.0;
         let galley = self.layout(text, left.max(right));
         let size = galley.size();
         let begin = if size.x <= right { x + 10.0 } else { x - 10.0 - size.x };

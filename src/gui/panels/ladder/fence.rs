@@ -1,4 +1,5 @@
-//! Keeps the fences out of the ladder: programs send these messages only to themselves.
+//! Keeps the fences out of the ladder. A fence is a message that a program sends only to itself (see
+//! [`crate::program::fence`]), so it tells the user nothing about the system.
 
 use std::collections::BTreeSet;
 
@@ -18,16 +19,20 @@ impl Fences {
     /// Whether the event is a packet of a fence. It must see all events, in their order.
     pub(super) fn contains(&mut self, event: &Event) -> bool {
         let Event::Packet(event) = event else { return false };
-        let (number, is_out) = (event.connection.number, event.direction == Direction::Out);
+        let number = event.connection.number;
+        let is_out = event.direction == Direction::Out;
         match event.packet() {
             Some(Packet::Publish(publish)) => {
-                let is_own = event.topic().is_some_and(|topic| is_fence(topic.as_str()));
-                match publish.packet_id.map(|id| (number, is_out, id)) {
-                    Some(handshake) if is_own => self.open.insert(handshake),
-                    Some(handshake) => self.open.remove(&handshake),
-                    None => false,
-                };
-                is_own
+                let is_of_fence = event.topic().is_some_and(|topic| is_fence(topic.as_str()));
+                if let Some(id) = publish.packet_id {
+                    if is_of_fence {
+                        self.open.insert((number, is_out, id));
+                    } else {
+                        // The packet id is used again, for another message.
+                        self.open.remove(&(number, is_out, id));
+                    }
+                }
+                is_of_fence
             }
             Some(Packet::PubRec(ack)) => self.open.contains(&(number, !is_out, ack.id)),
             Some(Packet::PubRel(ack)) => self.open.contains(&(number, is_out, ack.id)),

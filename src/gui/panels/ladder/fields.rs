@@ -1,14 +1,15 @@
 //! The fields of a packet, each with what it means. It knows no window.
 
 use super::payload;
-use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
+use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{Packet, Property, QoS, Reason, Topic};
 use crate::program::fence::is_fence;
 
 /// The name, the value, and what that means.
 pub(crate) type Field = (&'static str, String, &'static str);
 
-const ID: &str = "Matches a packet with its acknowledgements. It belongs to the session, also after a reconnection.";
+const ID: &str = "Matches a packet with its acknowledgements. It belongs to the session, \
+                  also after a reconnection.";
 
 /// `topic` is that of a PUBLISH, which may have only an alias for it.
 pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
@@ -35,37 +36,13 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
         }
         Packet::PubAck(ack) | Packet::PubRec(ack) | Packet::PubRel(ack) | Packet::PubComp(ack) => {
             fields.push(("Packet id", ack.id.to_string(), ID));
-            fields.extend((ack.reason != Reason::Success).then(|| reason(ack.reason)));
+            if ack.reason != Reason::Success {
+                fields.push(reason(ack.reason));
+            }
             &ack.properties
         }
         Packet::Subscribe(subscribe) => {
-            fields.push(("Packet id", subscribe.id.to_string(), ID));
-            for (filter, options) in
-                subscribe.filters.iter().filter(|(own, _)| !is_fence(own.as_str()))
-            {
-                let meaning = "The topic filters and their maximum QoS. + matches one level, and # all remaining levels.";
-                fields.push(("Filter", format!("{filter}, {}", options.qos), meaning));
-                let flags = [
-                    (options.no_local, "No local", "The client does not get its own messages."),
-                    (
-                        options.retain_as_published,
-                        "Retain as published",
-                        "Live messages keep their retain flag.",
-                    ),
-                ];
-                fields.extend(
-                    flags
-                        .iter()
-                        .filter(|(is_set, ..)| *is_set)
-                        .map(|(_, name, meaning)| (*name, "1".to_owned(), *meaning)),
-                );
-                let handling = options.retain_handling as u8;
-                let meaning = "With 1, retained messages are sent only if the subscription is new. With 2, they are \
-                     never sent.";
-                fields.extend(
-                    (handling > 0).then(|| ("Retain handling", handling.to_string(), meaning)),
-                );
-            }
+            fields.extend(of_subscribe(subscribe));
             &subscribe.properties
         }
         Packet::Unsubscribe(unsubscribe) => {
@@ -90,7 +67,9 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
             &answers.properties
         }
         Packet::Disconnect(notice) | Packet::Auth(notice) => {
-            fields.extend((notice.reason != Reason::Success).then(|| reason(notice.reason)));
+            if notice.reason != Reason::Success {
+                fields.push(reason(notice.reason));
+            }
             &notice.properties
         }
         Packet::PingReq | Packet::PingResp => return fields,
@@ -152,29 +131,48 @@ fn of_connect(connect: &Connect) -> Vec<Field> {
             "If the client sends nothing for 1.5 times this long, the broker disconnects it. 0 means never.",
         ),
     ];
-    fields.extend(connect.bridge.then(|| {
-        (
-            "Bridge",
-            "1".to_owned(),
-            "The client is a bridge: it does not get its own messages back, and messages keep their retain flag.",
-        )
-    }));
-    fields.extend(connect.will.iter().map(|will| {
+    if connect.bridge {
+        let meaning = "The client is a bridge: it does not get its own messages back, and messages \
+                       keep their retain flag.";
+        fields.push(("Bridge", "1".to_owned(), meaning));
+    }
+    if let Some(will) = &connect.will {
         let text = format!("{} {}", will.message.topic, payload(&will.message.payload));
-        ("Will", text, "The broker publishes it if the connection ends without DISCONNECT.")
-    }));
-    fields.extend(
-        connect
-            .username
-            .iter()
-            .map(|name| ("User name", name.clone(), "For the password file and the ACL.")),
-    );
-    fields.extend(
-        connect
-            .password
-            .iter()
-            .map(|_| ("Password", "(hidden)".to_owned(), "Without TLS it is sent as plain text.")),
-    );
+        let meaning = "The broker publishes it if the connection ends without DISCONNECT.";
+        fields.push(("Will", text, meaning));
+    }
+    if let Some(name) = &connect.username {
+        fields.push(("User name", name.clone(), "For the password file and the ACL."));
+    }
+    if connect.password.is_some() {
+        fields.push(("Password", "(hidden)".to_owned(), "Without TLS it is sent as plain text."));
+    }
+    fields
+}
+
+fn of_subscribe(subscribe: &Subscribe) -> Vec<Field> {
+    let mut fields = vec![("Packet id", subscribe.id.to_string(), ID)];
+    for (filter, options) in &subscribe.filters {
+        if is_fence(filter.as_str()) {
+            continue;
+        }
+        let meaning = "The topic filters and their maximum QoS. + matches one level, and # all \
+                       remaining levels.";
+        fields.push(("Filter", format!("{filter}, {}", options.qos), meaning));
+        if options.no_local {
+            fields.push(("No local", "1".to_owned(), "The client does not get its own messages."));
+        }
+        if options.retain_as_published {
+            let meaning = "Live messages keep their retain flag.";
+            fields.push(("Retain as published", "1".to_owned(), meaning));
+        }
+        let handling = options.retain_handling as u8;
+        if handling > 0 {
+            let meaning = "With 1, retained messages are sent only if the subscription is new. \
+                           With 2, they are never sent.";
+            fields.push(("Retain handling", handling.to_string(), meaning));
+        }
+    }
     fields
 }
 
@@ -204,7 +202,9 @@ fn of_publish(publish: &Publish, topic: &Topic) -> Vec<Field> {
             ["Not marked as a repetition.", "Sent again, because it was not acknowledged."],
         ),
     ];
-    fields.extend(publish.packet_id.map(|id| ("Packet id", id.to_string(), ID)));
+    if let Some(id) = publish.packet_id {
+        fields.push(("Packet id", id.to_string(), ID));
+    }
     let deletes = publish.retain && publish.payload.is_empty();
     let meaning = if deletes {
         "Empty: it deletes the retained message."

@@ -43,9 +43,10 @@ impl RowFilter {
     /// Sets the words that a row must have. A word with a minus sign before it must be absent.
     pub(crate) fn set_words(&mut self, text: &str) {
         let words = text.split_whitespace().map(|word| {
-            let (is_excluded, text) =
-                word.strip_prefix('-').map_or((false, word), |rest| (true, rest));
-            let topics = Filter::parse(text).ok().filter(|_| text.contains(['#', '+']));
+            let is_excluded = word.starts_with('-');
+            let text = word.strip_prefix('-').unwrap_or(word);
+            let has_wildcards = text.contains(['#', '+']);
+            let topics = if has_wildcards { Filter::parse(text).ok() } else { None };
             Word { text: text.to_owned(), topics, is_excluded }
         });
         self.words = words.filter(|word| !word.text.is_empty()).collect();

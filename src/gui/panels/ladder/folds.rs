@@ -20,6 +20,7 @@ pub(super) struct Folds {
     sizes: BTreeMap<u64, usize>,
     /// The last group of each message, with the time of its last PUBLISH.
     of_journey: BTreeMap<JourneyKey, (u64, Duration)>,
+    /// The group to which the acknowledgements of each handshake belong.
     of_handshake: BTreeMap<Handshake, u64>,
 }
 
@@ -29,7 +30,9 @@ impl Folds {
         let Event::Packet(packet) = &entry.event else { return None };
         let head = if packet.publish().is_some() {
             let head = journeys.key_of(entry).map_or(entry.number, |key| self.head_for(key, entry));
-            self.of_handshake.extend(handshake(packet).map(|handshake| (handshake, head)));
+            if let Some(handshake) = handshake(packet) {
+                self.of_handshake.insert(handshake, head);
+            }
             head
         } else {
             *self.of_handshake.get(&handshake(packet)?)?

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::cable::Direction;
 use crate::gui::parts::http;
-use crate::gui::widgets::event_text::Level;
-use crate::gui::widgets::names;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
 use crate::mqtt::Packet;
 use crate::system::System;
 use crate::text::visible;
@@ -32,13 +32,18 @@ impl Connections {
         let packet = match event {
             Event::Packet(packet) => packet,
             Event::ConnectionEnded { connection, .. } => {
-                // A shared one is still needed if a simulated run goes back in time.
-                self.0.get(&connection.number).filter(|own| **own == Carries::OneRequest)?;
-                return self.0.remove(&connection.number).map(|_| Part::Answer);
+                // A connection for many requests is not forgotten: a simulated run may go back in time.
+                if self.0.get(&connection.number) != Some(&Carries::OneRequest) {
+                    return None;
+                }
+                self.0.remove(&connection.number);
+                return Some(Part::Answer);
             }
             _ => return None,
         };
-        self.0.extend(Carries::of(packet).map(|own| (packet.connection.number, own)));
+        if let Some(carries) = Carries::of(packet) {
+            self.0.insert(packet.connection.number, carries);
+        }
         let part = match (self.0.get(&packet.connection.number)?, packet.packet(), packet.direction)
         {
             (Carries::OneRequest, Some(Packet::Connect(_)), _)
@@ -49,10 +54,11 @@ impl Connections {
             _ => Part::Inner,
         };
         // A loss is shown as the packet that it is.
-        packet.outcome.arrived().then_some(part)
+        if packet.outcome.arrived() { Some(part) } else { None }
     }
 }
 
+/// An HTTP request or its answer, as the ladder draws it.
 pub(super) struct Arrow {
     /// The caller and the board.
     pub ends: [Endpoint; 2],
@@ -68,17 +74,17 @@ impl Arrow {
             Event::ConnectionEnded { connection, .. } => (connection, None),
             _ => return None,
         };
-        let known = snapshot
-            .lab
-            .history
-            .requests
-            .all
-            .iter()
-            .rfind(|own| own.connection == Some(connection.number));
+        let requests = &snapshot.lab.history.requests.all;
+        let known = requests.iter().rfind(|request| request.connection == Some(connection.number));
         let is_answer = part == Part::Answer;
-        let (text, level) = match (packet.and_then(|own| own.packet().zip(Some(own))), known) {
-            (Some((Packet::Publish(own), _)), _) => (
-                format!("{PUBLISH} {}: {}", own.topic.as_str(), payload_preview(&own.payload)),
+        let decoded = packet.and_then(|event| Some((event.packet()?, event)));
+        let (text, level) = match (decoded, known) {
+            (Some((Packet::Publish(publish), _)), _) => (
+                format!(
+                    "{PUBLISH} {}: {}",
+                    publish.topic.as_str(),
+                    payload_preview(&publish.payload)
+                ),
                 Level::Normal,
             ),
             (Some((Packet::PubAck(ack) | Packet::PubRec(ack), packet)), _) => {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::mqtt::{Packet, PacketId};
 use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
@@ -15,10 +15,11 @@ pub(super) type Handshake = (Endpoint, Endpoint, PacketId);
 #[derive(Debug)]
 pub(crate) struct MessagePackets {
     key: JourneyKey,
-    /// It stays when the ledger forgets it.
+    /// The way of the message. This copy stays when the ledger forgets the journey.
     pub journey: Option<Journey>,
     /// The handshakes that are not finished.
     open: BTreeSet<Handshake>,
+    /// The numbers of the entries with its packets.
     numbers: BTreeSet<u64>,
     /// The cables that it passed.
     cables: BTreeSet<CableName>,
@@ -31,14 +32,23 @@ impl MessagePackets {
     pub(crate) fn find(cx: &ViewContext, number: u64) -> Option<Self> {
         let entry = cx.entries.get(number)?;
         let Event::Packet(selected) = &entry.event else { return None };
-        let is_its_publish = |entry: &&Entry| matches!(&entry.event, Event::Packet(own) if own.publish().is_some() && handshake(own) == handshake(selected));
-        let mut earlier =
-            cx.entries.iter().rev().map(|own| &**own).skip_while(|own| own.number > number);
+        let is_its_publish = |entry: &&Entry| {
+            let Event::Packet(event) = &entry.event else { return false };
+            event.publish().is_some() && handshake(event) == handshake(selected)
+        };
+        let newest_first = cx.entries.iter().rev().map(|entry| &**entry);
+        let mut earlier = newest_first.skip_while(|entry| entry.number > number);
         let publish =
             if handshake(selected).is_some() { earlier.find(is_its_publish)? } else { entry };
         let key = cx.lab.journeys.key_of(publish)?;
-        let (open, numbers, cables) = Default::default();
-        let mut message = Self { key, journey: None, open, numbers, cables, next: key.0 };
+        let mut message = Self {
+            key,
+            journey: None,
+            open: BTreeSet::new(),
+            numbers: BTreeSet::new(),
+            cables: BTreeSet::new(),
+            next: key.0,
+        };
         message.update(cx);
         Some(message)
     }
@@ -56,7 +66,7 @@ impl MessagePackets {
         let Some((wanted, _)) = part(entry) else { return Vec::new() };
         let all =
             self.numbers.iter().filter_map(|number| Some((*number, part(log.get(*number)?)?)));
-        all.filter(|(_, (own, _))| *own == wanted)
+        all.filter(|(_, (handshake, _))| *handshake == wanted)
             .map(|(number, (_, name))| (number, name))
             .take(8)
             .collect()
@@ -79,7 +89,9 @@ impl MessagePackets {
                 self.numbers.insert(entry.number);
             }
         }
-        self.journey = cx.follower().journey(self.key).or(self.journey.take());
+        if let Some(journey) = cx.follower().journey(self.key) {
+            self.journey = Some(journey);
+        }
         let arrivals =
             self.journey.iter().flat_map(|journey| &journey.hops).filter_map(|hop| hop.arrival());
         self.cables = arrivals.map(|(_, packet)| packet.connection.cable.clone()).collect();
@@ -89,11 +101,10 @@ impl MessagePackets {
     /// Returns whether the packet belongs to the message. `key` gives the journey of a PUBLISH.
     fn add(&mut self, event: &PacketEvent, key: impl Fn() -> Option<JourneyKey>) -> bool {
         let belongs = event.publish().is_some() && key() == Some(self.key);
-        let Some(handshake) =
-            (belongs || !self.open.is_empty()).then(|| handshake(event)).flatten()
-        else {
-            return belongs;
-        };
+        if !belongs && self.open.is_empty() {
+            return false;
+        }
+        let Some(handshake) = handshake(event) else { return belongs };
         match event.packet() {
             _ if belongs => {
                 self.open.insert(handshake);

@@ -1,4 +1,4 @@
-//! The ladder: a column for each node, and an arrow for each message, which unfolds to all its packets.
+//! The ladder, a sequence diagram of the packets: a column for each node, and an arrow for each message, which unfolds to all its packets.
 //!
 //! ```text
 //! EntryLog --- RowFilter ---> RowList ---> the visible rows ---> Diagram
@@ -29,18 +29,20 @@ use egui::{
     TextFormat, Ui, WidgetInfo, vec2,
 };
 
-use self::draw::{Diagram, HEADER_HEIGHT};
+use self::draw::{Diagram, HEADER_HEIGHT, ShownRow};
 use self::fence::without_fence;
 use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::http::Listener;
+use crate::gui::style::text::times;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, Palette, Sizes, space};
+use crate::gui::texts::event_text::EventText;
+use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::EventText;
-use crate::gui::widgets::text::times;
-use crate::gui::widgets::tokens::{NARROW, Palette, Sizes, space};
-use crate::gui::widgets::{controls, names, theme};
+use crate::gui::widgets::controls;
 use crate::system::{CableName, System};
 use crate::text::visible;
 use crate::trace::{Endpoint, Entry, Event, remark};
@@ -65,7 +67,8 @@ const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topi
                            packets.\nPUBLISH    sensors/#    -$SYS (without this word)\n\
                            Commands, such as a cut, are always shown.";
 
-const WILL: &str = "This is a will message: the broker published it for a client whose connection had ended without DISCONNECT.";
+const WILL: &str = "This is a will message: the broker published it for a client whose \
+                    connection had ended without DISCONNECT.";
 
 /// The state of the ladder.
 #[derive(Debug, Default)]
@@ -129,7 +132,10 @@ impl LadderView {
                 .show(ui, |ui| show_details(ui, cx, entry, self.message.as_ref()))
                 .inner;
             match selected {
-                None => (self.selected, self.message) = (None, None),
+                None => {
+                    self.selected = None;
+                    self.message = None;
+                }
                 Some(number) if number != entry.number => self.show_entry(number),
                 Some(_) => {}
             }
@@ -157,7 +163,9 @@ impl LadderView {
 
     /// Selects no entry.
     pub(crate) fn hide_entry(&mut self) {
-        (self.selected, self.message, self.is_held) = (None, None, false);
+        self.selected = None;
+        self.message = None;
+        self.is_held = false;
     }
 
     /// Selects an entry and scrolls to it.
@@ -209,7 +217,8 @@ impl LadderView {
 
     /// Reads the new entries, and finds the place of the visible rows again.
     fn update(&mut self, cx: &ViewContext) {
-        let (top, below_top) = (self.rows.number(self.top), self.offset - self.height_of(self.top));
+        let top = self.rows.number(self.top);
+        let below_top = self.offset - self.height_of(self.top);
         let went_back = self.rows.update(cx, &self.filter);
         if let Some(selected) = self.selected {
             if self.scrolls_to_selected {
@@ -227,7 +236,9 @@ impl LadderView {
         } else if let Some(top) = top {
             self.offset = (self.height_of(self.rows.index_of(top)) + below_top).min(end);
         }
-        if let Some(selected) = self.selected.filter(|_| self.scrolls_to_selected) {
+        if self.scrolls_to_selected
+            && let Some(selected) = self.selected
+        {
             let place = self.height_of(self.rows.index_of(selected));
             let view = self.offset..=self.offset + self.height - self.row_height;
             if !view.contains(&place) {
@@ -297,7 +308,7 @@ impl LadderView {
         ui.ctx().request_repaint();
     }
 
-    /// Keeps the place to which the user scrolled.
+    /// Keeps the place to which the user scrolled. Scrolling up holds the view, and scrolling to the end releases it.
     fn follow_or_hold(&mut self, offset: f32, view_height: f32) {
         let end = self.height_of(self.rows.len()) - view_height;
         let is_at_end = offset >= end - 0.5;
@@ -349,7 +360,8 @@ impl LadderView {
         ui.set_clip_rect(visible);
         let diagram = Diagram::new(&self.columns, visible.width());
         diagram.draw_columns(ui.painter(), left, palette.edge);
-        let (mut chosen, mut commits) = (None, Vec::new());
+        let mut chosen = None;
+        let mut commits = Vec::new();
         for (row, entry) in (self.top..).zip(entries) {
             let size = vec2(diagram.width() + fold_column_width, self.row_height);
             let (_, rect) = ui.allocate_space(size);
@@ -361,9 +373,10 @@ impl LadderView {
             let is_selected = self.selected == Some(entry.number);
             let arrow = self.http_arrow(cx, entry);
             response.widget_info(|| {
-                let text = arrow
-                    .as_ref()
-                    .map_or_else(|| text(&cx.system, &entry.event), |own| own.describe(&cx.system));
+                let text = match &arrow {
+                    Some(arrow) => arrow.describe(&cx.system),
+                    None => text(&cx.system, &entry.event),
+                };
                 let text = format!("{time} {text}");
                 WidgetInfo::selected(Role::Button, true, is_selected, text)
             });
@@ -388,19 +401,24 @@ impl LadderView {
                 let bar = Rect::from_min_size(rect.min, vec2(3.0, self.row_height));
                 ui.painter().rect_filled(bar, 0.0, palette.accent);
             }
-            diagram.draw_row(
-                ui,
-                &cx.system,
-                (rect, left, fill),
-                (&time, entry, arrow.as_ref()),
-                cx.lab.journeys.is_will(entry),
-            );
+            let row = ShownRow {
+                rect,
+                left,
+                fill,
+                time: &time,
+                entry,
+                http: arrow.as_ref(),
+                is_will: cx.lab.journeys.is_will(entry),
+            };
+            diagram.draw_row(ui, &cx.system, &row);
             if response.clicked() {
                 response.request_focus();
                 chosen = Some(RowClick::Select(entry.number));
             }
-            if response.has_focus() {
-                chosen = self.neighbour(ui, entry.number).map(RowClick::Select).or(chosen);
+            if response.has_focus()
+                && let Some(number) = self.neighbour(ui, entry.number)
+            {
+                chosen = Some(RowClick::Select(number));
             }
             ui.set_clip_rect(whole);
             if self.show_fold_button(ui, rect, entry.number) {
@@ -408,10 +426,10 @@ impl LadderView {
             }
             ui.set_clip_rect(visible);
         }
-        // They lie over the text of the next row.
+        // The marks of commits come last, because they lie over the text of the next row.
         for (number, y) in commits {
             let Some(commit) = cx.entries.get(number) else { continue };
-            let mark = diagram.draw_commit(ui.painter(), (left, y), commit, palette.text);
+            let mark = diagram.draw_commit(ui.painter(), left, y, commit, palette.text);
             if let Some(mark) = mark {
                 ui.interact(mark.expand(3.0), row_id(number), Sense::hover())
                     .on_hover_text(commit.event.describe());
@@ -454,12 +472,14 @@ impl LadderView {
         let arrows = EventFilter { vertical_arrows: true, ..EventFilter::default() };
         ui.memory_mut(|memory| memory.set_focus_lock_filter(row_id(number), arrows));
         let row = self.rows.index_of(number);
-        let row = match ui
-            .input(|input| [Key::ArrowUp, Key::ArrowDown].map(|key| input.key_pressed(key)))
-        {
-            [true, _] => row.checked_sub(1)?,
-            [_, true] => row + 1,
-            _ => return None,
+        let [up, down] =
+            ui.input(|input| [Key::ArrowUp, Key::ArrowDown].map(|key| input.key_pressed(key)));
+        let row = if up {
+            row.checked_sub(1)?
+        } else if down {
+            row + 1
+        } else {
+            return None;
         };
         let number = self.rows.number(row)?;
         ui.memory_mut(|memory| memory.request_focus(row_id(number)));
@@ -474,7 +494,8 @@ fn show_details(
     entry: &Entry,
     message: Option<&MessagePackets>,
 ) -> Option<u64> {
-    let (log, system) = (&cx.entries, &*cx.system);
+    let log = &cx.entries;
+    let system = &*cx.system;
     let mut selected = Some(entry.number);
     ui.horizontal_wrapped(|ui| {
         ui.spacing_mut().item_spacing.x = 4.0;
@@ -506,8 +527,8 @@ fn show_details(
                 show_field(ui, field);
             }
             let ms = entry.at.saturating_sub(event.received_at).as_secs_f64() * 1_000.0;
-            let (cable, size) =
-                (names::part(system, event.connection.cable.as_str()), event.bytes.len());
+            let cable = names::part(system, event.connection.cable.as_str());
+            let size = event.bytes.len();
             more = format!("{more}, {size} bytes, {ms:.1} ms in the cable of {cable}");
         }
         if let Some(journey) = journey {
@@ -521,7 +542,8 @@ fn show_details(
 }
 
 fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
-    let (palette, mut job) = (theme::palette(ui), LayoutJob::default());
+    let palette = theme::palette(ui);
+    let mut job = LayoutJob::default();
     for (text, colour) in [
         (format!("{name}: "), palette.text),
         (value, palette.accent),
@@ -532,7 +554,7 @@ fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
     ui.add(Label::new(job).wrap());
 }
 
-/// "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
+/// An event in one line: "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
 fn text(system: &System, event: &Event) -> String {
     let name = |end| names::endpoint(system, end);
     let text = match (event, event.action_text()) {

@@ -59,7 +59,9 @@ impl RowList {
             {
                 self.compared += 1;
             }
-            let http = self.connections.part_of(&entry.event).filter(|_| !filter.mqtt_of_http);
+            // `connections` must see each event, even while the filter ignores its answer.
+            let http = self.connections.part_of(&entry.event);
+            let http = if filter.mqtt_of_http { None } else { http };
             if self.fences.contains(&entry.event) || http == Some(Part::Inner) {
                 continue;
             }

@@ -155,7 +155,8 @@ fn words_and_switches_filter_the_rows() {
     world.packet(CARD, Out, &Packet::PingReq);
     world.add(Event::Cable { cable: CableName::new("up"), command: CableCommand::cut() });
     let rows = |words: &str, change: fn(&mut RowFilter)| {
-        let (mut filter, mut rows) = (RowFilter::default(), RowList::default());
+        let mut filter = RowFilter::default();
+        let mut rows = RowList::default();
         filter.each_packet = true;
         filter.set_words(words);
         change(&mut filter);
@@ -182,7 +183,8 @@ fn commits_are_marks_between_the_rows() {
     world.packet(CARD, Out, &publish("a", 1, ""));
     world.add(commit(1));
     world.packet(CARD, In, &Packet::PubRec(packet_id(1).into()));
-    let (mut filter, mut rows) = (RowFilter::default(), RowList::default());
+    let mut filter = RowFilter::default();
+    let mut rows = RowList::default();
     filter.each_packet = true;
     filter.commits = true;
     rows.update(&world.snapshot, &filter);
@@ -273,10 +275,11 @@ fn a_click_selects_a_message_with_all_its_packets() {
     }
     let snapshot = lab.console("mosquitto_sub -t room1/temp -q 2").snapshot();
     let on_room_1 = snapshot.entries.iter().filter(|entry| {
-        matches!(&entry.event, Event::Packet(packet) if packet.topic().is_some_and(|own| own.as_str() == "room1/temp"))
+        let Event::Packet(packet) = &entry.event else { return false };
+        packet.topic().is_some_and(|topic| topic.as_str() == "room1/temp")
     });
-    let (expected, last): (Vec<_>, _) =
-        (on_room_1.map(|entry| entry.number).collect(), snapshot.entries.last_number());
+    let expected: Vec<_> = on_room_1.map(|entry| entry.number).collect();
+    let last = snapshot.entries.last_number();
     let mut harness = harness(snapshot, vec2(1200.0, 900.0));
     harness.get_by_label_contains("mosquitto_sub 3 -> Board 1: PUBREC").click();
     harness.run();
@@ -403,7 +406,8 @@ fn a_dropped_packet_and_a_late_delivery_have_rows_of_their_own() {
     let over_bridge = harness.query_all_by_label_contains("Board 1 -> Board 2: PUBLISH");
     let over_bridge: Vec<_> = over_bridge.filter_map(|row| row.accesskit_node().label()).collect();
     assert!(
-        matches!(&over_bridge[..], [.., dropped, again] if dropped.contains("dropped") && again.contains("DUP")),
+        matches!(&over_bridge[..], [.., dropped, again]
+            if dropped.contains("dropped") && again.contains("DUP")),
         "{over_bridge:?}"
     );
 }

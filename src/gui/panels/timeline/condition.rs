@@ -18,12 +18,14 @@ pub(super) fn changes<'a>(
     board: Option<&HostName>,
 ) -> Vec<&'a Change> {
     let history = &snapshot.lab.history;
-    let others = board
-        .filter(|board| board.as_str() != part)
-        .into_iter()
-        .flat_map(|board| history.part(board.as_str()));
-    let power = others.filter(|change| matches!(change.command(), Some(Event::Power { .. })));
-    let mut all: Vec<_> = history.part(part).iter().chain(power).collect();
+    let mut all: Vec<_> = history.part(part).iter().collect();
+    // A broker has the name of its board, so its own changes include those of the power.
+    if let Some(board) = board
+        && board.as_str() != part
+    {
+        let is_power = |change: &&Change| matches!(change.command(), Some(Event::Power { .. }));
+        all.extend(history.part(board.as_str()).iter().filter(is_power));
+    }
     all.sort_by_key(|change| change.number);
     all
 }
@@ -32,6 +34,7 @@ pub(super) fn changes<'a>(
 #[derive(Default)]
 struct Condition {
     is_spare: bool,
+    /// How the part looks while it does not run.
     down: Option<(SpanKind, &'static str)>,
     cables: CableFaults,
     /// How the worst fault of its cable looks.
@@ -63,19 +66,19 @@ fn look_of(fault: &Fault) -> (SpanKind, String) {
 }
 
 impl Condition {
-    /// Returns whether the part has started.
+    /// Applies the next change. Returns whether it has started the part.
     fn follow(&mut self, change: &Change) -> bool {
-        self.role = role_report(change)
-            .map(str::to_owned)
-            .or(self.role.take().filter(|_| self.down.is_none()));
+        if let Some(role) = role_report(change) {
+            self.role = Some(role.to_owned());
+        } else if self.down.is_some() {
+            self.role = None;
+        }
         match (&change.what, change.command()) {
             (What::Connected(_), _) => self.is_connected = Some(true),
             (What::Disconnected, _) => self.is_connected = Some(false),
             (_, Some(Event::Power { on, .. })) => {
-                self.down = (!on).then_some((
-                    if self.is_spare { SpanKind::Spare } else { SpanKind::Down },
-                    "no power",
-                ));
+                let kind = if self.is_spare { SpanKind::Spare } else { SpanKind::Down };
+                self.down = if *on { None } else { Some((kind, "no power")) };
                 return *on;
             }
             (_, Some(Event::Node { action, .. } | Event::Bridge { action, .. })) => {
@@ -118,12 +121,18 @@ pub(super) fn conditions(
     board: Option<&HostName>,
     now: Duration,
 ) -> Vec<Span> {
-    let (history, system) = (&snapshot.lab.history, &snapshot.system);
+    let history = &snapshot.lab.history;
+    let system = &snapshot.system;
     let lane = history.part(part);
     let is_spare = system.is_spare(&NodeName::new(part));
-    let connects = board.is_none()
-        || board.is_some_and(|own| own.as_str() != part)
-            && lane.iter().any(|own| matches!(own.what, What::Connected(_)));
+    // A bridge makes connections, and so does a node other than the broker if it has ever been connected.
+    let connects = match board {
+        None => true,
+        Some(board) => {
+            board.as_str() != part
+                && lane.iter().any(|change| matches!(change.what, What::Connected(_)))
+        }
+    };
     let mut condition = Condition {
         is_spare,
         down: is_spare.then_some((SpanKind::Spare, "not started")),
@@ -131,13 +140,16 @@ pub(super) fn conditions(
         ..Condition::default()
     };
     let can_move = parts::can_move(system, &NodeName::new(part));
-    let forgotten = lane.front().filter(|_| lane.len() == MAX_CHANGES).map(|first| first.at);
-    let start = forgotten.or(history.start.map(|(_, at)| at)).unwrap_or(now);
+    let start = match lane.front() {
+        // A full history may have forgotten earlier changes.
+        Some(first) if lane.len() == MAX_CHANGES => first.at,
+        _ => history.start.map_or(now, |(_, at)| at),
+    };
     let (kind, words) = condition.look();
     let mut spans = vec![Span { from: start, to: now, kind, text: words.to_owned() }];
     for change in changes(snapshot, part, board) {
         let has_started = condition.follow(change);
-        if let (What::Connected(board), true) = (&change.what, can_move) {
+        if can_move && let What::Connected(board) = &change.what {
             let found = snapshot
                 .hosts
                 .iter()
@@ -145,10 +157,12 @@ pub(super) fn conditions(
                 .find(|(_, host)| Some(&host.name) == board.as_ref());
             condition.place = found.map(|(index, host)| (index, format!("at {}", host.title)));
         }
-        condition.is_connected = condition.is_connected.filter(|_| connects);
+        if !connects {
+            condition.is_connected = None;
+        }
         let (kind, words) = condition.look();
-        if let Some(last) =
-            spans.last_mut().filter(|last| has_started || (last.kind, &*last.text) != (kind, words))
+        if let Some(last) = spans.last_mut()
+            && (has_started || (last.kind, &*last.text) != (kind, words))
         {
             last.to = change.at.max(last.from);
             let from = last.to;

@@ -6,16 +6,18 @@ use egui::{Align2, Color32, Painter, Rangef, Rect, Shape, Stroke, StrokeKind, Ui
 
 use super::condition::role_report;
 use super::lanes::{Span, SpanKind};
-use crate::gui::widgets::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
-use crate::gui::widgets::{event_text, text, theme};
+use crate::gui::style::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
+use crate::gui::style::{text, theme};
+use crate::gui::texts::event_text;
 use crate::world::history::{Change, What};
 
 /// The distances between two times on the axis, in seconds.
 const TICKS: [u64; 14] = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 10_800, 43_200, 86_400];
-/// The height of a bar and the radius of its corners, in points.
-const BAR: (f32, f32) = (18.0, 3.0);
-
-/// Even a moment can be seen; in points.
+/// The height of a bar, in points.
+const BAR_HEIGHT: f32 = 18.0;
+/// The radius of a bar's corners, in points.
+const BAR_RADIUS: f32 = 3.0;
+/// The least width of a bar, so that even a moment can be seen; in points.
 const MIN_WIDTH: f32 = 3.0;
 
 /// The times that are shown, and where.
@@ -28,16 +30,13 @@ pub(super) struct Axis {
 
 impl Axis {
     pub(super) fn x(self, at: Duration) -> f32 {
-        self.range.min
-            + self.range.span()
-                * at.saturating_sub(self.from).div_duration_f32(self.length).min(1.0)
+        let part = at.saturating_sub(self.from).div_duration_f32(self.length).min(1.0);
+        self.range.min + self.range.span() * part
     }
 
     pub(super) fn time(self, x: f32) -> Duration {
-        self.from
-            + self
-                .length
-                .mul_f32(((x - self.range.min) / self.range.span().max(1.0)).clamp(0.0, 1.0))
+        let part = (x - self.range.min) / self.range.span().max(1.0);
+        self.from + self.length.mul_f32(part.clamp(0.0, 1.0))
     }
 
     pub(super) fn contains(self, at: Duration) -> bool {
@@ -47,7 +46,8 @@ impl Axis {
     /// Round times that are at least `gap` points apart.
     pub(super) fn ticks(self, gap: f32) -> impl Iterator<Item = Duration> {
         let least = self.length.mul_f32(gap / self.range.span().max(gap)).as_secs_f32();
-        let step = TICKS.into_iter().find(|own| Duration::from_secs(*own).as_secs_f32() >= least);
+        let step =
+            TICKS.into_iter().find(|seconds| Duration::from_secs(*seconds).as_secs_f32() >= least);
         let step = step.unwrap_or(self.length.as_secs());
         let ticks =
             (self.from.as_secs() / step..).map(move |index| Duration::from_secs(index * step));
@@ -55,7 +55,7 @@ impl Axis {
     }
 }
 
-/// One lane.
+/// Paints one lane.
 pub(super) struct Canvas<'a> {
     painter: &'a Painter,
     palette: &'a Palette,
@@ -66,7 +66,7 @@ pub(super) struct Canvas<'a> {
 
 impl<'a> Canvas<'a> {
     pub(super) fn new(ui: &'a Ui, axis: Axis, row: Rect) -> Self {
-        let bar = Rangef::point(row.center().y).expand(BAR.0 / 2.0);
+        let bar = Rangef::point(row.center().y).expand(BAR_HEIGHT / 2.0);
         Self {
             painter: ui.painter(),
             palette: theme::palette(ui),
@@ -77,11 +77,13 @@ impl<'a> Canvas<'a> {
     }
 
     fn rect(&self, span: &Span) -> Rect {
-        let (left, right) = (self.axis.x(span.from), self.axis.x(span.to));
+        let left = self.axis.x(span.from);
+        let right = self.axis.x(span.to);
         Rect::from_x_y_ranges(left..=right.max(left + MIN_WIDTH), self.bar)
     }
 
-    /// The states of a sensor at its own program are strong, and all others pale.
+    /// Paints the spans as bars with their words, or as a chart if they have numbers. The states of a sensor at its own
+    /// program (`is_truth`) have strong colours, and all others pale ones.
     pub(super) fn spans(&self, all: &[Span], is_truth: bool) {
         let shown = || {
             all.iter().filter(|span| {
@@ -95,25 +97,27 @@ impl<'a> Canvas<'a> {
         let numbers: Vec<_> = numbers.collect();
         let is_strong = is_truth && numbers.is_empty();
         let bars: Vec<_> = shown().map(|span| (span, self.bar(span, is_strong))).collect();
-        let differences = || all.iter().rev().take_while(|own| own.kind == SpanKind::Wrong);
+        let differences = || all.iter().rev().take_while(|span| span.kind == SpanKind::Wrong);
         for (index, (span, colour)) in bars.iter().enumerate() {
             let rect = self.rect(span);
             if !numbers.is_empty() && span.kind != SpanKind::Wrong {
                 continue;
             }
             // The words of a difference take the place of the state.
-            let covers = |own: &&Span| {
-                span.kind != SpanKind::Wrong && own.from < span.to && own.to > span.from
+            let covers = |difference: &&Span| {
+                span.kind != SpanKind::Wrong
+                    && difference.from < span.to
+                    && difference.to > span.from
             };
             let end = differences()
                 .filter(covers)
                 .last()
-                .map_or(rect.right(), |own| self.axis.x(own.from));
+                .map_or(rect.right(), |difference| self.axis.x(difference.from));
             let inside = Rangef::new(rect.left(), end);
             let may_be_outside = !matches!(span.kind, SpanKind::State(..) | SpanKind::Wrong);
             let next = bars
                 .get(index + 1)
-                .map_or(self.painter.clip_rect().right(), |(own, _)| self.axis.x(own.from));
+                .map_or(self.painter.clip_rect().right(), |(next, _)| self.axis.x(next.from));
             let outside =
                 Rangef::new(rect.right(), if may_be_outside { next } else { rect.right() });
             if !self.label(inside, &span.text, *colour)
@@ -125,9 +129,10 @@ impl<'a> Canvas<'a> {
         self.chart(&numbers, shown().rfind(|span| matches!(span.kind, SpanKind::State(..))));
     }
 
-    /// Returns the colour of its text.
+    /// Paints the bar of a span. Returns the colour for its text.
     fn bar(&self, span: &Span, is_strong: bool) -> Color32 {
-        let (palette, rect) = (self.palette, self.rect(span));
+        let palette = self.palette;
+        let rect = self.rect(span);
         let (fill, colour, edge) = match span.kind {
             SpanKind::State(state, _) if is_strong => (theme::state_fill(state), ON_STATE, None),
             SpanKind::State(state, _) => {
@@ -145,34 +150,40 @@ impl<'a> Canvas<'a> {
             SpanKind::Impaired => (palette.warn_fill, palette.warn, None),
             SpanKind::Down => (palette.card, palette.bad, Some(Stroke::new(1.0, palette.bad))),
         };
-        let corner =
-            if rect.width() > 4.0 * BAR.1 && !matches!(span.kind, SpanKind::State(_, Some(_))) {
-                BAR.1
-            } else {
-                0.0
-            };
+        let corner = if rect.width() > 4.0 * BAR_RADIUS
+            && !matches!(span.kind, SpanKind::State(_, Some(_)))
+        {
+            BAR_RADIUS
+        } else {
+            0.0
+        };
         self.painter.rect(rect, corner, fill, edge.unwrap_or_default(), StrokeKind::Inside);
         colour
     }
 
-    /// Returns whether the words fit into `room`.
+    /// Paints the words if they fit into `room`. Returns whether they do.
     fn label(&self, room: Rangef, words: &str, colour: Color32) -> bool {
         let width = room.span() - space::M;
-        let galley = (width > 0.0)
-            .then(|| text::fitting(self.painter, &[words], &self.sizes.small_font(), width));
-        let at = pos2(room.min + space::S, self.bar.center());
-        galley
-            .flatten()
-            .map(|galley| text::put(self.painter, at, Align2::LEFT_CENTER, galley, colour))
-            .is_some()
+        if width > 0.0
+            && let Some(galley) =
+                text::fitting(self.painter, &[words], &self.sizes.small_font(), width)
+        {
+            let at = pos2(room.min + space::S, self.bar.center());
+            text::put(self.painter, at, Align2::LEFT_CENTER, galley, colour);
+            return true;
+        }
+        false
     }
 
     /// The values of a sensor as a line, with the last one in words after it if there is room.
     fn chart(&self, numbers: &[(Rangef, f32)], last: Option<&Span>) {
-        let Some(last) = last.filter(|_| !numbers.is_empty()) else { return };
+        let Some(last) = last else { return };
+        if numbers.is_empty() {
+            return;
+        }
         let values = numbers.iter().map(|(_, number)| *number);
-        let (low, high) =
-            (values.clone().fold(f32::MAX, f32::min), values.fold(f32::MIN, f32::max));
+        let low = values.clone().fold(f32::MAX, f32::min);
+        let high = values.fold(f32::MIN, f32::max);
         let y =
             |number: f32| self.height(if high > low { (number - low) / (high - low) } else { 0.5 });
         let points = numbers
@@ -189,7 +200,8 @@ impl<'a> Canvas<'a> {
 
     /// The words of a problem, beside its pin, if they end before `next`.
     pub(super) fn mark_label(&self, at: Duration, words: &str, next: Option<Duration>) {
-        let (left, font) = (self.axis.x(at) + space::S, self.sizes.small_font());
+        let left = self.axis.x(at) + space::S;
+        let font = self.sizes.small_font();
         let right = next.map_or(self.painter.clip_rect().right(), |next| self.axis.x(next));
         if let Some(galley) = text::fitting(self.painter, &[words], &font, right - left - space::M)
         {
@@ -197,7 +209,7 @@ impl<'a> Canvas<'a> {
                 left - space::XS..=left + galley.size().x + space::XS,
                 self.bar,
             );
-            self.painter.rect_filled(place, BAR.1, self.palette.bad_fill);
+            self.painter.rect_filled(place, BAR_RADIUS, self.palette.bad_fill);
             text::put(
                 self.painter,
                 place.center(),
@@ -215,12 +227,13 @@ impl<'a> Canvas<'a> {
             What::Command(entry) => entry
                 .event
                 .action_text()
-                .map_or(self.palette.text, |own| event_text::colour(self.palette, own.level)),
+                .map_or(self.palette.text, |action| event_text::colour(self.palette, action.level)),
             What::Problem(_) if role_report(change).is_some() => self.palette.text,
             What::Problem(_) => self.palette.bad,
             What::Value(..) | What::Connected(_) | What::Disconnected => return,
         };
-        let (x, top) = (self.axis.x(change.at), self.bar.min - 3.0);
+        let x = self.axis.x(change.at);
+        let top = self.bar.min - 3.0;
         self.painter.vline(
             x,
             top..=self.bar.max,

@@ -1,15 +1,20 @@
 //! The explanation of a mark of the timeline: what happened, what that means, and the messages that followed.
 
+use std::ops::Range;
+use std::time::Duration;
+
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
 
 use crate::cable::{CableCommand, FaultKind};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::event_text::EventText;
+use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::EventText;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, scene_text, theme};
+use crate::gui::widgets::controls;
 use crate::program::SensorState;
 use crate::run::story::{Focus, Scene, tell_part};
 use crate::system::run_control::RunControl;
@@ -53,22 +58,14 @@ impl Explanation {
     }
 
     /// The entries from the mark to the next command.
-    fn numbers(&self, snapshot: &Snapshot) -> std::ops::Range<u64> {
+    fn numbers(&self, snapshot: &Snapshot) -> Range<u64> {
         let number = self.change.number;
-        let next = snapshot
-            .lab
-            .history
-            .commands()
-            .into_iter()
-            .map(|entry| entry.number)
-            .find(|own| *own > number);
+        let commands = snapshot.lab.history.commands().into_iter();
+        let next_command = commands.map(|entry| entry.number).find(|later| *later > number);
         let first =
             if self.change.command().is_some() { number } else { number.saturating_sub(BEFORE) };
-        first
-            ..next
-                .unwrap_or(u64::MAX)
-                .min(number + MAX_ENTRIES)
-                .min(snapshot.entries.last_number() + 1)
+        let limit = (number + MAX_ENTRIES).min(snapshot.entries.last_number() + 1);
+        first..next_command.unwrap_or(u64::MAX).min(limit)
     }
 
     pub(super) fn show(
@@ -77,17 +74,15 @@ impl Explanation {
         cx: &ViewContext,
         outbox: &Outbox,
     ) -> Option<Choice> {
-        let (numbers, at) = (self.numbers(cx), self.change.at);
+        let numbers = self.numbers(cx);
+        let at = self.change.at;
         let is_kept = cx.entries.get(self.change.number).is_some();
-        let begin = at.saturating_sub(std::time::Duration::from_millis(5));
+        let begin = at.saturating_sub(Duration::from_millis(5));
         if self.read.replace(numbers.end) != Some(numbers.end) && is_kept {
             self.scenes = tell_part(cx, numbers.clone(), begin, &Focus::default());
         }
-        let mut packets = cx.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end).filter(|entry| {
-            entry.at >= begin && matches!(&entry.event, Event::Packet(own) if own.packet().is_some_and(|own| !own.kind().is_ping()))
-        });
-        let (packet, mut choice) =
-            (packets.next().filter(|_| is_kept).map(|entry| entry.number), None);
+        let packet = if is_kept { first_packet(cx, numbers, begin) } else { None };
+        let mut choice = None;
         ui.horizontal_wrapped(|ui| {
             ui.spacing_mut().item_spacing.x = space::XS;
             let buttons = [
@@ -99,8 +94,10 @@ impl Explanation {
                     Choice::Packet(packet.unwrap_or_default()),
                 ),
             ];
-            for (button, own) in buttons {
-                choice = button.clicked(ui).then_some(own).or(choice.take());
+            for (button, its_choice) in buttons {
+                if button.clicked(ui) {
+                    choice = Some(its_choice);
+                }
             }
             if cx.run_status.is_some() && Button::quiet("Go there").icon(Icon::History).clicked(ui)
             {
@@ -114,14 +111,8 @@ impl Explanation {
             .min_scrolled_height(0.0);
         area.show(ui, |ui| {
             ui.spacing_mut().item_spacing.y = space::XS;
-            ui.add(
-                Label::new(theme::bold(format!(
-                    "{} {}",
-                    cx.clock.hms(at),
-                    title(cx, &self.lane, &self.change)
-                )))
-                .wrap(),
-            );
+            let heading = format!("{} {}", cx.clock.hms(at), title(cx, &self.lane, &self.change));
+            ui.add(Label::new(theme::bold(heading)).wrap());
             if let Some(meaning) = self.change.command().and_then(|event| meaning(cx, event)) {
                 ui.add(Label::new(meaning).wrap());
             }
@@ -135,6 +126,17 @@ impl Explanation {
         });
         choice
     }
+}
+
+/// The first of these entries that has a packet other than a ping, and is not before `begin`.
+fn first_packet(snapshot: &Snapshot, numbers: Range<u64>, begin: Duration) -> Option<u64> {
+    let mut entries =
+        snapshot.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end);
+    let found = entries.find(|entry| {
+        let Event::Packet(event) = &entry.event else { return false };
+        entry.at >= begin && event.packet().is_some_and(|packet| !packet.kind().is_ping())
+    });
+    found.map(|entry| entry.number)
 }
 
 /// What has happened at a mark of the lane with this name.
@@ -163,7 +165,8 @@ pub(super) fn problem_text(snapshot: &Snapshot, problem: &Problem) -> String {
 
 /// What a command means for messages and states.
 fn meaning(snapshot: &Snapshot, event: &Event) -> Option<&'static str> {
-    let is_broker = |node| snapshot.system.find(node).is_some_and(|own| own.as_broker().is_some());
+    let is_broker =
+        |node| snapshot.system.find(node).is_some_and(|found| found.as_broker().is_some());
     Some(match event {
         Event::Cable { command: CableCommand::Set(fault), .. } => match fault.kind {
             FaultKind::Cut(_) => {

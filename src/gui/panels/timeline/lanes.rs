@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::condition::{changes, conditions};
-use super::ideas;
+use super::special_lanes;
+use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, http::Listener};
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::{names, text};
+use crate::gui::style::text;
+use crate::gui::texts::names;
 use crate::program::{SensorName, SensorState};
 use crate::run::story::Subject;
 use crate::system::{Action, BridgeName};
@@ -15,8 +16,8 @@ use crate::text::counted;
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::history::{Change, What};
+use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::{HostView, NodeView, ProgramView};
-use crate::world::truth::{Owner, Tile};
 
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
@@ -79,47 +80,14 @@ pub(super) fn sources<'a>(
     focus: Option<&Subject>,
     until: Duration,
 ) -> Vec<Source<'a>> {
-    let (tiles, mut sensors) = (cx.tiles(), Vec::<Vec<_>>::new());
-    let owned: BTreeSet<_> =
-        tiles.iter().map(|tile| (&tile.viewer.name, &tile.shown.name)).collect();
-    for (_, program) in cx.programs() {
-        for SensorState { name, .. } in &program.state.own_sensors {
-            let shown = tiles.iter().filter(|tile| tile.is_of(program, name));
-            let shown = shown.map(|tile| Source::Shown(tile.viewer, &tile.shown.name, Some(tile)));
-            let is_focus = matches!(focus, Some(Subject::Sensor(own, sensor)) if (own, sensor) == (&program.name, name));
-            sensors.insert(
-                if is_focus { 0 } else { sensors.len() },
-                [Source::Truth(Owner::Program(program), name)]
-                    .into_iter()
-                    .chain(shown)
-                    .collect::<Vec<_>>(),
-            );
-        }
-        let others = program
-            .state
-            .remote_sensors
-            .iter()
-            .filter(|own| !owned.contains(&(&program.name, &own.name)));
-        sensors.extend(others.map(|own| vec![Source::Shown(program, &own.name, None)]));
-    }
-    // The user has added these tiles, so they come before the system's own sensors.
-    let has_click = matches!(focus, Some(Subject::Sensor(..)));
-    let devices = tiles.iter().filter(|tile| tile.owner.program().is_none());
-    let (first, devices): (Vec<&Tile<'_>>, Vec<_>) =
-        devices.partition(|tile| focus == Some(&Subject::of(tile)));
-    let devices = first.into_iter().chain(devices).flat_map(|tile| {
-        [
-            Source::Truth(tile.owner, &tile.truth.name),
-            Source::Shown(tile.viewer, &tile.shown.name, Some(tile)),
-        ]
-    });
-    let tallies = cx.programs().filter(|(_, own)| own.state.shown.number("missing").is_some());
-    let mut numbers: Vec<_> = tallies.map(|(_, own)| Source::Numbers(own)).collect();
+    let tallies =
+        cx.programs().filter(|(_, program)| program.state.shown.number("missing").is_some());
+    let mut numbers: Vec<_> = tallies.map(|(_, program)| Source::Numbers(program)).collect();
     // The trace has no history of a remote broker and its bridges.
     let local_brokers = cx.brokers().filter(|(_, broker)| !parts::remote::is_remote(cx, broker));
     let bridges = local_brokers.flat_map(|(_, broker)| &broker.bridges);
     let (peers, bridges): (Vec<_>, Vec<_>) =
-        bridges.partition(|own| cx.system.opposite_bridge(&own.name).is_some());
+        bridges.partition(|bridge| cx.system.opposite_bridge(&bridge.name).is_some());
     let nodes = cx.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
     // The clients of the console come and go.
     let nodes = nodes.filter(|(_, node)| !node.is_of_console());
@@ -130,20 +98,19 @@ pub(super) fn sources<'a>(
     let (moving, programs): (Vec<_>, Vec<_>) =
         programs.into_iter().partition(|(_, node)| parts::can_move(&cx.system, node.name()));
     let lanes = |nodes: Vec<_>| nodes.into_iter().map(|(host, node)| Source::Node(host, node));
-    let mut sensors = sensors.into_iter();
+    let mut sensors = sensor_lanes(cx, focus).into_iter();
+    let has_click = matches!(focus, Some(Subject::Sensor(..)));
     let mut all = if has_click { sensors.next().unwrap_or_default() } else { Vec::new() };
-    all.extend(devices);
+    // The user has added these tiles, so they come before the system's own sensors.
+    all.extend(device_lanes(cx, focus));
     if all.is_empty() && !parts::has_any(&cx.system) {
         all.extend(sensors.next().unwrap_or_default());
     }
+    if cx.hosts.iter().any(|host| parts::cluster::is_node(&cx.system, &host.name)) {
+        all.push(Source::Members);
+    }
     all.extend(
-        cx.hosts
-            .iter()
-            .any(|own| parts::cluster::is_node(&cx.system, &own.name))
-            .then_some(Source::Members),
-    );
-    all.extend(
-        cx.hosts.iter().filter(|own| Listener::of(cx, &own.name).is_some()).map(Source::Requests),
+        cx.hosts.iter().filter(|host| Listener::of(cx, &host.name).is_some()).map(Source::Requests),
     );
     if numbers.len() <= FEW_TALLIES {
         all.append(&mut numbers);
@@ -154,6 +121,51 @@ pub(super) fn sources<'a>(
     all.extend(peers.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
     all.sort_by_cached_key(|source| !source.has_events(cx, until));
     all
+}
+
+/// A group of lanes for each sensor of a program: its true state, and then the tiles that show it. The sensor in `focus`
+/// comes first. A tile whose sensor is not known is a group by itself.
+fn sensor_lanes<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Vec<Source<'a>>> {
+    let tiles = cx.tiles();
+    let with_known_sensor: BTreeSet<_> =
+        tiles.iter().map(|tile| (&tile.viewer.name, &tile.shown.name)).collect();
+    let mut groups = Vec::new();
+    for (_, program) in cx.programs() {
+        for SensorState { name, .. } in &program.state.own_sensors {
+            let mut group = vec![Source::Truth(Owner::Program(program), name)];
+            for tile in tiles.iter().filter(|tile| tile.is_of(program, name)) {
+                group.push(Source::Shown(tile.viewer, &tile.shown.name, Some(tile)));
+            }
+            if let Some(Subject::Sensor(owner, sensor)) = focus
+                && (owner, sensor) == (&program.name, name)
+            {
+                groups.insert(0, group);
+            } else {
+                groups.push(group);
+            }
+        }
+        for SensorState { name, .. } in &program.state.remote_sensors {
+            if !with_known_sensor.contains(&(&program.name, name)) {
+                groups.push(vec![Source::Shown(program, name, None)]);
+            }
+        }
+    }
+    groups
+}
+
+/// Two lanes for each tile that shows the value of a device: what was published, and what the tile shows. The tile in `focus`
+/// comes first.
+fn device_lanes<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<'a>> {
+    let tiles = cx.tiles().iter().filter(|tile| tile.owner.program().is_none());
+    let (first, others): (Vec<&Tile<'_>>, Vec<_>) =
+        tiles.partition(|tile| focus == Some(&Subject::of(tile)));
+    let lanes = first.into_iter().chain(others).flat_map(|tile| {
+        [
+            Source::Truth(tile.owner, &tile.truth.name),
+            Source::Shown(tile.viewer, &tile.shown.name, Some(tile)),
+        ]
+    });
+    lanes.collect()
 }
 
 impl<'a> Source<'a> {
@@ -183,14 +195,14 @@ impl<'a> Source<'a> {
     /// Its title, which is bold, and the words after it.
     pub(super) fn title(self, snapshot: &Snapshot) -> (String, String) {
         let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
-        let sensor = |own: &SensorName| names::in_words(&own.title());
+        let title = |sensor: &SensorName| names::in_words(&sensor.title());
         match self {
-            Self::Truth(Owner::Program(program), own) => {
-                (sensor(own), format!("at {}", name(program)))
+            Self::Truth(Owner::Program(program), sensor) => {
+                (title(sensor), format!("at {}", name(program)))
             }
-            Self::Truth(Owner::Device(_), own) => (sensor(own), "at its device".to_owned()),
+            Self::Truth(Owner::Device(_), sensor) => (title(sensor), "at its device".to_owned()),
             Self::Shown(program, _, Some(_)) => (String::new(), format!("on {}", name(program))),
-            Self::Shown(program, own, None) => (sensor(own), format!("on {}", name(program))),
+            Self::Shown(program, sensor, None) => (title(sensor), format!("on {}", name(program))),
             Self::Node(_, node) => {
                 (names::part(&snapshot.system, node.name().as_str()), String::new())
             }
@@ -207,17 +219,20 @@ impl<'a> Source<'a> {
     /// Its whole name: "Sensor 2 on Global display".
     pub(super) fn name(self, snapshot: &Snapshot) -> String {
         let (title, words) = self.title(snapshot);
-        let title =
-            if let Self::Shown(_, own, _) = self { names::in_words(&own.title()) } else { title };
+        let title = if let Self::Shown(_, sensor, _) = self {
+            names::in_words(&sensor.title())
+        } else {
+            title
+        };
         format!("{title} {words}").trim_end().to_owned()
     }
 
     /// The changes that have a mark, oldest first.
     pub(super) fn marks(self, snapshot: &'a Snapshot) -> Vec<&'a Change> {
         let mut all = match self {
-            Self::Truth(owner, own) => return owner.lane(snapshot, own).iter().collect(),
-            Self::Shown(program, own, _) => {
-                return snapshot.lab.history.sensor(&program.name, own).iter().collect();
+            Self::Truth(owner, sensor) => return owner.lane(snapshot, sensor).iter().collect(),
+            Self::Shown(program, sensor, _) => {
+                return snapshot.lab.history.sensor(&program.name, sensor).iter().collect();
             }
             Self::Node(host, node) => changes(snapshot, node.name().as_str(), Some(&host.name)),
             Self::Bridge(name) => changes(snapshot, name, None),
@@ -230,21 +245,23 @@ impl<'a> Source<'a> {
     /// Its spans until `now`, in the order in which they are painted.
     pub(super) fn spans(self, snapshot: &Snapshot, now: Duration) -> Vec<Span> {
         match self {
-            Self::Truth(owner, own) => states(snapshot, owner, own, now),
-            Self::Shown(program, own, tile) => {
-                let shown = states(snapshot, Owner::Program(program), own, now);
+            Self::Truth(owner, sensor) => states(snapshot, owner, sensor, now),
+            Self::Shown(program, sensor, tile) => {
+                let shown = states(snapshot, Owner::Program(program), sensor, now);
                 let truth = tile.map(|tile| states(snapshot, tile.owner, &tile.truth.name, now));
                 let wrong = truth.map(|truth| differences(&shown, &truth)).unwrap_or_default();
                 [shown, wrong].concat()
             }
             Self::Node(host, node) => {
                 let mut spans = conditions(snapshot, node.name().as_str(), Some(&host.name), now);
-                let last = spans.last_mut().filter(|last| {
-                    last.kind == SpanKind::Runs
-                        && matches!(node, NodeView::Broker(own) if own.role.is_none())
-                });
-                if let Some((last, table)) = last.zip(snapshot.lab.topics.get(&host.name)) {
-                    let (retained, sessions) = (table.from_disk.retained, table.from_disk.sessions);
+                if let NodeView::Broker(broker) = node
+                    && broker.role.is_none()
+                    && let Some(last) = spans.last_mut()
+                    && last.kind == SpanKind::Runs
+                    && let Some(table) = snapshot.lab.topics.get(&host.name)
+                {
+                    let retained = table.from_disk.retained;
+                    let sessions = table.from_disk.sessions;
                     if retained + sessions > 0 {
                         last.text = format!(
                             "running, restored {} and {} from its disk",
@@ -256,9 +273,9 @@ impl<'a> Source<'a> {
                 spans
             }
             Self::Bridge(name) => conditions(snapshot, name, None, now),
-            Self::Numbers(program) => ideas::numbers(snapshot, &program.name),
-            Self::Members => ideas::members(snapshot, now),
-            Self::Requests(host) => ideas::requests(snapshot, &host.name),
+            Self::Numbers(program) => special_lanes::numbers(snapshot, &program.name),
+            Self::Members => special_lanes::members(snapshot, now),
+            Self::Requests(host) => special_lanes::requests(snapshot, &host.name),
         }
     }
 }
@@ -278,7 +295,8 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
         let board = snapshot.program(&program.name).map(|(host, _)| &host.name);
         changes(snapshot, program.name.as_str(), board)
     });
-    let ends: Vec<_> = commands.into_iter().flatten().filter(is_end).map(|own| own.at).collect();
+    let ends: Vec<_> =
+        commands.into_iter().flatten().filter(is_end).map(|change| change.at).collect();
     let lane = owner.lane(snapshot, sensor);
     let spans = lane.iter().enumerate().filter_map(|(index, change)| {
         let What::Value(state, text) = &change.what else { return None };
@@ -291,7 +309,7 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
         let number = text
             .as_deref()
             .and_then(|text| text.split(' ').next()?.parse().ok())
-            .filter(|own: &f32| own.is_finite());
+            .filter(|number: &f32| number.is_finite());
         Some(Span {
             from: change.at,
             to: end.map_or(next, |end| end.min(next)),
@@ -305,14 +323,15 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
 /// The times in which a tile differs from its sensor for longer than usual.
 fn differences(shown: &[Span], truth: &[Span]) -> Vec<Span> {
     let mut all: Vec<Span> = Vec::new();
-    for own in shown {
-        let later = &truth[truth.partition_point(|other| other.to <= own.from)..];
+    for span in shown {
+        let later = &truth[truth.partition_point(|other| other.to <= span.from)..];
         for other in later
             .iter()
-            .take_while(|other| other.from < own.to)
-            .filter(|other| other.text != own.text)
+            .take_while(|other| other.from < span.to)
+            .filter(|other| other.text != span.text)
         {
-            let (from, to) = (own.from.max(other.from), own.to.min(other.to));
+            let from = span.from.max(other.from);
+            let to = span.to.min(other.to);
             match all.last_mut() {
                 Some(last) if last.to >= from => last.to = to,
                 _ => all.push(Span { from, to, kind: SpanKind::Wrong, text: String::new() }),

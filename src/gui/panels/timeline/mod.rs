@@ -1,11 +1,11 @@
-//! The timeline: a lane for each sensor, tile, bridge, broker and program, and for what a system is about. A click on a mark explains it. In simulated
-//! time, a click anywhere else goes to that moment.
+//! The timeline: a lane for each sensor, tile, bridge, broker and program, and some special lanes.
+//! A click on a mark explains it. In simulated time, a click anywhere else goes to that moment.
 
 mod condition;
 mod draw;
 mod explanation;
-mod ideas;
 mod lanes;
+mod special_lanes;
 
 use std::time::Duration;
 
@@ -17,12 +17,13 @@ use egui::{
 use self::draw::{Axis, Canvas};
 use self::explanation::{Choice, Explanation};
 use self::lanes::Source;
+use crate::gui::context::clock::Clock;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
+use crate::gui::style::tokens::space;
+use crate::gui::style::{text, theme};
 use crate::gui::widgets::button;
-use crate::gui::widgets::clock::Clock;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, text, theme};
+use crate::gui::widgets::controls;
 use crate::run::story::Subject;
 use crate::system::Command;
 use crate::system::run_control::RunControl;
@@ -35,9 +36,11 @@ const LENGTHS: [(Option<Duration>, &str); 3] = [
     (Some(Duration::from_mins(10)), "10 min"),
     (None, "All"),
 ];
-/// The width of the titles, of the room for the last value of a chart, and of an explanation; in points.
+/// The width of the lanes' titles, in points.
 const TITLES: f32 = 200.0;
+/// The width of the room for the last value of a chart, in points.
 const LAST_VALUE: f32 = 56.0;
+/// The width of an explanation, in points.
 const EXPLANATION: f32 = 420.0;
 /// How near to a mark a click must be, in points.
 const REACH: f32 = 14.0;
@@ -75,15 +78,16 @@ impl Timeline {
     ) -> Option<u64> {
         // No lane moves under the pointer.
         if !ui.rect_contains_pointer(ui.max_rect()) {
-            self.focus = focus.cloned().or(self.focus.take());
+            if let Some(focus) = focus {
+                self.focus = Some(focus.clone());
+            }
             self.sorted_at = cx.now;
         }
-        let start = cx.lab.history.start.unwrap_or_default();
-        self.explanation.take_if(|own| own.change.number < start.0 || own.change.at > cx.now);
-        let (sources, mut all) = (
-            lanes::sources(cx, self.focus.as_ref(), self.sorted_at),
-            ui.available_rect_before_wrap(),
-        );
+        let (first_entry, _) = cx.lab.history.start.unwrap_or_default();
+        self.explanation
+            .take_if(|shown| shown.change.number < first_entry || shown.change.at > cx.now);
+        let sources = lanes::sources(cx, self.focus.as_ref(), self.sorted_at);
+        let mut all = ui.available_rect_before_wrap();
         let mut packet = None;
         if let Some(explanation) = &mut self.explanation {
             let place = all.with_min_x(if all.width() < 2.0 * EXPLANATION {
@@ -97,8 +101,9 @@ impl Timeline {
                 Some(Choice::Close) => self.explanation = None,
                 Some(Choice::Packet(number)) => packet = Some(number),
                 Some(Choice::Step(step)) => {
-                    self.explanation =
-                        self.neighbour(cx, &sources, step).or(self.explanation.take());
+                    if let Some(neighbour) = self.neighbour(cx, &sources, step) {
+                        self.explanation = Some(neighbour);
+                    }
                 }
             }
         }
@@ -120,11 +125,11 @@ impl Timeline {
         step: isize,
     ) -> Option<Explanation> {
         let shown = self.explanation.as_ref()?;
-        let source = sources.iter().find(|own| shown.is_of(&own.name(snapshot)))?;
+        let source = sources.iter().find(|source| shown.is_of(&source.name(snapshot)))?;
         let marks = source.marks(snapshot);
         let index = marks
             .iter()
-            .position(|own| own.number == shown.change.number)?
+            .position(|mark| mark.number == shown.change.number)?
             .checked_add_signed(step)?;
         Some(Explanation::new(source.name(snapshot), Change::clone(marks.get(index)?)))
     }
@@ -134,17 +139,18 @@ impl Timeline {
         let known = snapshot.run_status.as_ref().map_or(now, |run| run.known_until.max(now));
         // The time so far fills the axis, until it is longer than the chosen length.
         let all = known.saturating_sub(start);
-        let length = LENGTHS[self.length]
-            .0
-            .map_or(all, |chosen| chosen.min(all))
-            .max(Duration::from_secs(1));
+        let (chosen, _) = LENGTHS[self.length];
+        let length = chosen.map_or(all, |chosen| chosen.min(all)).max(Duration::from_secs(1));
         let is_visible = (self.end.saturating_sub(length)..=self.end).contains(&now);
-        self.end = match (now < known, is_visible) {
-            (false, _) => now,
-            (true, true) => self.end.min(known),
-            (true, false) => (now + length / 2).min(known),
-        }
-        .max(start + length);
+        let end = if now >= known {
+            now
+        } else if is_visible {
+            // The user has gone back in simulated time, and the axis stays where it is.
+            self.end.min(known)
+        } else {
+            (now + length / 2).min(known)
+        };
+        self.end = end.max(start + length);
         Axis { from: self.end.saturating_sub(length), length, range }
     }
 
@@ -155,11 +161,14 @@ impl Timeline {
         sources: &[Source<'_>],
         outbox: &Outbox,
     ) {
-        let (all, sizes, now) = (ui.available_rect_before_wrap(), theme::sizes(ui), cx.clock.now());
+        let all = ui.available_rect_before_wrap();
+        let sizes = theme::sizes(ui);
+        let now = cx.clock.now();
         // On a phone, the title of a lane is above it.
         let titles = if all.width() < 2.0 * TITLES { 0.0 } else { TITLES };
-        let has_charts =
-            cx.programs().any(|(_, own)| own.state.sensors().any(|own| own.text.is_some()));
+        let has_charts = cx
+            .programs()
+            .any(|(_, program)| program.state.sensors().any(|sensor| sensor.text.is_some()));
         let range = Rangef::new(
             all.left() + titles,
             all.right() - if has_charts { LAST_VALUE } else { space::M },
@@ -184,7 +193,7 @@ impl Timeline {
         area.show_rows(ui, height, sources.len(), |ui, rows| {
             for index in rows {
                 let (_, row) = ui.allocate_space(vec2(ui.available_width(), height));
-                self.show_lane(ui, frame, (index, sources[index]), row);
+                self.show_lane(ui, frame, index, sources[index], row);
             }
         });
     }
@@ -193,11 +202,14 @@ impl Timeline {
         &mut self,
         ui: &Ui,
         frame: Frame<'_>,
-        (index, source): (usize, Source<'_>),
+        index: usize,
+        source: Source<'_>,
         row: Rect,
     ) {
         let Frame { snapshot, axis, now, .. } = frame;
-        let (palette, sizes, name) = (theme::palette(ui), theme::sizes(ui), source.name(snapshot));
+        let palette = theme::palette(ui);
+        let sizes = theme::sizes(ui);
+        let name = source.name(snapshot);
         let (title, lane) = if axis.range.min > row.left() {
             row.split_left_right_at_x(axis.range.min)
         } else {
@@ -207,19 +219,23 @@ impl Timeline {
         for at in axis.ticks(tick_gap(ui)) {
             ui.painter().vline(axis.x(at), lane.y_range(), (1.0, palette.edge));
         }
-        let (canvas, spans) = (Canvas::new(ui, axis, lane), source.spans(snapshot, now));
+        let canvas = Canvas::new(ui, axis, lane);
+        let spans = source.spans(snapshot, now);
         canvas.spans(&spans, matches!(source, Source::Truth(..)));
         let mut marks = source.marks(snapshot);
         marks.retain(|mark| axis.contains(mark.at));
 
-        let chosen =
-            self.explanation.as_ref().filter(|own| own.is_of(&name)).map(|own| own.change.number);
+        let chosen = self
+            .explanation
+            .as_ref()
+            .filter(|shown| shown.is_of(&name))
+            .map(|shown| shown.change.number);
         for (index, mark) in marks.iter().enumerate() {
             canvas.mark(mark, chosen == Some(mark.number));
             // A command begins a span, which has its words.
             if let (What::Problem(problem), None) = (&mark.what, condition::role_report(mark)) {
                 let next = spans.iter().map(|span| span.from).find(|from| *from > mark.at);
-                let next = marks.get(index + 1).map(|own| own.at).into_iter().chain(next).min();
+                let next = marks.get(index + 1).map(|next| next.at).into_iter().chain(next).min();
                 canvas.mark_label(mark.at, &explanation::problem_text(snapshot, problem), next);
             }
         }
@@ -242,7 +258,7 @@ impl Timeline {
             let distance = |mark: &Change| (axis.x(mark.at) - x).abs();
             marks
                 .iter()
-                .filter(|own| distance(own) <= REACH)
+                .filter(|mark| distance(mark) <= REACH)
                 .min_by(|one, other| distance(one).total_cmp(&distance(other)))
         };
         if let Some(mark) = response.hover_pos().and_then(|at| near(at.x)) {
@@ -254,10 +270,14 @@ impl Timeline {
         }
         let pointer =
             response.interact_pointer_pos().map(|at| at.x).filter(|x| *x >= axis.range.min - REACH);
-        let earlier = |x: f32| {
-            marks.iter().rfind(|own| axis.x(own.at) <= x).filter(|_| snapshot.run_status.is_none())
+        let clicked_mark = match pointer {
+            // The title was clicked, or a key was pressed.
+            None => marks.last(),
+            // In simulated time, a click beside the marks goes to that moment.
+            Some(x) if snapshot.run_status.is_some() => near(x),
+            Some(x) => near(x).or_else(|| marks.iter().rfind(|mark| axis.x(mark.at) <= x)),
         };
-        match pointer.map_or(marks.last(), |x| near(x).or_else(|| earlier(x))) {
+        match clicked_mark {
             Some(mark) => self.explanation = Some(Explanation::new(name, Change::clone(mark))),
             None => jump(frame, &response),
         }
@@ -269,7 +289,9 @@ fn tick_gap(ui: &Ui) -> f32 {
 }
 
 fn show_title(ui: &Ui, room: Rect, (title, words): (String, String)) {
-    let (painter, palette, sizes) = (ui.painter(), theme::palette(ui), theme::sizes(ui));
+    let painter = ui.painter();
+    let palette = theme::palette(ui);
+    let sizes = theme::sizes(ui);
     let galley = text::line(painter, &title, sizes.bold_font(), room.width() - space::S);
     let used = text::put(painter, room.left_center(), Align2::LEFT_CENTER, galley, palette.text);
     let left = (used.right() + space::S).max(room.left() + sizes.text * 4.8);
@@ -282,7 +304,9 @@ fn show_title(ui: &Ui, room: Rect, (title, words): (String, String)) {
 
 /// Shows the times in `rect`. In simulated time, the user can drag the present moment along them.
 fn show_axis(ui: &Ui, frame: Frame<'_>, clock: Clock, rect: Rect) {
-    let (painter, palette, axis) = (ui.painter(), theme::palette(ui), frame.axis);
+    let painter = ui.painter();
+    let palette = theme::palette(ui);
+    let axis = frame.axis;
     for at in axis.ticks(tick_gap(ui)) {
         let words =
             if clock.is_real_time() { clock.hms(at) } else { format!("{} s", at.as_secs()) };

@@ -10,9 +10,10 @@ use super::payload::json;
 use super::tree::{Place, Tree};
 use crate::broker::status::WaitingMessage;
 use crate::broker::topics::TopicState;
+use crate::gui::context::view::ViewContext;
 use crate::gui::panels::ladder;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::{names, theme};
+use crate::gui::style::theme;
+use crate::gui::texts::names;
 use crate::system::BridgeName;
 use crate::text::shortened;
 use crate::trace::Endpoint;
@@ -36,10 +37,13 @@ impl Cell {
         ui: &Ui,
         cx: &ViewContext,
         tree: &Tree,
-        (broker, place): (&BrokerView, &Place),
-        (title, width): (Option<&str>, f32),
+        broker: &BrokerView,
+        place: &Place,
+        title: Option<&str>,
+        width: f32,
     ) -> Self {
-        let (palette, sizes) = (theme::palette(ui), theme::sizes(ui));
+        let palette = theme::palette(ui);
+        let sizes = theme::sizes(ui);
         let other = tree.differences.get(place);
         let mut job = LayoutJob::default();
         let mut add = |text: &str, points: f32, colour: Color32| {
@@ -55,21 +59,23 @@ impl Cell {
             );
         };
         let mut numbers = Vec::new();
-        if let Some(title) = title.filter(|_| other.is_some() || state(cx, place).is_some()) {
+        if let Some(title) = title
+            && (other.is_some() || state(cx, place).is_some())
+        {
             add(&format!("{title}: "), sizes.text, palette.weak);
         }
-        if let Some(own) = state(cx, place) {
+        if let Some(here) = state(cx, place) {
             let others = other
                 .and_then(|other| state(cx, other))
                 .map(|other| value_text(&other.last.payload));
-            for part in value_text(&own.last.payload).split_inclusive(", ") {
+            for part in value_text(&here.last.payload).split_inclusive(", ") {
                 let differs = others
                     .as_ref()
                     .is_some_and(|others| !others.split_inclusive(", ").any(|other| other == part));
                 add(part, sizes.text, if differs { palette.bad } else { palette.text });
             }
-            add(&format!("\n{}", origin_text(cx, place, own)), sizes.small, palette.weak);
-            numbers.extend(own.history.iter().filter_map(|payload| number(payload)));
+            add(&format!("\n{}", origin_text(cx, place, here)), sizes.small, palette.weak);
+            numbers.extend(here.history.iter().filter_map(|payload| number(payload)));
         } else if other.is_some() {
             add("missing here", sizes.text, palette.bad);
         }
@@ -97,7 +103,8 @@ impl Cell {
     }
 
     pub(crate) fn paint(self, ui: &Ui, rect: Rect) {
-        let (painter, palette) = (ui.painter(), theme::palette(ui));
+        let painter = ui.painter();
+        let palette = theme::palette(ui);
         if self.differs {
             painter.rect_filled(rect.shrink(1.0), 4.0, palette.warn_fill);
         }
@@ -118,10 +125,14 @@ pub(crate) fn state<'a>(snapshot: &'a Snapshot, (host, topic): &Place) -> Option
 pub(crate) fn queues(
     broker: &BrokerView,
 ) -> impl Iterator<Item = (&str, usize, &[WaitingMessage])> {
-    let sessions =
-        broker.sessions.iter().map(|own| (own.client.as_str(), own.queued, &own.waiting[..]));
-    let bridges =
-        broker.bridges.iter().map(|own| (own.name.as_str(), own.queued, &own.waiting[..]));
+    let sessions = broker
+        .sessions
+        .iter()
+        .map(|session| (session.client.as_str(), session.queued, &session.waiting[..]));
+    let bridges = broker
+        .bridges
+        .iter()
+        .map(|bridge| (bridge.name.as_str(), bridge.queued, &bridge.waiting[..]));
     sessions.chain(bridges).filter(|(_, queued, _)| *queued > 0)
 }
 
@@ -136,17 +147,18 @@ fn origin_text(cx: &ViewContext, (board, topic): &Place, state: &TopicState) -> 
         None => ("not retained", String::new()),
     };
     let at = last.at.map_or_else(|| "read from disk".to_owned(), |at| cx.clock.hms(at));
-    let client = last.client.iter().map(|client| {
-        let name = names::client(&cx.system, client.as_str());
-        format!(
-            ", {} {name}",
-            if cx.bridge(&BridgeName::new(&name)).is_some() { "over" } else { "from" }
-        )
-    });
+    let sender = match &last.client {
+        Some(client) => {
+            let name = names::client(&cx.system, client.as_str());
+            let is_bridge = cx.bridge(&BridgeName::new(&name)).is_some();
+            format!(", {} {name}", if is_bridge { "over" } else { "from" })
+        }
+        None => String::new(),
+    };
     let is_will =
         last.at.is_some() && cx.lab.journeys.ends_with_will(&Endpoint::Board(board.clone()), topic);
     let will = if is_will { "will message, " } else { "" };
-    format!("{will}{retained}, {}, {at}{}{older}", last.qos, client.collect::<String>())
+    format!("{will}{retained}, {}, {at}{sender}{older}", last.qos)
 }
 
 /// The payload in one short line. A JSON object has no braces, and its keys have no quotes.
@@ -183,8 +195,8 @@ fn chart(painter: &Painter, rect: Rect, numbers: &[f64], colour: Color32) {
     let (least, most) =
         numbers.iter().fold((f64::MAX, f64::MIN), |(least, most), n| (n.min(least), n.max(most)));
     let points = numbers.iter().enumerate().map(|(index, number)| {
-        let down =
-            Some((most - number) / (most - least)).filter(|part| part.is_finite()).unwrap_or(0.5);
+        let down = (most - number) / (most - least);
+        let down = if down.is_finite() { down } else { 0.5 };
         rect.lerp_inside(vec2(index as f32 / (numbers.len() - 1) as f32, down as f32))
     });
     painter.add(Shape::line(points.collect(), Stroke::new(1.5, colour)));

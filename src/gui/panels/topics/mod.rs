@@ -29,12 +29,14 @@ use super::ladder;
 use crate::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::context::view::ViewContext;
 use crate::gui::map;
+use crate::gui::style::tokens::NARROW;
+use crate::gui::style::{text, theme};
+use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::outbox::Outbox;
-use crate::gui::widgets::tokens::NARROW;
-use crate::gui::widgets::{controls, names, symbol, text, theme};
+use crate::gui::widgets::{controls, symbol};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Command, HostName};
 use crate::text::{counted, visible};
@@ -49,16 +51,19 @@ const MIN_CELL_WIDTH: f32 = 160.0;
 const LINE: f32 = 20.0;
 const INDENT: f32 = 12.0;
 const SELECTED_WIDTH: f32 = 380.0;
-/// The time between two trees, for each topic at each broker: a second for 10,000 at two.
+/// The pause before the tree is made again, for each topic at each broker. 10,000 topics at two brokers make one second.
 const TIME_PER_TOPIC: Duration = Duration::from_micros(50);
 
 #[derive(Debug, Default)]
 pub(crate) struct Topics {
     tree: Tree,
-    /// How many topics it has, and how many of them differ.
-    counts: (usize, usize),
-    /// What the tree was made of: the tables, and whether each bridge worked.
-    source: (BTreeMap<HostName, TopicTable>, Vec<bool>),
+    topic_count: usize,
+    /// The number of topics in which the brokers differ.
+    differing_count: usize,
+    /// The tables of topics from which the tree was made.
+    tables: BTreeMap<HostName, TopicTable>,
+    /// Whether each bridge worked when the tree was made.
+    working_bridges: Vec<bool>,
     /// When the next tree may be made, in egui's time.
     next_tree: f64,
     choice: Choice,
@@ -138,15 +143,15 @@ impl Topics {
         self.rows = Some(rows);
         let place = place?;
         let last = &cell::state(cx, &place)?.last;
-        let hops = last.at.map(|_| way(cx, &place)).unwrap_or_default();
-        let name = |end| names::endpoint(&cx.system, end);
+        let hops = if last.at.is_some() { way(cx, &place) } else { Vec::new() };
         let way = match hops.first() {
             None if last.at.is_none() => "was read from the disk".to_owned(),
             None => "has no packets in the trace".to_owned(),
             Some(first) => {
-                hops.iter().fold(format!("went from {}", name(first.sender())), |way, hop| {
-                    format!("{way} to {}", name(hop.receiver()))
-                })
+                let ends =
+                    [first.sender()].into_iter().chain(hops.iter().map(PacketEvent::receiver));
+                let ends: Vec<_> = ends.map(|end| names::endpoint(&cx.system, end)).collect();
+                format!("went from {}", ends.join(" to "))
             }
         };
         let at = last.at.map(|at| format!(" of {}", cx.clock.hms(at))).unwrap_or_default();
@@ -155,21 +160,29 @@ impl Topics {
         Some(hops)
     }
 
+    /// Makes the tree again if a table or a bridge has changed, but not before `next_tree`.
     fn update(&mut self, ui: &Ui, cx: &ViewContext) {
-        let (tables, old) = (&cx.lab.topics, &self.source.0);
+        let tables = &cx.lab.topics;
+        let old = &self.tables;
         let bridges: Vec<_> = cx.crossings().all.iter().map(|crossing| crossing.works).collect();
         let is_same = |(host, table): (_, &TopicTable)| {
             old.get(host).is_some_and(|old| table.is_copy_of(old))
         };
-        if bridges == self.source.1 && tables.len() == old.len() && tables.iter().all(is_same) {
+        if bridges == self.working_bridges
+            && tables.len() == old.len()
+            && tables.iter().all(is_same)
+        {
             return;
         }
         let now = ui.input(|input| input.time);
         if now < self.next_tree {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(self.next_tree - now));
         }
-        (self.tree, self.rows, self.source) = (Tree::of(cx), None, (tables.clone(), bridges));
-        self.counts = self.tree.counts();
+        self.tree = Tree::of(cx);
+        self.rows = None;
+        self.tables = tables.clone();
+        self.working_bridges = bridges;
+        (self.topic_count, self.differing_count) = self.tree.counts();
         let size =
             u32::try_from(tables.values().map(TopicTable::size).sum::<usize>()).unwrap_or(u32::MAX);
         self.next_tree = now + (TIME_PER_TOPIC * size).as_secs_f64();
@@ -180,14 +193,10 @@ impl Topics {
             controls::filter(ui, &mut self.choice.filter, "topics");
             ui.style_mut().wrap_mode = Some(egui::TextWrapMode::Extend);
             ui.checkbox(&mut self.choice.only_differences, "Only differences");
-            let (all, differing) = (counted(self.counts.0, "topic"), self.counts.1);
-            let shown = map::shown_hosts(snapshot);
-            if differing == 0
-                && shown
-                    .iter()
-                    .filter_map(|host| host.broker())
-                    .any(|broker| !broker.run.is_alive())
-            {
+            let all = counted(self.topic_count, "topic");
+            let differing = self.differing_count;
+            let mut brokers = map::shown_hosts(snapshot).into_iter().filter_map(HostView::broker);
+            if differing == 0 && brokers.any(|broker| !broker.run.is_alive()) {
                 ui.weak(format!("{all}; only running brokers are compared"));
             } else if differing == 0 {
                 ui.weak(format!("{all}, no difference across a bridge"));
@@ -244,28 +253,36 @@ impl Topics {
                     .min_scrolled_height(0.0)
                     .show(ui, |ui| {
                         if let Some(state) = state {
-                            let beginning = &state.last.payload;
-                            self.payload.update(beginning, || whole_payload(cx, &place, beginning));
-                            let (place, new_tile) = (&place, &mut self.new_tile);
-                            let menu = folder.map(|folder| {
-                                move |value: &egui::Response, key: Option<&str>| {
-                                    let items =
-                                        |ui: &mut Ui| to_tile::menu(ui, cx, folder, place, key);
-                                    if let Some(Some(tile)) =
-                                        button::menu(value, to_tile::MENU_WIDTH, items)
-                                    {
-                                        *new_tile = Some(tile);
-                                    }
-                                }
-                            });
-                            ui.scope(|ui| self.payload.show(ui, menu));
+                            self.show_payload(ui, cx, folder, &place, &state.last.payload);
                         }
                         controls::remark(ui, way);
                     });
             });
     }
 
-    /// Returns the place that was clicked.
+    /// Shows the payload at a place. With a `folder`, a click on a value offers to put it on a display.
+    fn show_payload(
+        &mut self,
+        ui: &mut Ui,
+        cx: &ViewContext,
+        folder: Option<&Folder>,
+        place: &Place,
+        beginning: &Bytes,
+    ) {
+        self.payload.update(beginning, || whole_payload(cx, place, beginning));
+        let new_tile = &mut self.new_tile;
+        let menu = folder.map(|folder| {
+            move |value: &egui::Response, key: Option<&str>| {
+                let items = |ui: &mut Ui| to_tile::menu(ui, cx, folder, place, key);
+                if let Some(Some(tile)) = button::menu(value, to_tile::MENU_WIDTH, items) {
+                    *new_tile = Some(tile);
+                }
+            }
+        });
+        ui.scope(|ui| self.payload.show(ui, menu));
+    }
+
+    /// Shows the rows, and the queues below them. Returns the place that was clicked.
     fn show_table(&mut self, ui: &mut Ui, cx: &ViewContext, rows: &[Row]) -> Option<Place> {
         let columns = Columns::new(cx, ui.available_width());
         ui.spacing_mut().item_spacing.y = 0.0;
@@ -278,7 +295,8 @@ impl Topics {
             .auto_shrink([false, false])
             .min_scrolled_height(0.0);
         let output = area.show(ui, |ui| {
-            let (corner, view) = (ui.cursor().min, ui.clip_rect());
+            let corner = ui.cursor().min;
+            let view = ui.clip_rect();
             let mut top = corner.y;
             for (index, row) in rows.iter().enumerate() {
                 if top + self.heights[index] > view.top() && top < view.bottom() {
@@ -305,7 +323,11 @@ impl Topics {
             }
             ui.allocate_space(vec2(columns.width(), top - corner.y));
             if rows.is_empty() {
-                ui.weak(if self.counts.0 == 0 { "No messages yet." } else { "No topic matches." });
+                ui.weak(if self.topic_count == 0 {
+                    "No messages yet."
+                } else {
+                    "No topic matches."
+                });
             }
             ui.set_max_width(header.width());
             show_queues(ui, cx, &columns);
@@ -377,12 +399,13 @@ impl Topics {
         let cells = columns.visible(at.x, ui.clip_rect()).map(|(host, broker, x)| {
             let place = (host.name.clone(), topic.clone());
             let title = columns.is_stacked.then_some(host.title.as_str());
-            (Cell::new(ui, cx, &self.tree, (broker, &place), (title, columns.cell_width)), place, x)
+            (Cell::new(ui, cx, &self.tree, broker, &place, title, columns.cell_width), place, x)
         });
         let cells: Vec<_> = cells.filter(|(cell, ..)| !cell.text.text().is_empty()).collect();
         let least = theme::sizes(ui).target;
         let highest = cells.iter().map(|(cell, ..)| cell.height()).fold(least, f32::max);
-        let (mut clicked, mut bottom) = (None, at.y);
+        let mut clicked = None;
+        let mut bottom = at.y;
         for (cell, place, x) in cells {
             let (top, height) = if columns.is_stacked {
                 (bottom, cell.height().max(least))
@@ -404,7 +427,9 @@ impl Topics {
                 )
             });
             cell.paint(ui, rect);
-            if response.hovered() || self.selected.as_ref().is_some_and(|(own, _)| *own == place) {
+            if response.hovered()
+                || self.selected.as_ref().is_some_and(|(selected, _)| *selected == place)
+            {
                 ui.painter().rect_stroke(
                     rect,
                     4.0,
@@ -426,7 +451,8 @@ impl Topics {
 }
 
 fn show_header(ui: &Ui, columns: &Columns<'_>, rect: Rect, left: f32) {
-    let (painter, palette) = (ui.painter_at(rect), theme::palette(ui));
+    let painter = ui.painter_at(rect);
+    let palette = theme::palette(ui);
     for (host, broker, x) in columns.visible(left, rect) {
         let (state, colour) = match broker.role {
             _ if !broker.run.is_alive() => (": not running", palette.bad),
@@ -463,8 +489,10 @@ fn show_queues(ui: &mut Ui, snapshot: &Snapshot, columns: &Columns<'_>) {
 
 fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox: &Outbox) {
     let mut programs = snapshot.programs().map(|(_, program)| program);
-    let publisher = programs.find(|own| {
-        own.run == RunState::Running && own.is_online() && snapshot.broker_of(own) == Some(host)
+    let publisher = programs.find(|program| {
+        program.run == RunState::Running
+            && program.is_online()
+            && snapshot.broker_of(program) == Some(host)
     });
     let hint = match publisher {
         Some(_) => "Publish an empty retained message on this topic",
@@ -472,7 +500,9 @@ fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox
     };
     let button = Button::new("Delete").icon(Icon::Trash2).of(topic.as_str()).hint(hint);
     let button = button.enabled(publisher.is_some()).show(ui);
-    if let Some(program) = publisher.filter(|_| button.clicked()) {
+    if button.clicked()
+        && let Some(program) = publisher
+    {
         let message = Message::new(topic.clone(), Bytes::new(), QoS::ExactlyOnce, true);
         outbox.send(Command::Message { program: program.name.clone(), message });
     }
@@ -486,11 +516,12 @@ fn whole_payload(cx: &ViewContext, (board, topic): &Place, beginning: &Bytes) ->
     let key = cx.lab.journeys.last_on(&Endpoint::Board(board.clone()), topic);
     let last = key.and_then(|key| cx.lab.journeys.get(key)).map(|journey| journey.payload);
     let brokers = cx.brokers().filter(|(host, _)| host.name == *board);
-    let retained =
-        brokers.flat_map(|(_, broker)| broker.retained.iter()).filter(|own| own.topic == *topic);
+    let retained = brokers
+        .flat_map(|(_, broker)| broker.retained.iter())
+        .filter(|message| message.topic == *topic);
     last.into_iter()
-        .chain(retained.map(|own| own.payload.clone()))
-        .find(|own| own.starts_with(beginning))
+        .chain(retained.map(|message| message.payload.clone()))
+        .find(|payload| payload.starts_with(beginning))
 }
 
 /// The packets by which the last message on a topic has come to its broker.

@@ -6,21 +6,26 @@ use lucide_icons::Icon;
 use serde_json::Value;
 
 use crate::gui::panels::ladder;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::tokens::space;
-use crate::gui::widgets::{controls, theme};
+use crate::gui::widgets::controls;
 use crate::program::sensors::payload::{MAX_BYTES, children};
 use crate::text::{counted, shortened, visible};
 
-/// How many rows a tree has at most, and how many characters a key or a value.
+/// How many rows a tree has at most.
 const MAX_ROWS: usize = 200;
+/// How many characters of a key or a value are shown.
 const MAX_CHARS: usize = 200;
 /// Deeper rows are not indented any further.
 const MAX_INDENT: u8 = 8;
 
 /// The JSON of a payload, unless that is too long to be read in each frame.
 pub(super) fn json(payload: &[u8]) -> Option<Value> {
-    (payload.len() <= MAX_BYTES).then(|| serde_json::from_slice(payload).ok())?
+    if payload.len() > MAX_BYTES {
+        return None;
+    }
+    serde_json::from_slice(payload).ok()
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -46,13 +51,13 @@ pub(super) struct Payload {
 }
 
 impl Payload {
-    /// `whole` finds all bytes of a payload that begins so.
+    /// Reads a payload, unless it is the same as before. `whole` finds all of its bytes.
     pub(super) fn update(&mut self, beginning: &Bytes, whole: impl FnOnce() -> Option<Bytes>) {
         if (self.beginning.as_ptr(), self.beginning.len()) != (beginning.as_ptr(), beginning.len())
         {
             let whole = whole();
-            let is_value = whole.as_ref().is_some_and(|own| {
-                (1..=MAX_BYTES).contains(&own.len()) && std::str::from_utf8(own).is_ok()
+            let is_value = whole.as_ref().is_some_and(|bytes| {
+                (1..=MAX_BYTES).contains(&bytes.len()) && std::str::from_utf8(bytes).is_ok()
             });
             let bytes = whole.unwrap_or_else(|| beginning.clone());
             let tree = json(&bytes).unwrap_or_default();
@@ -88,14 +93,18 @@ impl Payload {
                 ladder::payload(&self.bytes)
             };
             let label = Label::new(RichText::new(text).monospace()).wrap();
-            match menu.as_mut().filter(|_| self.is_value) {
-                Some(menu) => {
-                    menu(&ui.horizontal(|ui| value_button(ui, label, "the payload")).inner, None);
-                }
-                None => drop(ui.add(label)),
+            if self.is_value
+                && let Some(menu) = &mut menu
+            {
+                menu(&ui.horizontal(|ui| value_button(ui, label, "the payload")).inner, None);
+            } else {
+                ui.add(label);
             }
         }
-        let (sizes, palette, mut closed_at) = (theme::sizes(ui), theme::palette(ui), None);
+        let sizes = theme::sizes(ui);
+        let palette = theme::palette(ui);
+        // The depth of the closed branch whose rows are being skipped.
+        let mut closed_at = None;
         for (index, row) in self.rows.iter().enumerate() {
             closed_at = closed_at.filter(|depth| row.depth > *depth);
             if closed_at.is_some() {
@@ -112,7 +121,9 @@ impl Payload {
                         look,
                         true,
                     );
-                    closed_at = (!is_open).then_some(row.depth);
+                    if !is_open {
+                        closed_at = Some(row.depth);
+                    }
                 } else {
                     let text = RichText::new(format!("{}: {}", row.key, row.text)).monospace();
                     let label = Label::new(text).truncate();
@@ -152,8 +163,8 @@ mod tests {
         let tree = rows(r#"{"a": {"b": [1, "x"]}, "c": null}"#);
         assert_eq!(tree, ["0 a 1 key", "1 a.b 2 items", "2 a.b.0 1", "2 a.b.1 \"x\"", "0 c null"]);
         assert_eq!(rows(format!("[{}1]", "1,".repeat(5_000))).len(), MAX_ROWS);
-        let (deep, long) =
-            ("[".repeat(5_000) + &"]".repeat(5_000), format!("[{}1]", "1,".repeat(1_000_000)));
+        let deep = "[".repeat(5_000) + &"]".repeat(5_000);
+        let long = format!("[{}1]", "1,".repeat(1_000_000));
         for text in ["21.5".to_owned(), "{\"a\": ".to_owned(), deep, long] {
             assert!(rows(text).is_empty());
         }

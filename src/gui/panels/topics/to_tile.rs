@@ -5,8 +5,8 @@ use egui::Ui;
 use super::tree::Place;
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
+use crate::gui::context::view::ViewContext;
 use crate::gui::widgets::button::Button;
-use crate::gui::widgets::context::ViewContext;
 use crate::gui::widgets::controls;
 use crate::mqtt::Topic;
 use crate::system::{HostName, NodeName};
@@ -24,32 +24,43 @@ pub(super) fn menu(
     key: Option<&str>,
 ) -> Option<NewTile> {
     controls::remark(ui, "Show this value on");
-    let (takes_tiles, mut chosen) = (folder.takes_tiles(), None);
+    let takes_tiles = folder.takes_tiles();
+    let mut chosen = None;
     for (host, _) in cx.brokers() {
-        let own = host.programs().filter(|own| takes_tiles(own.name.as_str(), &own.setup));
-        let mut own: Vec<_> = own.map(|own| Some(&own.name)).collect();
-        own.extend(own.is_empty().then_some(None));
-        for display in own {
-            let name = display.map_or("A new display", |own| cx.name_of(own.as_str()));
+        let programs =
+            host.programs().filter(|program| takes_tiles(program.name.as_str(), &program.setup));
+        let mut displays: Vec<_> = programs.map(|program| Some(&program.name)).collect();
+        if displays.is_empty() {
+            // This stands for a new display.
+            displays.push(None);
+        }
+        for display in displays {
+            let name = display.map_or("A new display", |name| cx.name_of(name.as_str()));
             if Button::item(name).of(&host.title).remark(&host.title).clicked(ui) {
-                chosen = Some(tile(cx, place, key, (&host.name, display)));
+                chosen = Some(tile(cx, place, key, &host.name, display));
             }
         }
     }
     chosen
 }
 
+/// The tile that shows the value at `place` on a display of `board`, with the topic that it has there.
 fn tile(
     cx: &ViewContext,
     place: &Place,
     key: Option<&str>,
-    (board, display): (&HostName, Option<&NodeName>),
+    board: &HostName,
+    display: Option<&NodeName>,
 ) -> NewTile {
     let (source, topic) = source(cx, place).unwrap_or_else(|| place.clone());
     let topic = cx.crossings().route((&source, &topic), board).map_or(topic, |route| route.topic);
-    let (source, board, display) =
-        (source.to_string(), board.to_string(), display.map(ToString::to_string));
-    NewTile { source, topic, key: key.map(str::to_owned), board, display }
+    NewTile {
+        source: source.to_string(),
+        topic,
+        key: key.map(str::to_owned),
+        board: board.to_string(),
+        display: display.map(ToString::to_string),
+    }
 }
 
 /// Where the last message at a place was published. The user may have clicked its copy behind a bridge.

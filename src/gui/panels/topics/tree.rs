@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::topics::{TopicMessage, TopicState, TopicTable};
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::mqtt::Topic;
 use crate::program::fence::is_internal;
 use crate::system::HostName;
-use crate::world::crossing::Crossing;
+use crate::world::reading::crossing::Crossing;
 
 /// A branch with more topics is closed at first.
 const MAX_OPEN: usize = 30;
@@ -76,8 +76,8 @@ impl Tree {
                     && differs(crossing, state, to.get(&there))
                 {
                     tree.topics.extend([(topic.clone(), true), (there.clone(), true)]);
-                    let (one, other) =
-                        ((crossing.from.clone(), topic.clone()), (crossing.to.clone(), there));
+                    let one = (crossing.from.clone(), topic.clone());
+                    let other = (crossing.to.clone(), there);
                     tree.differences.extend([(one.clone(), other.clone()), (other, one)]);
                 }
             }
@@ -104,7 +104,7 @@ impl Tree {
             .iter()
             .filter(|(topic, differs)| (**differs || !choice.only_differences) && matches(topic));
         let mut rows = Vec::new();
-        add_rows(&mut rows, &topics.collect::<Vec<_>>(), (0, 0), choice);
+        add_rows(&mut rows, &topics.collect::<Vec<_>>(), 0, 0, choice);
         rows
     }
 }
@@ -113,30 +113,37 @@ impl Tree {
 fn add_rows(
     rows: &mut Vec<Row>,
     topics: &[(&Topic, &bool)],
-    (depth, shared): (u8, usize),
+    depth: u8,
+    shared: usize,
     choice: &Choice,
 ) {
     let mut rest = topics;
     while let Some((topic, _)) = rest.first() {
         let name = topic.as_str();
-        let path = name[shared..]
-            .find('/')
-            .filter(|_| depth < MAX_DEPTH)
-            .map(|end| &name[..=shared + end]);
-        let count = path
-            .map_or(1, |path| rest.partition_point(|(other, _)| other.as_str().starts_with(path)));
+        let path = match name[shared..].find('/') {
+            Some(end) if depth < MAX_DEPTH => Some(&name[..=shared + end]),
+            _ => None,
+        };
+        let count = match path {
+            Some(path) => rest.partition_point(|(other, _)| other.as_str().starts_with(path)),
+            None => 1,
+        };
         let (branch, after) = rest.split_at(count);
         rest = after;
-        let Some(path) = path.filter(|_| count > 1) else {
-            rows.push(Row::Topic { depth, topic: (*topic).clone() });
-            continue;
+        let path = match path {
+            Some(path) if count > 1 => path,
+            // A single topic gets no branch.
+            _ => {
+                rows.push(Row::Topic { depth, topic: (*topic).clone() });
+                continue;
+            }
         };
         let is_open =
             choice.open.get(path).copied().unwrap_or(count <= MAX_OPEN || count == topics.len());
         let differing = branch.iter().filter(|(_, differs)| **differs).count();
         rows.push(Row::Branch { depth, path: path.to_owned(), topics: count, differing, is_open });
         if is_open {
-            add_rows(rows, branch, (depth + 1, path.len()), choice);
+            add_rows(rows, branch, depth + 1, path.len(), choice);
         }
     }
 }

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use super::claims::{Falsehood, ensure};
+use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
 use crate::gui::map::statements::{Statement, statements};
-use crate::gui::widgets::context::ViewContext;
 use crate::mqtt::ClientId;
 use crate::program::{Origin, SensorName};
 use crate::system::{Command, HostName, NodeName, Role};
@@ -48,7 +48,10 @@ fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(),
     ensure(!says(card, "has a standby") || !world.is_pair_apart(), "said to have a standby", card)?;
     ensure(card.works == replica.is_some(), "shown as running, or not", card)?;
 
-    let (Some(said), Some(_)) = (card.holdings, replica) else { return Ok(()) };
+    let Some(said) = card.holdings else { return Ok(()) };
+    if replica.is_none() {
+        return Ok(());
+    }
     let (broker, disk) = world.machine(board);
     let real = if let Some(broker) = broker {
         (broker.status().retained, broker.queued().count())

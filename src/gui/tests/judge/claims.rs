@@ -8,9 +8,9 @@ use crate::broker::event::DropReason;
 use crate::broker::status::SessionStatus;
 use crate::cable::CableState;
 use crate::conf::scenario::BreachKind;
+use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
-use crate::gui::widgets::context::ViewContext;
-use crate::gui::widgets::event_text::Level;
+use crate::gui::texts::event_text::Level;
 use crate::program::console;
 use crate::trace::Entry;
 use crate::verdict::Verdict;
@@ -54,8 +54,13 @@ impl Claims {
         {
             return Ok(());
         }
-        let (mut said, mut known) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        // The states that the journeys give to each message for each session.
+        let mut said = BTreeMap::<_, Vec<_>>::new();
+        // The contents that belong to only one message, which has reached its first broker.
+        let mut known = BTreeSet::new();
+        // What has travelled as a retained copy.
         let mut copied = BTreeSet::new();
+        // The contents that some broker has refused.
         let mut refused = BTreeSet::new();
         for journey in journeys(&cx) {
             let content = journey.payload.clone();
@@ -64,7 +69,7 @@ impl Claims {
             {
                 let item = hop.to.session().map(|client| (client.clone(), content.clone()));
                 let details = (visit.broker.name(), hop.to.session(), &content, &hop.state);
-                if let Some(kind) = false_claim(&cx, truth, (&journey, visit, hop), item.as_ref()) {
+                if let Some(kind) = false_claim(&cx, truth, &journey, visit, hop, item.as_ref()) {
                     return ensure(false, kind, details);
                 }
                 let Some(item) = item else { continue };
@@ -124,10 +129,13 @@ impl Claims {
     }
 }
 
-/// Those of the console, and the newest others. The older ones were checked before.
+/// The journeys to check: those of the console's messages, and the newest others. The older ones were checked before.
 pub(super) fn journeys(cx: &ViewContext) -> impl Iterator<Item = Journey> {
     let beginnings = cx.lab.journeys.since(0).rev().filter(Beginning::is_message).enumerate();
-    let is_of_console = |origin: &Origin| matches!(origin, Origin::Client(client) if console::is_client(client.name()));
+    let is_of_console = |origin: &Origin| match origin {
+        Origin::Client(client) => console::is_client(client.name()),
+        _ => false,
+    };
     let chosen =
         beginnings.filter(move |(age, beginning)| *age < 60 || is_of_console(beginning.origin));
     chosen.filter_map(|(_, beginning)| cx.follower().journey(beginning.key))
@@ -137,10 +145,13 @@ pub(super) fn journeys(cx: &ViewContext) -> impl Iterator<Item = Journey> {
 fn false_claim(
     cx: &ViewContext,
     truth: &Truth,
-    (journey, visit, hop): (&Journey, &Visit, &Hop),
+    journey: &Journey,
+    visit: &Visit,
+    hop: &Hop,
     item: Option<&Item>,
 ) -> Option<&'static str> {
-    let (broker, content) = (visit.broker.as_board()?, journey.payload.clone());
+    let broker = visit.broker.as_board()?;
+    let content = journey.payload.clone();
     // Whether the broker had such a session each time when it read the message.
     let always_had = |fits: &dyn Fn(&SessionStatus) -> bool| {
         let reads = truth.read.get(&(broker.clone(), content.clone())).into_iter().flatten();
@@ -260,6 +271,7 @@ pub(super) fn check_saved_trace(trace: &[Arc<Entry>], verdict: &Verdict) -> Resu
             verdict.breaches.iter().map(|breach| breach.description.clone()).collect();
         (verdict.counts, breaches, verdict.notes.clone())
     };
-    let (saved, of_run) = (ledger.final_verdict().as_deref().map(summary), Some(summary(verdict)));
+    let saved = ledger.final_verdict().as_deref().map(summary);
+    let of_run = Some(summary(verdict));
     ensure(saved == of_run, "the saved trace has another verdict", (&saved, &of_run))
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::schedule::{Action, Lab, Step};
 use super::{Run, claims, play_steps, print_trace};
 use crate::conf::scenario::BreachKind;
+use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
-use crate::gui::widgets::context::ViewContext;
 use crate::system::Command;
 use crate::verdict::Cause;
 use crate::verdict::journey::{HopState, Loss, Origin, Refusal};
@@ -162,8 +162,8 @@ fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
         (&["close", CUT, CLICK][..], HopState::UnknownSubscriptions),
         (&["close", CUT, CLICK, "mend = 'bridge_to_broker1'"], HopState::Delivered),
     ] {
-        let (mut snapshot, mut ledger) =
-            (play("dual-board", steps).world.snapshot(), Ledger::default());
+        let mut snapshot = play("dual-board", steps).world.snapshot();
+        let mut ledger = Ledger::default();
         let is_reported = |event: &crate::trace::Event| {
             event.is_fact() || matches!(event, crate::trace::Event::Broker { .. })
         };

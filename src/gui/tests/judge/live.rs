@@ -10,7 +10,7 @@ use super::claims::{self, Falsehood, ensure};
 use super::schedule::{Action, Lab, Step};
 use super::truth::Truth;
 use super::{generator, print_trace, seeds_or};
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::live::data::Data;
@@ -31,7 +31,8 @@ fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapsho
         entries: None,
     };
     let world = live::start((*lab.system).clone(), options).expect("threads");
-    let (receiver, deadline) = (world.snapshots.clone(), Instant::now() + Duration::from_mins(3));
+    let receiver = world.snapshots.clone();
+    let deadline = Instant::now() + Duration::from_mins(3);
     let mut snapshots = std::iter::from_fn(|| receiver.recv_deadline(deadline).ok());
     let is_ready =
         |snapshot: &Arc<Snapshot>| snapshot.programs().all(|(_, program)| program.is_online());
@@ -85,9 +86,11 @@ fn compare(
 
 #[test]
 fn what_is_called_queued_is_in_the_brokers_files() {
-    let (lab, mut queued) = (Lab::builtin("dual-board"), 0);
+    let lab = Lab::builtin("dual-board");
+    let mut queued = 0;
     for seed in seeds_or(4) {
-        let (root, mut truth) = (tempfile::tempdir().expect("a folder"), Truth::new(&lab.system));
+        let root = tempfile::tempdir().expect("a folder");
+        let mut truth = Truth::new(&lab.system);
         run(&lab, root.path(), &[], &mut truth);
         let steps = generator::schedule(&lab, seed).steps;
         for steps in steps.split(|step| matches!(step.action, Action::RestartLab { .. })) {

@@ -31,7 +31,7 @@ use self::cards::SeenStates;
 use self::claims::{Claims, Falsehood};
 use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
-use crate::gui::widgets::context::ViewContext;
+use crate::gui::context::view::ViewContext;
 use crate::system::{Command, NodeName};
 use crate::testing::sample;
 use crate::text::listed;

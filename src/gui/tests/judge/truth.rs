@@ -93,10 +93,13 @@ pub(super) struct Truth {
     may_end: BTreeSet<ClientId>,
     /// Whether a broker may have lost state: by an erased disk, for lack of a disk, or to its other machine.
     pub may_have_lost_state: bool,
+    /// The client id of each connection.
     clients: BTreeMap<u64, ClientId>,
-    /// The SUBSCRIBE packets without a SUBACK, and the messages that came meanwhile. These need not be delivered.
+    /// The SUBSCRIBE packets that have no SUBACK yet.
     subscribing: BTreeMap<ClientId, BTreeSet<PacketId>>,
+    /// The messages that came while a client waited for a SUBACK. These need not be delivered.
     early: BTreeSet<Item>,
+    /// The open PUBLISH packets: by their connection, whether the end that connected has sent them, and their id.
     unacknowledged: BTreeMap<(u64, bool, PacketId), Content>,
 }
 
@@ -126,6 +129,7 @@ impl Truth {
         self.not_promised.extend(self.published.keys().cloned());
     }
 
+    /// Notes which losses a command may cause. Call it before the world executes the command.
     pub(super) fn before(&mut self, command: &Command) {
         if let Command::EndSession { client, .. } = command {
             self.may_end.insert(client.clone());
@@ -145,11 +149,13 @@ impl Truth {
         self.may_have_lost_state |= self.has_erased_disk || self.has_pair_diverged;
     }
 
+    /// Reads the packets that have arrived since the last look, and what the brokers and the cables hold now.
     pub(super) fn look(&mut self, world: &mut World) {
         for sighting in world.take_sightings() {
             self.note(sighting);
         }
-        (self.held, self.serving) = Default::default();
+        self.held.clear();
+        self.serving.clear();
         self.in_cables = world.packets_in_cables();
         self.is_pair_apart = world.is_pair_apart();
         for (_, host, settings) in Arc::clone(&self.system).brokers() {
@@ -161,12 +167,19 @@ impl Truth {
             self.serving.insert(host.name.clone());
             self.may_have_lost_state |= !settings.settings.persistence;
             for (session, delivery) in broker.queued() {
-                let (message, is_offline) = (&delivery.numbered.message, session.conn.is_none());
+                let message = &delivery.numbered.message;
+                let is_offline = session.conn.is_none();
                 if !session.persistent {
                     self.may_end.insert(session.client.clone());
                 }
-                let state = (delivery.stage, delivery.retain, is_offline);
-                self.hold(&host.name, &session.client, message, state);
+                self.hold(
+                    &host.name,
+                    &session.client,
+                    message,
+                    delivery.stage,
+                    delivery.retain,
+                    is_offline,
+                );
             }
         }
         self.has_pair_diverged |= self.both_serve().is_some() || self.serves_old_state(world);
@@ -196,52 +209,49 @@ impl Truth {
     pub(super) fn read_disk(&mut self, broker: &HostName, disk: &StoredState) {
         for (client, session) in &disk.sessions {
             for delivery in session.deliveries.values() {
-                let state = (delivery.stage, delivery.retain, true);
-                self.hold(broker, client, &disk.messages[&delivery.id], state);
+                let message = &disk.messages[&delivery.id];
+                self.hold(broker, client, message, delivery.stage, delivery.retain, true);
             }
         }
     }
 
+    /// Notes that a broker has a message in the queue of a client.
     fn hold(
         &mut self,
         broker: &HostName,
         client: &ClientId,
         message: &Message,
-        (stage, retain, is_offline): (Stage, bool, bool),
+        stage: Stage,
+        retain: bool,
+        is_offline: bool,
     ) {
-        if !matches!(stage, Stage::Released(_)) && !message.topic.is_dollar() {
-            let item = (client.clone(), message.payload.clone());
-            let reads = self.read.get(&(broker.clone(), item.1.clone())).into_iter().flatten();
-            let mut sessions = reads
-                .take(1)
-                .flat_map(|(_, sessions)| sessions)
-                .filter(|session| session.client == *client);
-            let is_bridge = self
-                .system
-                .brokers()
-                .flat_map(|(.., broker)| &broker.settings.bridges)
-                .any(|bridge| bridge.local_clientid == *client);
-            let had_subscribed = is_bridge
-                || sessions.any(|session| {
-                    session.subscriptions.iter().any(|(filter, _)| filter.matches(&message.topic))
-                });
-            // A peer gets only the copies for its subscription with the retain flag.
-            let is_peer = self
-                .system
-                .brokers()
-                .flat_map(|(.., broker)| &broker.settings.bridges)
-                .any(|bridge| bridge.peer && bridge.remote_clientid == *client);
-            let had_subscribed = had_subscribed && !(is_peer && retain);
-            if had_subscribed && message.qos > QoS::AtMostOnce && !self.early.contains(&item) {
-                self.subscribed_for.insert(item.clone());
-            }
-            self.held.push(Held {
-                broker: broker.clone(),
-                item,
-                is_offline,
-                may_be_copy: retain && !had_subscribed,
-            });
+        if matches!(stage, Stage::Released(_)) || message.topic.is_dollar() {
+            return;
         }
+        let item = (client.clone(), message.payload.clone());
+        let reads = self.read.get(&(broker.clone(), item.1.clone())).into_iter().flatten();
+        let mut sessions = reads
+            .take(1)
+            .flat_map(|(_, sessions)| sessions)
+            .filter(|session| session.client == *client);
+        let bridges = || self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        let is_bridge = bridges().any(|bridge| bridge.local_clientid == *client);
+        let had_subscribed = is_bridge
+            || sessions.any(|session| {
+                session.subscriptions.iter().any(|(filter, _)| filter.matches(&message.topic))
+            });
+        // A peer gets only the copies for its subscription with the retain flag.
+        let is_peer = bridges().any(|bridge| bridge.peer && bridge.remote_clientid == *client);
+        let had_subscribed = had_subscribed && !(is_peer && retain);
+        if had_subscribed && message.qos > QoS::AtMostOnce && !self.early.contains(&item) {
+            self.subscribed_for.insert(item.clone());
+        }
+        self.held.push(Held {
+            broker: broker.clone(),
+            item,
+            is_offline,
+            may_be_copy: retain && !had_subscribed,
+        });
     }
 
     fn note(&mut self, sighting: Sighting) {
@@ -262,7 +272,9 @@ impl Truth {
                     self.release(&connect.client_id);
                 }
                 self.clients.insert(connection, connect.client_id.clone());
-                self.users.extend(connect.username.map(|user| (connection, user)));
+                if let Some(user) = connect.username {
+                    self.users.insert(connection, user);
+                }
             }
             Packet::Subscribe(request) => {
                 self.subscribing.entry(client).or_default().insert(request.id);
@@ -273,7 +285,11 @@ impl Truth {
             Packet::Unsubscribe(_) => self.release(&client),
             Packet::PubAck(ack) | Packet::PubRec(ack) if !ack.reason.is_error() => {
                 let content = self.unacknowledged.remove(&(connection, !is_from_dialer, ack.id));
-                self.acknowledged.extend(from.zip(content));
+                if let Some(broker) = from
+                    && let Some(content) = content
+                {
+                    self.acknowledged.insert((broker, content));
+                }
             }
             Packet::Publish(publish) => {
                 let content = publish.payload.clone();
@@ -285,7 +301,9 @@ impl Truth {
                 let is_broker = |name| self.system.brokers().any(|(_, host, _)| host.name == name);
                 let session = if from.is_none() {
                     *self.published.entry(content.clone()).or_default() += 1;
-                    self.retained.extend(publish.retain.then(|| content.clone()));
+                    if publish.retain {
+                        self.retained.insert(content.clone());
+                    }
                     self.publications.insert(Publication {
                         node: to.expect("a client publishes to a broker or a balancer"),
                         topic: publish.topic.clone(),

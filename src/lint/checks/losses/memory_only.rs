@@ -42,6 +42,9 @@ fn find(system: &System, found: &mut Findings) {
                 continue;
             };
             let conf = &system.nodes[node].conf;
+            if conf.has_unseen_main_file() {
+                continue;
+            }
             let cause = of_broker(&conf.settings, Ending::Kill).cause;
             let Some(cause @ (Cause::NoPersistence | Cause::NotSavedYet)) = cause else { continue };
             let when = if cause == Cause::NoPersistence {

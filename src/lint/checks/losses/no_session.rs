@@ -35,10 +35,10 @@ fn find(system: &System, found: &mut Findings) {
         let Some(Change::Bridge(_, first)) = all[0].first() else { continue };
         let (option, value) = first.line();
         let line = link.lines.line_or_start(option);
-        let why = if lacks_expiry {
-            ", because with MQTT 5 that needs `bridge_session_expiry_interval`"
-        } else {
-            ""
+        let why = match (lacks_expiry, link.conf.may_know("bridge_session_expiry_interval")) {
+            (true, true) => ", because with MQTT 5 that needs `bridge_session_expiry_interval`",
+            (true, false) => ", because with MQTT 5 that needs mosquitto 2.1",
+            (false, _) => "",
         };
         let what =
             format!("bridge {} has no persistent session{why}: {what} is lost", settings.name);

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use crate::compat::markers::stopping_old_mosquitto;
+use crate::conf::mosquitto::options::advice_for_2_0;
 use crate::conf::mosquitto::{Config, is_new_in_2_1};
 use crate::conf::site::Image;
 use crate::lint::system::Link;
@@ -32,7 +33,11 @@ fn find(system: &System, found: &mut Findings) {
     for (conf, options) in of_nodes.chain(of_bridges).filter(|(conf, _)| conf.image().is_none()) {
         for (option, line) in options.iter().filter(|(option, _)| is_new_in_2_1(option)) {
             let what = stopping_old_mosquitto(&format!("mosquitto 2.0 does not know `{option}`"));
-            add(conf.at(*line), what, "leave it out, or install mosquitto 2.1");
+            add(
+                conf.at(*line),
+                what,
+                &format!("{}, or install mosquitto 2.1", advice_for_2_0(option)),
+            );
         }
     }
     for link in links(system) {

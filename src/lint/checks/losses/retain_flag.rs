@@ -1,6 +1,8 @@
 //! Finds bridges that do not forward the retain flag.
 
+use crate::conf::site::Image;
 use crate::lint::fix::{BridgeOption, Change};
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 use crate::mqtt::packet::ProtocolLevel;
@@ -17,6 +19,34 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     find,
 };
 
+/// How a bridge gets the retain flag of the messages that it brings in.
+fn how_to_keep_flag(system: &System, link: &Link<'_>) -> String {
+    if let Some((service, _)) = link.service()
+        && !service.accepts(ProtocolLevel::V5)
+    {
+        let name = &service.name;
+        return format!(
+            "{name} needs these settings, so do not rely on the retained messages of this broker"
+        );
+    }
+    if !system.may_lead_to_other_broker(link) {
+        return "remove `try_private false`".to_owned();
+    }
+    if link.conf.image() == Some(Image::V1) {
+        return "if the remote broker is mosquitto, remove `try_private false`; others need a bridge with MQTT 5, \
+                which mosquitto 1 does not have"
+            .to_owned();
+    }
+    let session = if link.conf.may_know("bridge_session_expiry_interval") {
+        "For a persistent session, add `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1"
+    } else {
+        "With mosquitto 2.0, the remote broker then queues nothing for the bridge during a cut"
+    };
+    format!(
+        "if the remote broker accepts MQTT 5, write `bridge_protocol_version mqttv50`, which keeps the flag. {session}"
+    )
+}
+
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
         let ways = system.ways(&link);
@@ -29,16 +59,8 @@ fn find(system: &System, found: &mut Findings) {
                  so this broker keeps the old values that the bridge got when it connected"
             );
             let at = link.at(link.lines.line_or_start("try_private"));
-            let fix = match link.service() {
-                Some((service, _)) if !service.accepts(ProtocolLevel::V5) => {
-                    format!("{} needs these settings, so do not rely on the retained messages of this broker", service.name)
-                }
-                _ if link.remote_node.is_some() => "remove `try_private false`".to_owned(),
-                _ => "write `bridge_protocol_version mqttv50`, which keeps the flag. For a persistent session, add \
-                      `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1".to_owned(),
-            };
-            found.add(Severity::Warning, at, what, fix);
-            if link.remote_node.is_some() {
+            found.add(Severity::Warning, at, what, how_to_keep_flag(system, &link));
+            if !system.may_lead_to_other_broker(&link) {
                 found.propose([Change::Bridge(link.number, BridgeOption::TryPrivate)]);
             }
         }

@@ -23,7 +23,7 @@ use crate::system::{Command, NodeName, System};
 use crate::trace::{CableFaults, Entry, Event, names};
 use crate::verdict::journey::{Journey, JourneyKey};
 use crate::world::Snapshot;
-use crate::world::follower::Follower;
+use crate::world::reading::follower::Follower;
 
 /// A shorter wait is no scene.
 const LONG_WAIT: Duration = Duration::from_secs(10);

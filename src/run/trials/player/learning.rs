@@ -38,6 +38,7 @@ impl Player {
             && self.log.connections_since(since).len() == 1;
         self.calm.push(since..self.now);
         self.profile.learn(&self.log, &self.calm, self.now);
+        self.profile.first_connections.clone_from(&self.profile.connections);
         if !self.plan.is_in_lab {
             self.note_greeting(since, 0);
         }
@@ -82,7 +83,14 @@ impl Player {
     }
 
     fn why_not_connected(&self, limit: Duration) -> String {
-        const HOST: &str = "The broker's host and port may be fixed in its source or its settings";
+        const FIXED: &str = "The broker's host and port may be fixed in its source or its settings";
+        let hint = match self.plan.port {
+            Some(port) if self.is_program() => format!(
+                "The test's broker is at localhost, port {port}. {FIXED}: set the host to localhost there, and name its port with `--port`"
+            ),
+            Some(port) => format!("The test's broker has port {port}. {FIXED}"),
+            None => FIXED.to_owned(),
+        };
         match (self.log.other_protocol, self.log.exits) {
             (Some(protocol), _) => {
                 format!("It speaks {protocol}, but the test has only plain MQTT over TCP")
@@ -94,11 +102,11 @@ impl Player {
                     .to_owned()
             }
             (None, 0) => format!(
-                "It did not connect within {} s. {HOST}; if it is only slow, use `--patience`",
+                "It did not connect within {} s. {hint}. If it is only slow, use `--patience`",
                 limit.as_secs()
             ),
             (None, _) => format!(
-                "It did not connect, and {}. {HOST}",
+                "It did not connect, and {}. {hint}",
                 self.how_it_ended().trim_end_matches('.')
             ),
         }
@@ -165,24 +173,36 @@ impl Player {
             option(if plan.is_thorough { " (`--patience`)" } else { " (a full test does that)" });
         let is_blind =
             !plan.sees_closed_ports && plan.trials.iter().any(|trial| trial.stops_broker());
-        let all = [
-            (self.answers.is_empty() && log.subscribes > 0)
-                .then(|| format!("whether it acts on messages{}", option(" (`--send`)"))),
-            (runs && log.subscribes == 0)
-                .then(|| "receiving, because it never subscribed".to_owned()),
-            runs.then(|| {
-                format!(
-                    "topics with more than {} s between their messages{longer}",
-                    watched.as_secs()
-                )
-            }),
-            (!irregular.is_empty())
-                .then(|| format!("{irregular}, where its messages are irregular or end")),
-            (log.series.len() >= MAX_TOPICS)
-                .then(|| format!("its topics after the first {MAX_TOPICS}")),
-            is_blind.then(|| "whether it tried to connect while the broker was down".to_owned()),
-            Some("the contents of its messages".to_owned()),
-        ];
-        all.into_iter().flatten().for_each(|what| self.report(Update::Unchecked(what)));
+        let mut unchecked = Vec::new();
+        if self.answers.is_empty() && log.subscribes > 0 {
+            let hint = if plan.command.is_some() { "" } else { option(" (`--send`)") };
+            unchecked.push(format!("whether it acts on messages{hint}"));
+        }
+        if runs && log.subscribes == 0 {
+            unchecked.push("receiving, because it never subscribed".to_owned());
+        }
+        if runs {
+            unchecked.push(format!(
+                "topics with more than {} s between their messages{longer}",
+                watched.as_secs()
+            ));
+        }
+        if !irregular.is_empty() {
+            unchecked.push(format!("{irregular}, where its messages are irregular or end"));
+        }
+        if log.series.len() >= MAX_TOPICS {
+            unchecked.push(format!("its topics after the first {MAX_TOPICS}"));
+        }
+        if is_blind {
+            unchecked.push("whether it tried to connect while the broker was down".to_owned());
+        }
+        if runs && plan.trials.iter().any(|trial| trial.is_outage()) {
+            unchecked
+                .push("long outages, in which a buffer may overflow or retries may end".to_owned());
+        }
+        unchecked.push("the contents of its messages".to_owned());
+        for what in unchecked {
+            self.report(Update::Unchecked(what));
+        }
     }
 }

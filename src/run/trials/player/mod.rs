@@ -2,6 +2,7 @@
 
 mod command;
 mod endings;
+mod errors;
 mod learning;
 mod outages;
 mod payloads;
@@ -9,6 +10,7 @@ mod recovery;
 mod waits;
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,17 +22,18 @@ use super::log::Log;
 use super::problem::Problem;
 use super::profile::{Profile, Style};
 use super::results::Outcome;
+use super::tracebacks::Tracebacks;
 use super::{Grade, Plan, Step, Trial, advice};
 use crate::text::joined;
 use crate::trace::Entry;
-use crate::world::error_line::error_line;
 use crate::world::lab_view::CommandView;
+use crate::world::printed_error::{ErrorKind, PrintedError};
 
 /// What has happened in the world since the last look.
 pub(super) struct Look {
     pub entries: Vec<Arc<Entry>>,
     pub now: Duration,
-    /// Only for the words of the report. A program's output may have secrets, so it is not in the trace.
+    /// A program's output may have secrets, so it is not in the trace.
     pub program: Option<CommandView>,
 }
 
@@ -56,6 +59,11 @@ pub(super) struct Player {
     now: Duration,
     program: Option<CommandView>,
     log: Log,
+    tracebacks: Tracebacks,
+    /// When the present trial has done its harm, if that is known more exactly than its whole time.
+    harm_time: Option<Range<Duration>>,
+    /// The first time that it has abandoned a persistent session for a new client id.
+    changed_id: Option<Problem>,
     /// The times in which the client was its usual self.
     calm: Vec<Range<Duration>>,
     profile: Profile,
@@ -68,6 +76,8 @@ pub(super) struct Player {
     is_broken: bool,
     /// All that the trials have found so far.
     problems: Vec<(Trial, Problem)>,
+    /// The fixes of those problems.
+    fixes: BTreeSet<String>,
 }
 
 impl Player {
@@ -79,6 +89,9 @@ impl Player {
             now: Duration::ZERO,
             program: None,
             log: Log::default(),
+            tracebacks: Tracebacks::default(),
+            harm_time: None,
+            changed_id: None,
             calm: Vec::new(),
             profile: Profile::default(),
             answers: Vec::new(),
@@ -86,6 +99,7 @@ impl Player {
             greetings: Vec::new(),
             is_broken: false,
             problems: Vec::new(),
+            fixes: BTreeSet::new(),
         }
     }
 
@@ -110,28 +124,57 @@ impl Player {
         if let Some(why) = self.why_not(trial) {
             return Outcome::new(trial, Grade::Skipped, why);
         } else if let Some(problem) = self.foregone(trial) {
-            return self.outcome(trial, (None, vec![problem]));
+            return self.outcome(trial, (None, vec![problem]), None);
         } else if trial != Trial::LateBroker && !self.prepare(trial).await {
-            return self
-                .outcome(trial, undecided("it was not connected when the trial was to begin"));
+            let findings = undecided("it was not connected when the trial was to begin");
+            return self.outcome(trial, findings, None);
         }
-        let (gaps, old_error) = (self.log.gaps, self.printed_error());
+        let began = self.now;
+        let gaps = self.log.gaps;
+        let old_error = self.last_error();
         let mut findings = match trial {
             Trial::Payloads => self.play_payloads().await,
             Trial::Restore => self.play_restore().await,
             Trial::Kill | Trial::Stop => self.play_ending(trial).await,
             _ => self.play_outage(trial).await,
         };
-        let error = self.printed_error().filter(|new| old_error.as_ref() != Some(new));
-        if !trial.needs_program() && self.also_ends_undisturbed().await {
+        let error = self.error_of_trial(began, old_error.as_ref());
+        let has_ended_later = findings.1.iter().any(|problem| matches!(problem, Problem::Ended(_)));
+        if (!trial.needs_program() || has_ended_later) && self.also_ends_undisturbed().await {
             return Outcome::new(trial, Grade::Skipped, "it also ends if nothing fails");
         } else if self.log.gaps > gaps && !self.has_ended() {
             findings = undecided("its packets came faster than Twinboard could record them");
         }
-        let outcome = self.outcome(trial, findings);
-        let matters = outcome.grade == Grade::Failed || trial == Trial::Payloads;
-        let error = error.filter(|line| matters && !outcome.text.contains(line));
-        Outcome { error, ..outcome }
+        findings.1.extend(self.check_id(trial).await);
+        self.outcome(trial, findings, error)
+    }
+
+    /// Returns a change of its client id once. If the last trial ends with its first process, a second one must show that.
+    async fn check_id(&mut self, trial: Trial) -> Option<Problem> {
+        let is_played =
+            |trial: &&Trial| self.why_not(**trial).is_none() && self.foregone(**trial).is_none();
+        let is_last = self.plan.trials.iter().rfind(is_played) == Some(&trial);
+        let judge = self.judge(&(self.now..self.now));
+        let has_session = self
+            .profile
+            .first_connections
+            .iter()
+            .any(|connect| judge.wants_lasting_session(connect));
+        if is_last
+            && has_session
+            && self.log.processes.len() == 1
+            && self.start_anew().await.is_some()
+        {
+            let usual = self.profile.first_connections.len();
+            self.until("it has all its connections", waits::SHORT_SLACK, |player| {
+                player.log.links().count() >= usual
+            })
+            .await;
+        }
+        if self.problems.iter().any(|(_, problem)| matches!(problem, Problem::ChangedId { .. })) {
+            return None;
+        }
+        self.changed_id.clone()
     }
 
     /// Why a trial does not apply to the client.
@@ -146,11 +189,14 @@ impl Player {
             (Trial::Payloads, _) if self.subscribed_topics().is_empty() => {
                 "it subscribes to nothing"
             }
+            (Trial::Restore, _) if self.answers.iter().any(|answer| answer.rhythm.is_some()) => {
+                "it answers on a regular topic, where a state cannot be told from a reading"
+            }
             (Trial::Restore, _) if self.answers.iter().all(|own| !own.is_state) => {
                 "it has answered no command with a retained state"
             }
             (Trial::Kill, _) if !self.has_status() => {
-                "it has no will, and no status such as `online`"
+                "it has no will, and no message of it looks like a status"
             }
             _ => return None,
         })
@@ -183,19 +229,38 @@ impl Player {
         })
     }
 
-    fn outcome(&mut self, trial: Trial, (fact, mut problems): Findings) -> Outcome {
-        problems.sort_by_key(|problem| Reverse(problem.grade()));
+    fn outcome(
+        &mut self,
+        trial: Trial,
+        (fact, mut problems): Findings,
+        error: Option<PrintedError>,
+    ) -> Outcome {
+        problems
+            .sort_by_key(|problem| Reverse((problem.grade(), problem.severity(trial).is_listed())));
         let found = (!problems.is_empty()).then(|| joined(&problems, "and"));
         let text = fact.into_iter().chain(found).collect::<Vec<_>>().join(", but ");
         let mut outcome =
             Outcome::new(trial, problems.first().map_or(Grade::Ok, Problem::grade), &text);
+        if let Some(error) = error {
+            outcome.has_lost_network_thread = error.kind == ErrorKind::EndedNetworkThread;
+            let matters = outcome.grade == Grade::Failed
+                || trial == Trial::Payloads
+                || error.kind >= ErrorKind::EndedThread;
+            // The words for the end of a process have its last error.
+            if matters && !text.contains(&error.message) {
+                outcome.error = Some(error.to_string());
+            }
+        }
         for problem in problems {
-            let fix = advice::fix(&problem, &self.plan);
-            if self.problems.iter().all(|(_, old)| advice::fix(old, &self.plan) != fix) {
-                outcome.fixes.extend(fix);
+            let fix = advice::fix(&problem, &self.plan, outcome.has_lost_network_thread);
+            if let Some(fix) = &fix
+                && self.fixes.insert(fix.clone())
+            {
+                outcome.fixes.push(fix.clone());
             }
             self.is_broken |= problem.lasts();
-            self.problems.push((trial, problem));
+            self.problems.push((trial, problem.clone()));
+            outcome.problems.push((problem, fix));
         }
         outcome
     }
@@ -212,10 +277,6 @@ impl Player {
     fn how_it_ended(&self) -> String {
         let exit = self.program.as_ref().and_then(|program| program.conduct.exit.as_ref());
         exit.map_or_else(|| "ended".to_owned(), |exit| exit.how.clone())
-    }
-
-    fn printed_error(&self) -> Option<String> {
-        error_line(&self.program.as_ref()?.output)
     }
 }
 

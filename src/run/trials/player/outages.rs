@@ -9,10 +9,14 @@ use crate::run::trials::problem::Problem;
 use crate::run::trials::profile::Style;
 use crate::run::trials::series::GREETING;
 use crate::run::trials::{Step, Trial};
-use crate::world::conduct::MAX_ATTEMPTS_PER_SECOND;
+use crate::world::reading::conduct::MAX_ATTEMPTS_PER_SECOND;
 
 /// No outage is shorter.
 const OUTAGE: Duration = Duration::from_secs(3);
+/// A back-off may begin with quick attempts, but it has slowed down after this time.
+const QUICK_TIME: Duration = Duration::from_millis(500);
+/// With more attempts in a second after that, a client makes hardly any pause.
+const MAX_PACE: u64 = 5;
 
 /// A failure, until its repair.
 struct Outage {
@@ -20,6 +24,8 @@ struct Outage {
     /// When the client first tried to connect in it, counted from its beginning.
     tried_after: Option<Duration>,
     attempts: u64,
+    /// Whether its attempts have not slowed down.
+    is_hasty: bool,
 }
 
 impl Outage {
@@ -104,11 +110,38 @@ impl Player {
         let mut tried_after = None;
         if self.is_blind(trial) {
             length += self.longest_pause.unwrap_or(2 * OUTAGE) + 2 * self.profile.start_time;
-        } else if self.until("it tries to connect", limit, |own| count(own) > before).await {
+        } else if self
+            .until_network_thread_acts("it tries to connect", limit, |player| {
+                count(player) > before
+            })
+            .await
+        {
             tried_after = Some(self.now.saturating_sub(began));
         }
+        let is_hasty =
+            trial == Trial::Reset && tried_after.is_some() && self.keeps_hurrying().await;
         self.pause("the outage is over", (began + length).saturating_sub(self.now)).await;
-        Outage { time: began..self.now, tried_after, attempts: count(self).saturating_sub(before) }
+        Outage {
+            time: began..self.now,
+            tried_after,
+            attempts: count(self).saturating_sub(before),
+            is_hasty,
+        }
+    }
+
+    /// Whether the attempts after its first ones follow each other quickly, for a second and then for some more.
+    async fn keeps_hurrying(&mut self) -> bool {
+        const GOAL: &str = "it has shown its pause between two attempts";
+        self.pause(GOAL, QUICK_TIME).await;
+        let connections = self.profile.connections.len().max(1) as u64;
+        for time in [GREETING, OUTAGE] {
+            let before = self.log.attempts;
+            self.pause(GOAL, time).await;
+            if self.log.attempts.saturating_sub(before) <= MAX_PACE * connections * time.as_secs() {
+                return false;
+            }
+        }
+        true
     }
 
     /// Waits until its slowest reading is nearly due. Returns the length of an outage that includes it.
@@ -167,7 +200,12 @@ impl Player {
         let relies_on_tcp = self.profile.periods().any(|period| period < self.profile.keep_alive());
         match trial {
             Trial::Reset if attempts > most => vec![Problem::NoPause { attempts, within }],
-            Trial::Silence if attempts == 0 => vec![Problem::NotNoticed { within, relies_on_tcp }],
+            Trial::Reset if outage.is_hasty => vec![Problem::ShortPause { attempts, within }],
+            Trial::Silence if attempts == 0 => vec![Problem::NotNoticed {
+                within,
+                relies_on_tcp,
+                has_pinged: self.log.last_ping.is_some(),
+            }],
             _ => Vec::new(),
         }
     }

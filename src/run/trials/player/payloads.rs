@@ -1,5 +1,6 @@
 //! The trial in which the client gets payloads that it does not expect.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{QoS, Topic};
 use crate::run::trials::payload::Payload;
 use crate::run::trials::problem::Problem;
+use crate::run::trials::series::GREETING;
 use crate::run::trials::{Step, Trial};
 
 /// The payloads are sent for so many subscriptions.
@@ -39,22 +41,42 @@ impl Player {
             && self.profile.subscriptions.values().any(|qos| *qos == QoS::AtMostOnce);
         let resets = needs_reset && self.survives_a_reset().await;
         let has_mqtt5 = self.profile.connections.iter().any(|own| own.level == ProtocolLevel::V5);
-        let payloads = Payload::ALL.into_iter().filter(|own| has_mqtt5 || *own != Payload::Request);
-        let (payloads, received): (Vec<_>, _) = (payloads.collect(), self.log.received);
-        let (mut harmful, mut first_harm) = (Vec::new(), None);
-        for &payload in &payloads {
-            if self.is_broken && !self.prepare(Trial::Payloads).await {
-                break;
+        let payloads =
+            Payload::ALL.into_iter().filter(|payload| has_mqtt5 || !payload.needs_mqtt5());
+        let received = self.log.received;
+        let mut harmful = Vec::new();
+        let mut first_harm = None;
+        // The payloads that have shown no harm, each with the kind of error that has followed it.
+        let mut suspects = Vec::new();
+        // The payloads that the present process has got, each with its time.
+        let mut given = Vec::new();
+        for payload in payloads {
+            if payload.repeats(&harmful) {
+                continue;
             }
-            let slack =
-                if harmful.is_empty() { SLACK.max(self.plan.patience) } else { SHORT_SLACK };
-            let Some(harm) = self.deliver(payload, slack).await else { continue };
-            harmful.push(payload);
-            first_harm.get_or_insert(harm);
+            if self.is_broken {
+                given.clear();
+                if !self.prepare_for_payload(first_harm.is_some()).await {
+                    break;
+                }
+            }
+            let sent = self.now;
+            let Some(harm) = self.deliver(payload, first_harm.as_ref(), Duration::ZERO).await
+            else {
+                let error = self.tracebacks.worst(&(sent..Duration::MAX), &self.calm);
+                suspects.push((payload, error.map(|error| error.kind)));
+                given.push((payload, sent));
+                continue;
+            };
+            self.harm_time.get_or_insert(sent..self.now);
+            let known = first_harm.get_or_insert(harm);
             if !self.is_program() || self.also_ends_undisturbed().await {
+                harmful.push(payload);
                 break;
             }
             self.discard_process().await;
+            given.push((payload, sent));
+            harmful.push(self.confirm_culprit(&given, known).await.unwrap_or(payload));
         }
         if self.log.received == received {
             return undecided("the messages did not reach it");
@@ -62,6 +84,8 @@ impl Player {
             && let Some(harm) = self.hidden_harm(resets).await
         {
             first_harm = Some(harm);
+            suspects.sort_by_key(|(_, error)| Reverse(*error));
+            let payloads: Vec<_> = suspects.into_iter().map(|(payload, _)| payload).collect();
             harmful.extend(self.find_culprit(&payloads, resets).await);
         }
         let fact = match first_harm {
@@ -78,21 +102,51 @@ impl Player {
         (Some(fact.to_owned()), Vec::new())
     }
 
+    /// After the first harm, only harm that shows at once counts, so a new process need not show its regular messages.
+    async fn prepare_for_payload(&mut self, has_found_harm: bool) -> bool {
+        if has_found_harm {
+            self.profile.rhythms.clear();
+        }
+        self.prepare(Trial::Payloads).await
+    }
+
+    /// Which of the payloads that a process was `given` has done this harm. A slow program shows it only after later
+    /// payloads, so a new process gets them again, the last one first, and has more time for each.
+    async fn confirm_culprit(
+        &mut self,
+        given: &[(Payload, Duration)],
+        harm: &Problem,
+    ) -> Option<Payload> {
+        let [(_, first), .., (_, last)] = given else { return None };
+        let delay = last.saturating_sub(*first) + GREETING;
+        if !self.prepare_for_payload(true).await {
+            return None;
+        }
+        for &(payload, _) in given.iter().rev() {
+            if self.deliver(payload, Some(harm), delay).await.is_some() {
+                self.discard_process().await;
+                return Some(payload);
+            }
+        }
+        self.discard_process().await;
+        None
+    }
+
     async fn survives_a_reset(&mut self) -> bool {
         let mut outages = self.problems.iter().filter(|(trial, _)| trial.is_outage());
         let has_stayed_away =
             outages.any(|(_, own)| matches!(own, Problem::NotBack(_) | Problem::Ended(_)));
         if self.longest_pause.is_none() && !has_stayed_away {
-            self.longest_pause = self.reset().await;
+            self.longest_pause = self.reset(self.usual_time_to_connect()).await;
         }
         self.longest_pause.is_some()
     }
 
     /// Returns how long it took to come back. The outages judge what it does then.
-    async fn reset(&mut self) -> Option<Duration> {
+    async fn reset(&mut self, limit: Duration) -> Option<Duration> {
         let began = self.now;
         self.send(Step::Reset).await;
-        let back = self.await_connection(began, self.usual_time_to_connect()).await;
+        let back = self.await_connection(began, limit).await;
         self.is_broken = self.is_program();
         if !self.is_broken {
             self.settle(&(began..back?)).await;
@@ -100,17 +154,28 @@ impl Player {
         Some(back?.saturating_sub(began))
     }
 
-    /// Returns the harm that shows at once.
-    async fn deliver(&mut self, payload: Payload, slack: Duration) -> Option<Problem> {
+    /// Returns the harm that shows at once, or within `delay`. `known` is the harm that an earlier payload has done.
+    async fn deliver(
+        &mut self,
+        payload: Payload,
+        known: Option<&Problem>,
+        delay: Duration,
+    ) -> Option<Problem> {
+        let slack = if known.is_none() { SLACK.max(self.plan.patience) } else { SHORT_SLACK };
         let topics = self.subscribed_topics();
         let messages = payload.messages(&topics[..topics.len().min(MAX_FILTERS)]);
         let (sent, exits, expected) =
             (self.now, self.log.exits, self.log.received + messages.len());
         let links = self.log.links_from(sent).min(self.profile.connections.len());
-        let open =
-            |own: &Self| own.log.links().map(|link| link.unacknowledged.len()).sum::<usize>();
+        let open = |player: &Self| player.log.unacknowledged();
         let has_left = |own: &Self| own.log.links_from(sent) < links;
-        let is_over = |own: &Self| has_left(own) || own.log.received >= expected && open(own) == 0;
+        let has_lost_thread =
+            |player: &Self| player.ended_network_thread().is_some_and(|(at, _)| *at > sent);
+        let is_over = |player: &Self| {
+            has_left(player)
+                || has_lost_thread(player)
+                || player.log.received >= expected && open(player) == 0
+        };
         self.send(Step::Publish(messages)).await;
         // A slow client has more time as long as it makes progress.
         let mut is_stuck = false;
@@ -122,12 +187,25 @@ impl Player {
                 .until("it has the payload", slack, |own| is_over(own) || has_progress(own))
                 .await;
         }
+        self.until("the payload has had its effect", delay, |player| {
+            has_left(player) || has_lost_thread(player)
+        })
+        .await;
         self.pause("the payload has had its effect", STEADY_TIME).await;
         if has_left(self) {
             self.until("it ends", SHORT_SLACK, |own| {
                 own.log.exits > exits || own.log.is_connected()
             })
             .await;
+        }
+        if has_lost_thread(self) && !has_left(self) {
+            // No new thread acknowledges the message. Without one to acknowledge, a reset shows whether there is a new thread.
+            let is_certain = open(self) > 0 || known == Some(&Problem::NetworkThreadEnded);
+            let limit = slack + self.longest_pause.unwrap_or_default();
+            let is_back = !is_certain && self.reset(limit).await.is_some();
+            if self.log.exits == exits {
+                return if is_back { None } else { Some(Problem::NetworkThreadEnded) };
+            }
         }
         if self.log.exits > exits {
             Some(Problem::Ended(self.how_it_ended()))
@@ -155,7 +233,9 @@ impl Player {
         }
         self.confirm(&mut problems, &failure).await;
         match problems.into_iter().find(Problem::is_failure) {
-            None if resets && self.reset().await.is_none() => Some(Problem::LoopEnded),
+            None if resets && self.reset(self.usual_time_to_connect()).await.is_none() => {
+                Some(Problem::LoopEnded)
+            }
             harm => harm,
         }
     }
@@ -167,10 +247,14 @@ impl Player {
         }
         self.discard_process().await;
         for &payload in payloads {
-            if self.prepare(Trial::Payloads).await
-                && (self.deliver(payload, SLACK).await.is_some()
-                    || self.hidden_harm(resets).await.is_some())
+            if !self.prepare(Trial::Payloads).await {
+                continue;
+            }
+            let sent = self.now;
+            if self.deliver(payload, None, Duration::ZERO).await.is_some()
+                || self.hidden_harm(resets).await.is_some()
             {
+                self.harm_time = Some(sent..self.now);
                 self.discard_process().await;
                 return Some(payload);
             }
@@ -182,7 +266,7 @@ impl Player {
     async fn discard_process(&mut self) {
         self.kill().await;
         self.wait("the broker has noticed its end", STEADY_TIME, |_| false).await;
-        for client in std::mem::take(&mut self.log.sessions).into_keys() {
+        for client in std::mem::take(&mut self.log.sessions) {
             self.send(Step::EndSession(client)).await;
         }
         self.is_broken = true;

@@ -47,7 +47,7 @@ impl Player {
     }
 
     /// Gives the program a new process. Returns when that has connected.
-    async fn start_anew(&mut self) -> Option<Duration> {
+    pub(super) async fn start_anew(&mut self) -> Option<Duration> {
         self.kill().await;
         let started = self.now;
         self.send(Step::StartProgram).await;
@@ -70,7 +70,10 @@ impl Player {
         since: Duration,
         limit: Duration,
     ) -> Option<Duration> {
-        self.until("it connects", limit, |own| !own.log.connections_since(since).is_empty()).await;
+        self.until_network_thread_acts("it connects", limit, |player| {
+            !player.log.connections_since(since).is_empty()
+        })
+        .await;
         self.log.connections_since(since).first().copied()
     }
 
@@ -174,10 +177,18 @@ impl Player {
         {
             return self.profile.style == Style::RunsOnce;
         }
-        let mut ages =
-            self.log.processes.iter().rev().filter_map(|own| own.ended?.checked_sub(own.started));
-        let limit = ages.next().unwrap_or_default() + SHORT_SLACK;
-        if ages.all(|age| age < limit) {
+        let age = self
+            .log
+            .processes
+            .last()
+            .and_then(|process| process.ended?.checked_sub(process.started));
+        let limit = age.unwrap_or_default() + SHORT_SLACK;
+        // A process that a failure has left waiting may outlive its work, so only the calm times count.
+        let has_worked_longer = self.log.processes.iter().any(|process| {
+            let later_life = process.started + limit..=process.ended.unwrap_or(Duration::MAX);
+            self.calm.iter().any(|time| later_life.contains(&time.end))
+        });
+        if !has_worked_longer {
             self.send(Step::StartProgram).await;
             self.pause("a new process shows whether it also ends without a failure", limit).await;
             if self.log.exit() == Some(true) {

@@ -28,6 +28,12 @@ impl Player {
             self.log.record(&self.plan.subject, entry);
         }
         (self.now, self.program) = (look.now.max(self.now), look.program);
+        if let Some(program) = &self.program {
+            self.tracebacks.read(program, self.now);
+        }
+        if self.changed_id.is_none() {
+            self.changed_id = self.judge(&(self.now..self.now)).changed_id();
+        }
     }
 
     /// Returns when the world has carried out the step.

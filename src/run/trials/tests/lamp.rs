@@ -80,7 +80,43 @@ pub(super) enum Habit {
     EventsDie,
     LeavesAfterEachMessage,
     NoLoop,
+    ShortPause,
+    QuickBackOff,
+    RandomId,
+    NoExpiry,
+    AlwaysStartsClean,
+    OnlineNotRetained,
+    FarewellNotRetained,
+    /// It has no will, and does not retain its status.
+    OnlyAnnounces,
+    /// The same, but it repeats the status with each reading.
+    Heartbeat,
+    DiesOfBrokenRequest,
+    NeedsCorrelationData,
+    /// It ends a second after bytes that are not UTF-8.
+    DiesLater,
+    /// It never reconnects, and ends with success after eleven seconds if it is connected then.
+    FinishesOrHangs,
+    /// It publishes its state with each reading.
+    RegularState,
+    /// The same, and an answer begins a new period.
+    AnswerResetsTimer,
+    /// The same as `RegularState`, but it obeys only on its first connection.
+    RegularStateGoesDeaf,
+    /// It logs a traceback for each bad payload and each lost connection, and then pauses for 40 s.
+    LogsErrors,
+    PayloadEndsThread,
+    LossEndsThread,
+    /// The same, but it starts a new thread after 20 s.
+    RestartsThread,
 }
+
+/// What Python prints after its heading, for an error in a callback of paho.
+const TRACEBACK: &str = "Traceback (most recent call last):
+  File \"/lib/python3.11/site-packages/paho/mqtt/client.py\", line 2297, in loop_forever
+  File \"/app/lamp.py\", line 31, in callback
+ValueError: bad
+";
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Model {
@@ -97,6 +133,7 @@ pub(super) struct Lamp {
     link: Option<u64>,
     connections: usize,
     next_attempt: Duration,
+    failed_attempts: usize,
     pause: u64,
     last_heard: Duration,
     next_ping: Duration,
@@ -104,6 +141,8 @@ pub(super) struct Lamp {
     unsent: usize,
     pub is_on: bool,
     is_deaf: bool,
+    has_network_thread: bool,
+    crashes_at: Duration,
 }
 
 impl Lamp {
@@ -121,6 +160,7 @@ impl Lamp {
             link: None,
             connections: 0,
             next_attempt: now,
+            failed_attempts: 0,
             pause: model.library.pauses.0,
             last_heard: now,
             next_ping: now,
@@ -128,6 +168,8 @@ impl Lamp {
             unsent: 0,
             is_on: was_on && model.habit != Habit::ForgetsState,
             is_deaf: false,
+            has_network_thread: true,
+            crashes_at: Duration::MAX,
         }
     }
 
@@ -143,6 +185,8 @@ impl Lamp {
     pub(super) fn run(&mut self, network: &mut Network) -> Result<(), ()> {
         let now = network.now;
         match self.link {
+            _ if now >= self.crashes_at => return Err(()),
+            _ if !self.has_network_thread => network.output += "ERROR: no news\n",
             None if now >= self.next_attempt => self.connect(network)?,
             None => {}
             Some(_) if self.model.habit == Habit::NoLoop => return Ok(()),
@@ -150,16 +194,22 @@ impl Lamp {
                 let silence = now.saturating_sub(self.last_heard).as_secs();
                 if silence >= self.model.library.notices && !self.has(Habit::NeverNotices) {
                     network.close(link);
-                    self.lose_link(now)?;
+                    self.lose_link(network)?;
                 }
             }
             Some(link) => match network.receive(link) {
                 Some(packets) => self.serve(network, packets)?,
-                None => self.lose_link(now)?,
+                None => self.lose_link(network)?,
             },
         }
         self.measure(network);
         Ok(())
+    }
+
+    pub(super) fn has_finished(&self, now: Duration) -> bool {
+        self.has(Habit::FinishesOrHangs)
+            && self.link.is_some()
+            && now >= self.started + Duration::from_secs(11)
     }
 
     /// Returns whether it ends.
@@ -168,16 +218,39 @@ impl Lamp {
             return false;
         }
         if !self.has(Habit::LeavesSilently) {
-            self.publish(network, "status", "offline", true);
+            self.publish(network, "status", "offline", !self.has(Habit::FarewellNotRetained));
         }
         self.send(network, Packet::Disconnect(Notice::default()));
         true
     }
 
-    fn lose_link(&mut self, now: Duration) -> Result<(), ()> {
+    fn lose_link(&mut self, network: &mut Network) -> Result<(), ()> {
         self.link = None;
-        self.wait(now, self.has(Habit::NeverReconnects));
+        self.wait(
+            network.now,
+            self.has(Habit::NeverReconnects) || self.has(Habit::FinishesOrHangs),
+        );
+        match self.model.habit {
+            Habit::LogsErrors => {
+                network.output += TRACEBACK;
+                self.next_attempt = network.now + Duration::from_secs(40);
+            }
+            Habit::LossEndsThread => self.end_thread(network),
+            Habit::RestartsThread => {
+                self.end_thread(network);
+                self.has_network_thread = true;
+                self.next_attempt = network.now + Duration::from_secs(20);
+            }
+            _ => {}
+        }
+        self.failed_attempts = 0;
         if self.has(Habit::Crashes) { Err(()) } else { Ok(()) }
+    }
+
+    fn end_thread(&mut self, network: &mut Network) {
+        network.output += "Exception in thread paho-mqtt-client-lamp:\n";
+        network.output += TRACEBACK;
+        self.has_network_thread = false;
     }
 
     fn wait(&mut self, now: Duration, for_ever: bool) {
@@ -189,24 +262,32 @@ impl Lamp {
     fn connect(&mut self, network: &mut Network) -> Result<(), ()> {
         let is_clean = self.has(Habit::CleanSession);
         let will = self.message("status", "offline", !self.has(Habit::WillNotRetained));
+        let has_will =
+            ![Habit::NoWill, Habit::OnlyAnnounces, Habit::Heartbeat].contains(&self.model.habit);
+        let id = if self.has(Habit::RandomId) { self.started.as_millis() } else { 0 };
         let connect = Connect {
-            client_id: ClientId::new(&self.name),
+            client_id: ClientId::new(&format!("lamp-{id}")),
             keep_alive_s: self.model.library.keep_alive,
-            clean_start: is_clean,
-            will: (!self.has(Habit::NoWill)).then(|| will.into()),
-            properties: Properties::of(&[Property::SessionExpiryInterval(if is_clean {
-                0
-            } else {
-                86_400
-            })]),
+            clean_start: is_clean || self.has(Habit::AlwaysStartsClean),
+            will: has_will.then(|| will.into()),
+            properties: Properties::of(&[Property::SessionExpiryInterval(
+                if is_clean || self.has(Habit::NoExpiry) { 0 } else { 86_400 },
+            )]),
             ..Connect::unknown(ProtocolLevel::V5)
         };
-        let more = if self.has(Habit::NoPause) { 500 } else { 0 };
+        let more = match self.model.habit {
+            Habit::NoPause => 500,
+            Habit::ShortPause => 2,
+            Habit::QuickBackOff if self.failed_attempts == 0 => 30,
+            _ => 0,
+        };
+        self.failed_attempts += 1;
         match (0..more).fold(network.dial(connect.clone()), |last, _| {
             last.or_else(|_| network.dial(connect.clone()))
         }) {
             Ok(link) => self.greet(network, link),
             Err(_) if self.has(Habit::NeedsBroker) && self.connections == 0 => return Err(()),
+            Err(_) if self.has(Habit::ShortPause) => {}
             Err(is_refused) => {
                 self.wait(network.now, is_refused && self.has(Habit::GivesUpIfRefused));
             }
@@ -240,7 +321,8 @@ impl Lamp {
             self.publish(network, &format!("{index}/config"), "{}", true);
         }
         if !self.shows(Habit::OnlineOnce) {
-            self.publish(network, "status", "online", true);
+            let unretained = [Habit::OnlineNotRetained, Habit::OnlyAnnounces, Habit::Heartbeat];
+            self.publish(network, "status", "online", !unretained.contains(&self.model.habit));
         }
         self.is_on &= !self.shows(Habit::ResetsState);
         if !self.shows(Habit::StateOnce) {
@@ -277,7 +359,30 @@ impl Lamp {
 
     fn handle(&mut self, network: &mut Network, publish: &Publish) -> Result<(), ()> {
         let payload = &publish.payload[..];
+        let properties = || publish.properties.iter();
+        let is_request =
+            properties().any(|property| matches!(property, Property::ResponseTopic(_)));
         match self.model.habit {
+            Habit::DiesOfBrokenRequest if is_request && payload == b"{\"" => return Err(()),
+            Habit::NeedsCorrelationData
+                if is_request
+                    && !properties()
+                        .any(|property| matches!(property, Property::CorrelationData(_))) =>
+            {
+                return Err(());
+            }
+            Habit::LogsErrors if payload != b"ON" => network.output += TRACEBACK,
+            Habit::PayloadEndsThread if payload != b"ON" => {
+                self.end_thread(network);
+                return Ok(());
+            }
+            Habit::RegularStateGoesDeaf => self.is_deaf = self.connections > 1,
+            Habit::AnswerResetsTimer if payload == b"ON" => {
+                self.next_reading = network.now + self.model.period;
+            }
+            Habit::DiesLater if str::from_utf8(payload).is_err() => {
+                self.crashes_at = self.crashes_at.min(network.now + Duration::from_secs(1));
+            }
             Habit::NeedsUtf8 if str::from_utf8(payload).is_err() => return Err(()),
             Habit::NeedsObject if payload.starts_with(b"[") => return Err(()),
             Habit::DiesOfRequest if publish.properties != Properties::default() => return Err(()),
@@ -304,7 +409,13 @@ impl Lamp {
             for _ in 0..std::mem::take(&mut self.unsent)
                 * self.times(Habit::AddsTimers, Habit::StopsPublishing)
             {
-                self.publish(network, topic, "21", false);
+                match self.model.habit {
+                    Habit::RegularState
+                    | Habit::AnswerResetsTimer
+                    | Habit::RegularStateGoesDeaf => self.publish_state(network),
+                    Habit::Heartbeat => self.publish(network, "status", "online", false),
+                    _ => self.publish(network, topic, "21", false),
+                }
             }
         }
         let age = network.now.saturating_sub(self.started);

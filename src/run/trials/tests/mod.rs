@@ -1,5 +1,6 @@
 //! Plays whole tests with model clients, in simulated time.
 
+mod advice;
 mod lamp;
 mod network;
 
@@ -14,6 +15,7 @@ use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::Event;
 use crate::trace::fact::Fact;
+use crate::world::lab_view::CommandView;
 
 const TICK: Duration = Duration::from_millis(250);
 const PERIODS: [Duration; 4] = [
@@ -51,8 +53,18 @@ fn play(plan: Plan, model: Model) -> (Results, Duration) {
     let (mut process, mut was_on) = (None::<Lamp>, false);
     loop {
         was_on = process.as_ref().map_or(was_on, |lamp| lamp.is_on);
-        let look =
-            Look { entries: std::mem::take(&mut network.entries), now: network.now, program: None };
+        // Like the live world, it keeps only the end of the output.
+        let tail = &network.output[network.output.len().saturating_sub(1_000)..];
+        let view = CommandView {
+            output: tail.into(),
+            line_breaks: network.output.matches('\n').count(),
+            ..CommandView::default()
+        };
+        let look = Look {
+            entries: std::mem::take(&mut network.entries),
+            now: network.now,
+            program: Some(view),
+        };
         let ended = |action| Event::Node { node: program.clone(), action };
         let end = match tester.advance(look) {
             Next::Done => return (tester.results, network.now),
@@ -73,9 +85,10 @@ fn play(plan: Plan, model: Model) -> (Results, Duration) {
                 network.pass(TICK / 2);
                 let crash = process.as_mut().and_then(|lamp| lamp.run(&mut network).err());
                 network.pass(TICK / 2);
-                crash.map(|()| {
-                    Fact::ProgramEnded { program: program.clone(), is_success: false }.into()
-                })
+                let is_success =
+                    process.as_ref().is_some_and(|lamp| lamp.has_finished(network.now));
+                let ending = Fact::ProgramEnded { program: program.clone(), is_success };
+                if is_success || crash.is_some() { Some(ending.into()) } else { None }
             }
         };
         if let Some(event) = end {
@@ -138,7 +151,7 @@ fn a_correct_program_passes_with_each_library_and_period() {
     {
         let results = play(plan(), Model { library, period, habit: Habit::Correct }).0;
         let expected = if library.keep_alive == 0 {
-            "warn silence: with a keep-alive of 0, it cannot notice that"
+            "warn silence: with a keep-alive of 0, it cannot notice a silent link"
         } else {
             ""
         };
@@ -159,6 +172,7 @@ fn harmless_habits_are_no_difference() {
         Habit::ManyTopics,
         Habit::TwoConnections,
         Habit::RandomTopics,
+        Habit::QuickBackOff,
     ];
     assert_findings(&habits.map(|habit| (habit, "", "")));
     for habit in habits {
@@ -178,6 +192,7 @@ fn mistakes_in_connecting_are_found() {
         (Habit::NeverReconnects, "FAIL reset", "did not connect"),
         (Habit::SecondConnectionDies, "FAIL reset", "1 of its 2 connections"),
         (Habit::NoPause, "FAIL reset", "tried to connect"),
+        (Habit::ShortPause, "warn reset", "with none on a busy machine"),
         (Habit::GivesUpIfRefused, "warn refusal", "did not connect"),
     ]);
     let dropped = Model { library: LIBRARIES[10], ..paho(Habit::NoLoop) };
@@ -232,8 +247,11 @@ fn the_harmful_payload_is_named() {
     );
     assert_findings(&[
         (Habit::NeedsUtf8, "FAIL payloads", "not UTF-8"),
+        (Habit::DiesLater, "FAIL payloads", "after bytes that are not UTF-8"),
         (Habit::NeedsObject, "FAIL payloads", "`[1]`"),
         (Habit::DiesOfRequest, "FAIL payloads", "response topic"),
+        (Habit::DiesOfBrokenRequest, "FAIL payloads", "a request with broken JSON"),
+        (Habit::NeedsCorrelationData, "FAIL payloads", "without correlation data"),
         (Habit::HandlerDies, "FAIL payloads", "`null`"),
         (Habit::SmallBuffer, "warn payloads", "large"),
     ]);
@@ -244,10 +262,106 @@ fn the_harmful_payload_is_named() {
 fn a_false_status_and_a_slow_stop_are_found() {
     assert_findings(&[
         (Habit::NoWill, "warn kill", "no will"),
+        (Habit::OnlyAnnounces, "warn kill", "is still `online`"),
+        (Habit::Heartbeat, "skip kill", "no will"),
         (Habit::WillNotRetained, "FAIL kill", "not retained"),
         (Habit::LeavesSilently, "FAIL stop", "after DISCONNECT"),
         (Habit::IgnoresSigterm, "warn stop", "killed 10 s after"),
     ]);
+}
+
+#[test]
+fn an_answer_on_a_regular_topic_is_found_by_its_time() {
+    for period in PERIODS.into_iter().skip(1).chain([Duration::from_secs(1)]) {
+        let model = |habit| Model { period, ..paho(habit) };
+        let plan = Plan { trials: vec![Trial::Reset, Trial::Restart, Trial::Payloads], ..plan() };
+        for habit in [Habit::RegularState, Habit::AnswerResetsTimer] {
+            let results = play(plan.clone(), model(habit)).0;
+            assert_eq!(
+                results.introduction[1], "It answers the command on lamp/state.",
+                "{habit:?} {period:?}"
+            );
+            assert_eq!(first_finding(&results), "", "{habit:?} {period:?}");
+        }
+        let found = first_finding(&play(plan.clone(), model(Habit::RegularStateGoesDeaf)).0);
+        assert!(
+            found.starts_with("FAIL reset") && found.contains("no longer answers"),
+            "{period:?}: {found}"
+        );
+        let command =
+            plan.command.clone().map(|command| Message { payload: "unknown".into(), ..command });
+        let ignored = play(Plan { command, ..plan }, model(Habit::RegularState)).0;
+        assert!(ignored.introduction[1].contains("has no answer"), "{period:?}");
+    }
+}
+
+#[test]
+fn a_persistent_session_under_a_random_id_is_found_once_by_any_trial() {
+    for trials in
+        [&Trial::ALL[..], &[Trial::Reset], &[Trial::Kill], &[Trial::Restart, Trial::Payloads]]
+    {
+        for (habit, count) in [(Habit::RandomId, 1), (Habit::TwoConnections, 0)] {
+            let results = play(Plan { trials: trials.to_vec(), ..plan() }, paho(habit)).0;
+            let found = results
+                .outcomes
+                .iter()
+                .filter(|outcome| outcome.text.contains("client id changed"));
+            assert_eq!(
+                (found.count(), results.ruling()),
+                (count, TestRuling::Passed),
+                "{trials:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_traceback_that_ends_the_network_thread_is_shown_and_ends_the_wait() {
+    let error = Some("ValueError: bad (at lamp.py:31)".to_owned());
+    // The model with the second habit fails in the same way, but says nothing.
+    for (trial, habit, silent) in [
+        (Trial::Reset, Habit::LossEndsThread, Habit::NeverReconnects),
+        (Trial::Payloads, Habit::PayloadEndsThread, Habit::HandlerDies),
+    ] {
+        let plan = Plan { trials: vec![trial], ..plan() };
+        let model = |habit| Model { period: Duration::from_mins(1), ..paho(habit) };
+        let (results, time) = play(plan.clone(), model(habit));
+        let outcome = &results.outcomes[0];
+        assert_eq!((outcome.grade, &outcome.error), (Grade::Failed, &error), "{habit:?}");
+        assert!(outcome.fixes[0].contains("callback"), "{outcome:?}");
+        let silent_time = play(plan, model(silent)).1;
+        assert!(
+            time + Duration::from_mins(1) < silent_time,
+            "{habit:?}: {time:?}, {silent_time:?}"
+        );
+    }
+}
+
+#[test]
+fn a_program_that_prints_an_error_and_goes_on_is_not_at_fault() {
+    for habit in [Habit::LogsErrors, Habit::RestartsThread] {
+        assert_eq!(first_finding(&play(plan(), paho(habit)).0), "", "{habit:?}");
+    }
+}
+
+#[test]
+fn only_a_test_with_an_outage_says_that_long_ones_were_not_tried() {
+    let says = |trial| {
+        play(only(trial), paho(Habit::Correct))
+            .0
+            .not_checked()
+            .is_some_and(|text| text.contains("long outages"))
+    };
+    assert_eq!([Trial::Restart, Trial::Kill].map(says), [true, false]);
+}
+
+#[test]
+fn the_end_of_its_work_is_not_blamed_on_a_payload() {
+    let plan =
+        Plan { trials: vec![Trial::Reset, Trial::Payloads], command: None, ..only(Trial::Reset) };
+    let results = play(plan, paho(Habit::FinishesOrHangs)).0;
+    let grades: Vec<_> = results.outcomes.iter().map(|outcome| outcome.grade).collect();
+    assert_eq!(grades, [Grade::Failed, Grade::Skipped], "{:?}", results.outcomes);
 }
 
 #[test]

@@ -17,6 +17,8 @@ use crate::trace::{CableEnds, Endpoint, Entry, Event, Trace, TraceBuilder};
 pub(super) struct Network {
     pub now: Duration,
     pub entries: Vec<Arc<Entry>>,
+    /// What the program has printed.
+    pub output: String,
     subject: Subject,
     broker: Option<Broker>,
     disk: StoredState,
@@ -36,6 +38,7 @@ impl Network {
         let mut network = Self {
             now: Duration::from_secs(1),
             entries,
+            output: String::new(),
             subject,
             broker: None,
             disk,

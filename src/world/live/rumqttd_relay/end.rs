@@ -1,4 +1,5 @@
-//! A relay's client at one of its two brokers.
+//! One end of a relay: the MQTT client that connects to the local or to the remote broker. It makes
+//! the CONNECT and the SUBSCRIBE from the bridge's settings, and remembers what the broker answered.
 
 use std::net::SocketAddr;
 
@@ -38,10 +39,10 @@ impl End {
         Self {
             way,
             address,
-            is_rumqttd: broker.is_some_and(|own| own.engine == Engine::Rumqttd),
+            is_rumqttd: broker.is_some_and(|broker| broker.engine == Engine::Rumqttd),
             max_inflight: broker.map_or_else(
                 || Limits::default().max_inflight_messages,
-                |own| own.settings.limits.max_inflight_messages,
+                |broker| broker.settings.limits.max_inflight_messages,
             ),
             owes_retained: false,
             is_subscribed: false,
@@ -61,6 +62,11 @@ impl End {
         bridge: &BridgeSettings,
     ) -> Result<(QueryClient, bool), String> {
         let is_remote = self.way == Direction::In;
+        // The login is only for the remote broker, and a password needs a user name.
+        let (username, password) = match &bridge.remote_username {
+            Some(username) if is_remote => (Some(username), bridge.remote_password.as_ref()),
+            _ => (None, None),
+        };
         loop {
             let connect = Connect {
                 client_id: self.client(bridge).clone(),
@@ -71,16 +77,13 @@ impl End {
                     bridge.local_cleansession
                 },
                 keep_alive_s: bridge.keepalive_interval.as_secs().try_into().unwrap_or(u16::MAX),
-                username: bridge.remote_username.clone().filter(|_| is_remote),
-                password: bridge
-                    .remote_password
-                    .clone()
-                    .filter(|_| is_remote && bridge.remote_username.is_some())
-                    .map(Into::into),
+                username: username.cloned(),
+                password: password.cloned().map(Into::into),
                 will: self.state_message(bridge, false).map(Into::into),
                 ..Connect::unknown(ProtocolLevel::V311)
             };
-            let (has_flag, has_login) = (connect.bridge, connect.username.is_some());
+            let has_flag = connect.bridge;
+            let has_login = connect.username.is_some();
             let describe = |error| describe_io(&error, self.address);
             let mut socket = QueryClient::open(self.address, connect).await.map_err(describe)?;
             let Packet::ConnAck(answer) = socket.receive().await.map_err(describe)? else {
@@ -184,13 +187,10 @@ impl End {
     fn state_message(&self, bridge: &BridgeSettings, is_up: bool) -> Option<Message> {
         let is_wanted = bridge.notifications
             && (self.way == Direction::Out || !bridge.notifications_local_only);
-        is_wanted.then(|| {
-            Message::new(
-                bridge.notification_topic(),
-                if is_up { "1" } else { "0" },
-                QoS::AtMostOnce,
-                true,
-            )
-        })
+        if !is_wanted {
+            return None;
+        }
+        let payload = if is_up { "1" } else { "0" };
+        Some(Message::new(bridge.notification_topic(), payload, QoS::AtMostOnce, true))
     }
 }

@@ -1,4 +1,5 @@
-//! Runs the `connection` sections that rumqttd can neither run nor accept.
+//! Runs the bridges (`connection` sections) that rumqttd can neither run nor accept. A pair of
+//! ordinary clients, called a relay, takes the place of each.
 //!
 //! ```text
 //! local broker <--- client ---[ splice ]--- client ---> the bridge's cable ---> remote broker
@@ -62,13 +63,13 @@ impl Relays {
         thread: &Handle,
     ) -> Self {
         let LocalBroker { board, broker, address } = local;
-        let (mut relays, system) = (BTreeMap::new(), context.system);
+        let mut relays = BTreeMap::new();
+        let system = context.system;
         for (index, bridge) in broker.settings.bridges.iter().enumerate() {
-            let Some(remote) =
-                cables[index].addresses().next().filter(|_| system.is_relay(broker, index))
-            else {
+            if !system.is_relay(broker, index) {
                 continue;
-            };
+            }
+            let Some(remote) = cables[index].addresses().next() else { continue };
             let other = system.target_broker(&system.broker_at(&bridge.addresses[0]));
             let ends = [
                 End::new(Direction::Out, address, Some(broker)),
@@ -121,7 +122,8 @@ impl Relays {
         for (index, mut bridge) in self.statuses() {
             let client = &broker.settings.bridges[index].local_clientid;
             for session in status.sessions.extract_if(.., |session| session.client == *client) {
-                (bridge.queued, bridge.waiting) = (session.queued, session.waiting);
+                bridge.queued = session.queued;
+                bridge.waiting = session.waiting;
             }
             status.bridges.insert(index.min(status.bridges.len()), bridge);
         }

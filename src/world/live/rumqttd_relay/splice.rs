@@ -48,7 +48,8 @@ impl<'a> Splice<'a> {
 
     /// A packet of one broker, as the other one gets it. It may make room for [`Self::next_waiting`].
     pub(super) fn pass(&mut self, way: Direction, packet: Packet) -> Option<Packet> {
-        let (from, to) = (way as usize, way.opposite() as usize);
+        let from = way as usize;
+        let to = way.opposite() as usize;
         match &packet {
             Packet::Publish(publish) if publish.packet_id.is_some() && !self.has_room(way) => {
                 self.senders[from].waiting.push_back(publish.clone());
@@ -92,7 +93,8 @@ impl<'a> Splice<'a> {
     }
 
     fn publish(&mut self, way: Direction, publish: &Publish) -> Option<Publish> {
-        let (from, to) = (way as usize, way.opposite() as usize);
+        let from = way as usize;
+        let to = way.opposite() as usize;
         // A session may have the subscription of a rule that was removed.
         let mut topic = self.bridge.rules.forward(way, &publish.topic).map(|(_, topic)| topic);
         if self.is_rumqttd[to]
@@ -104,10 +106,13 @@ impl<'a> Splice<'a> {
             topic = None;
         }
         if let Some(id) = publish.packet_id {
-            let (sender, is_qos2) = (&mut self.senders[from], publish.qos == QoS::ExactlyOnce);
+            let sender = &mut self.senders[from];
+            let is_qos2 = publish.qos == QoS::ExactlyOnce;
             if topic.is_some() {
                 sender.published.passed_on(id.get());
-                sender.unreleased.extend(is_qos2.then_some(id));
+                if is_qos2 {
+                    sender.unreleased.insert(id);
+                }
             } else {
                 let answer = if is_qos2 { Packet::PubRec } else { Packet::PubAck };
                 sender.published.answer_instead(id.get(), answer(id.into()));
@@ -115,7 +120,9 @@ impl<'a> Splice<'a> {
         }
         let topic = topic?;
         for (end, name) in [(from, &publish.topic), (to, &topic)] {
-            if let Some(synced) = self.senders[end].synced.as_mut().filter(|_| publish.retain) {
+            if publish.retain
+                && let Some(synced) = &mut self.senders[end].synced
+            {
                 synced.insert(name.clone());
             }
         }
@@ -220,7 +227,8 @@ mod tests {
 
     #[test]
     fn only_rumqttd_is_spared_the_pubrel_of_an_earlier_connection() {
-        let (bridge, pubrel) = (bridge(), Packet::PubRel(id(7).into()));
+        let bridge = bridge();
+        let pubrel = Packet::PubRel(id(7).into());
         let mut splice = Splice::new(&bridge, [false, true], [20; 2]);
         assert_eq!(
             (splice.pass(In, pubrel.clone()), splice.next_answer(In)),

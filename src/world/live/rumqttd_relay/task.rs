@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, interval_at, sleep, timeout};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep, timeout};
 
 use super::end::End;
 use super::retained::RetainedSync;
@@ -63,10 +63,11 @@ impl Task {
         let restart = self.bridge.restart;
         let mut wait = restart.base;
         loop {
-            let (began, mut is_hurried) = (Instant::now(), false);
-            let mut command = match self.connection(&mut commands, &mut is_hurried).await {
+            let began = Instant::now();
+            let mut retry_at_once = false;
+            let mut command = match self.connection(&mut commands, &mut retry_at_once).await {
                 Ok(command) => command,
-                Err(_) if is_hurried => continue,
+                Err(_) if retry_at_once => continue,
                 Err(reason) => {
                     if began.elapsed() >= restart.stable {
                         wait = restart.base;
@@ -92,22 +93,25 @@ impl Task {
         }
     }
 
-    /// Runs until it fails, or until a command ends it. `is_hurried` is set by a retry that an attempt may have come too early for.
+    /// Connects and forwards, until that fails or a command ends it. `retry_at_once` is set if a
+    /// `Start` or `Retry` arrives while it connects: that attempt may have begun before the broker
+    /// ran, so no pause must follow its failure.
     async fn connection(
         &mut self,
         commands: &mut mpsc::UnboundedReceiver<BridgeCommand>,
-        is_hurried: &mut bool,
+        retry_at_once: &mut bool,
     ) -> Result<Option<BridgeCommand>, String> {
         self.set_state(BridgeState::Connecting);
+        let limit = self.bridge.keepalive_interval;
         let (mut sockets, is_new) = tokio::select! {
-            connected = timeout(self.bridge.keepalive_interval, self.connect()) => connected.map_err(|_| NO_ANSWER)??,
-            command = next_end(commands, || *is_hurried = true) => return Ok(command),
+            connected = timeout(limit, self.connect()) => connected.map_err(|_| NO_ANSWER)??,
+            command = next_ending_command(commands, || *retry_at_once = true) => return Ok(command),
         };
-        *is_hurried = false;
+        *retry_at_once = false;
         self.set_state(BridgeState::Connected { since: self.clock.now() });
         let command = tokio::select! {
             Err(reason) = self.forward(&mut sockets, is_new) => return Err(reason),
-            command = next_end(commands, || ()) => command,
+            command = next_ending_command(commands, || ()) => command,
         };
         if command == Some(BridgeCommand::Stop) {
             for (end, socket) in self.ends.iter().zip(&mut sockets) {
@@ -128,6 +132,8 @@ impl Task {
         Ok(([local, remote], [is_local_new, is_remote_new]))
     }
 
+    /// Passes packets between the two brokers until a connection fails. `is_new` says for each
+    /// broker whether its session is new.
     async fn forward(
         &mut self,
         sockets: &mut [QueryClient; 2],
@@ -144,12 +150,9 @@ impl Task {
         for end in ends.iter().filter(|end| syncs[end.way as usize] != RetainedSync::Idle) {
             splice.await_retained(end.way);
         }
-        let mut pings =
-            interval_at(Instant::now() + bridge.keepalive_interval, bridge.keepalive_interval);
-        pings.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut retries =
-            interval_at(Instant::now() + SUBSCRIBE_AGAIN_EVERY, SUBSCRIBE_AGAIN_EVERY);
-        retries.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut pings = ticks(bridge.keepalive_interval);
+        let mut retries = ticks(SUBSCRIBE_AGAIN_EVERY);
+        // For each broker: whether it has sent nothing since the last PINGREQ.
         let mut is_silent = [false; 2];
         loop {
             let [local, remote] = sockets;
@@ -191,6 +194,7 @@ impl Task {
                 while let Some(answer) = splice.next_answer(end.way) {
                     sockets[end.way as usize].queue(&answer);
                 }
+                // Retained messages cross only when they cannot overtake other messages.
                 if !end.is_subscribed || !splice.is_idle(end.way) {
                     continue;
                 }
@@ -214,6 +218,13 @@ impl Task {
     fn set_state(&self, state: BridgeState) {
         self.status.send_modify(|status| status.state = state);
     }
+}
+
+/// A timer that ticks after each `period`, and not at once.
+fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval_at(Instant::now() + period, period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
 }
 
 /// Sends the first packets of a new connection to one of the brokers. Returns what remains to be done for its retained messages.
@@ -253,14 +264,18 @@ fn send_on(
             return;
         }
         status.send_modify(|status| {
-            *if way == Direction::Out { &mut status.sent } else { &mut status.received } += 1;
+            if way == Direction::Out {
+                status.sent += 1;
+            } else {
+                status.received += 1;
+            }
         });
     }
     socket.queue(packet);
 }
 
 /// Waits for a command that ends a connection; none if no more can come.
-async fn next_end(
+async fn next_ending_command(
     commands: &mut mpsc::UnboundedReceiver<BridgeCommand>,
     mut on_retry: impl FnMut(),
 ) -> Option<BridgeCommand> {

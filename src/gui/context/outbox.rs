@@ -1,0 +1,144 @@
+//! What windows send: requests to the world and to the application. Only
+//! [`Outbox::send_quit`] may block.
+//!
+//! ```text
+//! window --- Request ----> world
+//!        --- AppRequest -> application: this window was closed, show only one window
+//! ```
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
+use egui::{Context, ViewportId};
+
+use crate::system::{Command, HostName, NodeName};
+use crate::world::request::Request;
+
+/// How long to wait until a busy world takes the last command.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a window asks of the application, not of the world.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum AppRequest {
+    /// The user closed this program's window.
+    WindowClosed(NodeName),
+    /// Show this program's window again, if the user had it open.
+    Reopen(NodeName),
+    /// Show this program in a window of its own.
+    OwnWindow(NodeName),
+    /// Add a client to this host's broker.
+    AddClient(HostName),
+    /// Switch between the Lab as the only window, and a window for each program.
+    ToggleWindows,
+    /// A request was not sent, because too many wait for the world.
+    WorldIsBusy,
+}
+
+/// Sends requests. Every window has a clone.
+#[derive(Debug, Clone)]
+pub(crate) struct Outbox {
+    world: Sender<Request>,
+    app: Sender<AppRequest>,
+    ctx: Context,
+    /// See [`Self::sent`].
+    sent: Arc<AtomicU64>,
+    /// See [`Self::publisher`].
+    publisher: Arc<Mutex<Option<NodeName>>>,
+}
+
+impl Outbox {
+    /// An outbox that sends to `world`, and the receiver of the application's requests.
+    pub(crate) fn new(ctx: &Context, world: Sender<Request>) -> (Self, Receiver<AppRequest>) {
+        let (app, receiver) = crossbeam_channel::unbounded();
+        let sent = Arc::default();
+        let publisher = Arc::default();
+        (Self { world, app, ctx: ctx.clone(), sent, publisher }, receiver)
+    }
+
+    /// Sends a request to the world without waiting. If the channel is full, the Lab shows an error.
+    pub(crate) fn send(&self, request: impl Into<Request>) {
+        let request = request.into();
+        self.sent.fetch_add(1, Ordering::Relaxed);
+        if let Request::Command(command) = &request {
+            match command {
+                Command::Publish { program, .. } | Command::Message { program, .. } => {
+                    *self.publisher() = Some(program.clone());
+                }
+                Command::Toggle { .. } | Command::Set { .. } | Command::FreshStart => {
+                    *self.publisher() = None;
+                }
+                _ => {}
+            }
+        }
+        match self.world.try_send(request) {
+            Ok(()) => {}
+            Err(TrySendError::Full(_)) => self.request(AppRequest::WorldIsBusy),
+            // The windows close by themselves after the world has ended.
+            Err(TrySendError::Disconnected(_)) => tracing::debug!("the world has ended already"),
+        }
+    }
+
+    /// The program that the user has last told to publish, unless a sensor was clicked since.
+    pub(crate) fn publisher(&self) -> MutexGuard<'_, Option<NodeName>> {
+        self.publisher.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// How many requests all windows have sent to the world.
+    pub(crate) fn sent(&self) -> u64 {
+        self.sent.load(Ordering::Relaxed)
+    }
+
+    /// Tells the world to end. This waits if the channel is full, because the program waits for the
+    /// world and would hang if the command were lost.
+    pub(crate) fn send_quit(&self) {
+        // A browser has no clock for the timeout, and its channel has room here.
+        if self.world.try_send(Command::Quit.into()).is_ok() {
+            return;
+        }
+        match self.world.send_timeout(Command::Quit.into(), QUIT_TIMEOUT) {
+            Ok(()) => {}
+            Err(SendTimeoutError::Timeout(_)) => {
+                tracing::error!(
+                    "the system accepted no command for 5 s, so it could not be stopped"
+                );
+            }
+            Err(SendTimeoutError::Disconnected(_)) => {
+                tracing::debug!("the world has ended already");
+            }
+        }
+    }
+
+    /// Sends a request to the application and wakes it.
+    pub(crate) fn request(&self, request: AppRequest) {
+        // The application holds the receiver while there are windows.
+        if let Err(error) = self.app.send(request) {
+            tracing::debug!(%error, "the application has ended already");
+        }
+        self.ctx.request_repaint_of(ViewportId::ROOT);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conf::scenario::PrivateStep;
+    use crate::world::request::LiveRequest;
+
+    #[test]
+    fn a_full_channel_is_an_error_and_an_ended_world_is_not() {
+        let (sender, commands) = crossbeam_channel::bounded(1);
+        let (outbox, requests) = Outbox::new(&Context::default(), sender);
+        outbox.send(Command::FreshStart);
+        assert!(requests.try_recv().is_err());
+        outbox.send(PrivateStep::Console("mosquitto_sub -t a -u ann -P secret".to_owned()));
+        outbox.send(LiveRequest::Decline);
+        assert_eq!(requests.try_iter().collect::<Vec<_>>(), [const { AppRequest::WorldIsBusy }; 2]);
+        assert_eq!(commands.try_iter().count(), 1);
+        drop(commands);
+        outbox.send(Command::FreshStart);
+        outbox.send_quit();
+        assert!(requests.try_recv().is_err());
+    }
+}

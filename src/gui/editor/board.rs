@@ -1,0 +1,340 @@
+//! What can be changed of a board: its title, its sensors, and where its bridges lead.
+
+use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
+use lucide_icons::Icon;
+
+use super::{Files, program};
+use crate::files::edit::{SensorId, SensorText};
+use crate::files::folder::Folder;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::style::theme;
+use crate::gui::style::tokens::space;
+use crate::gui::texts::names;
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::controls;
+use crate::program::command;
+use crate::system::{BridgeName, HostName};
+use crate::world::Snapshot;
+use crate::world::snapshot::HostView;
+
+/// What the user is typing. It becomes a change when the field loses the focus.
+#[derive(Debug, Default)]
+pub(crate) struct BoardForm {
+    board: Option<HostName>,
+    title: String,
+    /// The sensors of each program.
+    sensors: Vec<(String, Vec<Row>)>,
+    /// The sensors of the other boards, and whether this board shows them.
+    shown: Vec<(SensorId, bool)>,
+    /// The keys of its commands, and of its programs without sensors.
+    programs: Vec<toml::Table>,
+    /// The command that is to replace one of its built-in programs.
+    command: String,
+}
+
+/// A sensor, and its texts for [`SENSOR_KEYS`].
+type Row = (SensorText, [String; 2]);
+/// The keys of a sensor in `scenario.toml` that have a field, each with the name and the hint of that field.
+const SENSOR_KEYS: [(&str, &str, &str); 2] =
+    [("unit", "Unit", "unit"), ("every", "Interval", "every")];
+
+impl BoardForm {
+    /// Lets the next frame read the files again.
+    pub(crate) fn forget(&mut self) {
+        self.board = None;
+    }
+
+    /// Shows the form. Returns why a change is not possible, or the name of a new bridge.
+    pub(crate) fn show(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        host: &HostView,
+        files: &mut Files,
+        outbox: &Outbox,
+    ) -> Result<Option<BridgeName>, String> {
+        if self.board.as_ref() != Some(&host.name) {
+            self.read(host, files);
+        }
+        let mut result = Ok(None);
+        let board = host.name.as_str();
+        ui.horizontal_wrapped(|ui| {
+            if field(ui, &mut self.title, 140.0, "", &format!("Title of {}", host.title)) {
+                let what = format!("Renamed {} to {}", host.title, self.title);
+                let title = &self.title;
+                result = files
+                    .change(&what, outbox, |folder| folder.rename_board(board, title))
+                    .map(|()| None);
+            }
+            if host.broker().is_some() {
+                bridge_menu(ui, snapshot, host, files, outbox, &mut result);
+            }
+            let hint = "Copy this board as text. Ctrl+V on the map adds the copy.";
+            let copy = Button::quiet("Copy").of(&host.title).hint(hint);
+            if let Err(why) = copy.copies(ui, || files.source.folder.copy_board(board)) {
+                result = Err(why);
+            }
+            if Button::symbol(Icon::Trash2, "Delete").of(&host.title).clicked(ui) {
+                let what = format!("Deleted {}", host.title);
+                result =
+                    files.change(&what, outbox, |folder| folder.remove_board(board)).map(|()| None);
+            }
+        });
+        for (program, sensors) in &mut self.sensors {
+            if let Some(changed) = show_sensors(ui, snapshot, program, sensors, files, outbox) {
+                result = changed.map(|()| None);
+            }
+        }
+        if host.broker().is_some() && self.choose_shown(ui, snapshot) {
+            let shown = self.shown.iter().filter(|(_, is_shown)| *is_shown);
+            let wanted = shown.map(|(id, _)| id.clone()).collect();
+            let what = format!("Changed which sensors {} shows", host.title);
+            let changed = files.change(&what, outbox, |folder| folder.show_sensors(board, &wanted));
+            result = changed.map(|()| None);
+        }
+        for keys in &self.programs {
+            let name = program::name(keys);
+            for (key, value) in program::show(ui, keys) {
+                result = files
+                    .change(&format!("Changed {}", names::in_words(name)), outbox, |folder| {
+                        program::check(key, &value)?;
+                        folder.set_program_key(name, key, value)
+                    })
+                    .map(|()| None);
+            }
+        }
+        if let Some(replaced) = self.offer_command(ui, snapshot, host, files, outbox) {
+            result = replaced.map(|()| None);
+        }
+        if result.is_err() {
+            self.forget();
+        }
+        result
+    }
+
+    /// A field for a command, and a button for each built-in program that it can replace. Returns the result of a change.
+    fn offer_command(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        host: &HostView,
+        files: &mut Files,
+        outbox: &Outbox,
+    ) -> Option<Result<(), String>> {
+        let programs: Vec<_> =
+            host.programs().filter(|program| program.setup.is_built_in()).collect();
+        if programs.is_empty() || snapshot.lab.live.is_none() {
+            return None;
+        }
+        let shown = CollapsingHeader::new("Use your own program").show(ui, |ui| {
+            let text = "It gets the broker's address in MQTT_HOST and MQTT_PORT, \
+                        and each click on its standard input.";
+            controls::remark(ui, text);
+            let label = "Command of your own program";
+            controls::field(ui, &mut self.command, 260.0, "python3 card1.py", label);
+            let mut clicked = None;
+            ui.horizontal_wrapped(|ui| {
+                for program in &programs {
+                    let title = names::part(&snapshot.system, program.name.as_str());
+                    if Button::new(format!("Replace {title}")).clicked(ui) {
+                        clicked = Some((&program.name, title));
+                    }
+                }
+            });
+            clicked
+        });
+        let (program, title) = shown.body_returned??;
+        Some(files.change(&format!("Replaced {title} by your own program"), outbox, |folder| {
+            folder.replace_by_command(program.as_str(), &command::words(&self.command)?)
+        }))
+    }
+
+    /// A box for each sensor of the other boards. Returns whether one was clicked.
+    fn choose_shown(&mut self, ui: &mut Ui, snapshot: &Snapshot) -> bool {
+        if self.shown.is_empty() {
+            return false;
+        }
+        let mut is_changed = false;
+        CollapsingHeader::new("Shows values of")
+            .id_salt(&self.board)
+            .default_open(self.sensors.is_empty())
+            .show(ui, |ui| {
+                for sensors in
+                    self.shown.chunk_by_mut(|((one, _), _), ((other, _), _)| one == other)
+                {
+                    let ((board, _), _) = &sensors[0];
+                    let host = snapshot.hosts.iter().find(|host| host.name.as_str() == board);
+                    let title = host.map_or("", |host| &host.title);
+                    ui.horizontal_wrapped(|ui| {
+                        ui.label(format!("{title}:"));
+                        for ((_, name), is_shown) in sensors {
+                            let choice = ui.checkbox(is_shown, &*name);
+                            choice.widget_info(|| {
+                                WidgetInfo::selected(
+                                    Role::CheckBox,
+                                    true,
+                                    *is_shown,
+                                    format!("Show {name} of {title}"),
+                                )
+                            });
+                            is_changed |= choice.changed();
+                        }
+                    });
+                }
+            });
+        is_changed
+    }
+
+    /// Fills the form from the files.
+    fn read(&mut self, host: &HostView, files: &Files) {
+        self.board = Some(host.name.clone());
+        self.title.clone_from(&host.title);
+        let programs = host.programs().filter(|program| program.setup.kind.name == "sensors");
+        let programs = programs.filter(|program| {
+            program.setup.facts.sensors.is_empty() || program.setup.facts.buttons().next().is_some()
+        });
+        let sensors = programs.map(|program| {
+            let name = program.name.to_string();
+            let [units, intervals] =
+                SENSOR_KEYS.map(|(key, ..)| files.source.folder.sensor_keys(&name, key));
+            let sensors = files
+                .source
+                .folder
+                .sensors(&name)
+                .into_iter()
+                .zip(units.into_iter().zip(intervals).map(Into::into));
+            (name, sensors.collect())
+        });
+        self.sensors = sensors.collect();
+        self.programs = files.source.folder.program_keys();
+        self.programs.retain(|keys| {
+            host.programs().any(|view| {
+                view.name.as_str() == program::name(keys)
+                    && (view.setup.facts.sensors.is_empty() || view.setup.command().is_some())
+            })
+        });
+        self.shown = files.source.folder.shown_sensors(host.name.as_str());
+    }
+}
+
+/// A menu with the other boards. A bridge to one of them begins here.
+fn bridge_menu(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    host: &HostView,
+    files: &mut Files,
+    outbox: &Outbox,
+    result: &mut Result<Option<BridgeName>, String>,
+) {
+    let hint = "This board's broker connects to the other one. \
+                On the map: drag from \"Bridge\" to the other board.";
+    button::menu(&Button::new("Bridge to…").hint(hint).show(ui), 220.0, |ui| {
+        let others = snapshot.hosts.iter().filter(|other| other.name != host.name);
+        for other in others.filter(|other| other.broker().is_some()) {
+            if Button::item(&other.title).clicked(ui) {
+                *result = add_bridge(snapshot, &host.name, &other.name, files, outbox).map(Some);
+            }
+        }
+    });
+}
+
+/// Adds a bridge that takes what the first board publishes to the other one. Returns its name.
+pub(crate) fn add_bridge(
+    snapshot: &Snapshot,
+    from: &HostName,
+    to: &HostName,
+    files: &mut Files,
+    outbox: &Outbox,
+) -> Result<BridgeName, String> {
+    let login = snapshot.system.known_login(to);
+    let title = |name: &HostName| {
+        let host = snapshot.hosts.iter().find(|host| host.name == *name);
+        host.map_or_else(|| name.to_string(), |host| host.title.clone())
+    };
+    let what = format!("Added a bridge from {} to {}", title(from), title(to));
+    let edit = |folder: &mut Folder| folder.add_bridge(from.as_str(), to.as_str(), login);
+    files.change(&what, outbox, edit).map(|name| BridgeName::new(&name))
+}
+
+/// Shows a row for each sensor. Returns the result of a change.
+fn show_sensors(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    program: &str,
+    sensors: &mut [Row],
+    files: &mut Files,
+    outbox: &Outbox,
+) -> Option<Result<(), String>> {
+    // What the change is called, the index of its sensor, and the new sensor; none removes it.
+    let mut change = None;
+    let mut result = None;
+    let title = names::part(&snapshot.system, program);
+    ui.label(theme::bold(&title));
+    for (at, (sensor, texts)) in sensors.iter_mut().enumerate() {
+        let name = sensor.name.clone();
+        ui.horizontal_wrapped(|ui| {
+            let renamed =
+                field(ui, &mut sensor.name, 84.0, "name", &format!("Name of sensor {name}"));
+            let hint = "OK or KO";
+            let label = format!("Values of sensor {name}");
+            if field(ui, &mut sensor.values, 140.0, hint, &label) || renamed {
+                change = Some((
+                    format!("Changed the sensor \"{}\"", sensor.name),
+                    at,
+                    Some(sensor.clone()),
+                ));
+            }
+            if Button::symbol(Icon::X, "Remove").of(&format!("sensor {name}")).clicked(ui) {
+                change = Some((format!("Removed the sensor \"{name}\""), at, None));
+            }
+        });
+        ui.horizontal(|ui| {
+            ui.add_space(space::XL);
+            for ((key, label, hint), text) in SENSOR_KEYS.into_iter().zip(texts) {
+                if field(ui, text, 84.0, hint, &format!("{label} of sensor {name}")) {
+                    result = Some(files.change(
+                        &format!("Changed the sensor \"{name}\""),
+                        outbox,
+                        |folder| folder.set_sensor_key(program, at, key, text),
+                    ));
+                }
+            }
+        });
+    }
+    if Button::new("Add sensor").icon(Icon::Plus).of(&format!("to {title}")).clicked(ui) {
+        change = Some(("Added a sensor".to_owned(), sensors.len(), Some(SensorText::default())));
+    }
+    controls::remark(
+        ui,
+        "Values can be a list (shut, open) or a range (10 to 40), with a unit and an interval in seconds.",
+    );
+    let Some((what, at, new)) = change else { return result };
+    Some(files.change(&what, outbox, |folder| match &new {
+        Some(new) => folder.edit_sensor(program, at, new),
+        None => folder.change_sensor(program, at, None),
+    }))
+}
+
+/// A field of one line. Returns whether the user has changed it and left it, with Enter or otherwise.
+pub(crate) fn field(ui: &mut Ui, text: &mut String, width: f32, hint: &str, label: &str) -> bool {
+    let shown = text.clone();
+    let edit = controls::field(ui, text, width, hint, label);
+    // egui keeps the text from before the first keystroke, for Escape and for the comparison.
+    let before = edit.id.with("text before");
+    if edit.changed() {
+        ui.data_mut(|data| {
+            data.get_temp_mut_or(before, shown);
+        });
+    }
+    if !edit.lost_focus() {
+        return false;
+    }
+    let old = ui.data_mut(|data| data.remove_temp::<String>(before));
+    if ui.input(|input| input.key_pressed(Key::Escape)) {
+        if let Some(old) = old {
+            *text = old;
+        }
+        return false;
+    }
+    old.is_some_and(|old| old != *text)
+}

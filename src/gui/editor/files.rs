@@ -1,0 +1,465 @@
+//! The files of the system that runs. When they change, the system follows, and each change can be undone.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::Suggestion;
+use super::origin::Origin;
+use crate::conf::EngineOverride;
+use crate::files::folder::Folder;
+use crate::files::folder::home::Home;
+use crate::gui::context::outbox::Outbox;
+use crate::gui::texts::names;
+use crate::lint;
+use crate::run::spec::RunSpec;
+use crate::system::{Command, System};
+use crate::text::joined;
+
+/// How many changes can be undone.
+const MAX_UNDO: usize = 100;
+
+/// What *Undo* calls the change that applies text which the user has typed.
+pub(crate) const APPLIED_TEXT: &str = "Applied the changed text";
+const RESET: &str = "Reset";
+/// What *Undo* calls typed text that is not applied yet.
+const TYPED_TEXT: &str = "The typed text";
+/// The error of everything that needs a disk.
+const NO_DISK: &str = "there is no disk here";
+
+/// The texts of files, by their names.
+pub(crate) type Texts = BTreeMap<String, String>;
+
+/// The files of the scenario that runs, and the functions that save them.
+#[derive(Debug, Clone)]
+pub struct Source {
+    /// The files as they run now.
+    pub folder: Folder,
+    /// The engines that replace those of the scenario.
+    pub engines: Vec<EngineOverride>,
+    /// The name of this machine, for the client ids of bridges.
+    pub host: String,
+    pub disk: Disk,
+    /// Where the files of a changed system are kept until the user saves them.
+    pub draft: Option<PathBuf>,
+    /// The address of the web page, for links.
+    pub page: String,
+}
+
+/// How files are written. By default, there is no disk.
+#[derive(Debug, Clone, Copy)]
+pub struct Disk {
+    /// Writes all files to a new folder.
+    pub save_as: fn(&Folder, &Path) -> Result<(), String>,
+    /// Replaces the old text of a file by a new one.
+    pub replace_text: fn(&Path, &str, &str) -> Result<(), String>,
+    /// Writes all files to a folder of the program's own.
+    pub keep: fn(&Folder, &Path) -> Result<(), String>,
+    /// Removes that folder.
+    pub forget: fn(&Path),
+}
+
+impl Default for Disk {
+    fn default() -> Self {
+        Self {
+            save_as: |_, _| Err(NO_DISK.to_owned()),
+            replace_text: |_, _, _| Err(NO_DISK.to_owned()),
+            keep: |_, _| Err(NO_DISK.to_owned()),
+            forget: |_| {},
+        }
+    }
+}
+
+impl Source {
+    /// Files that nothing can save.
+    pub fn new(folder: Folder, host: &str) -> Self {
+        let engines = Vec::new();
+        let disk = Disk::default();
+        let draft = None;
+        let page = String::new();
+        Self { folder, engines, host: host.to_owned(), disk, draft, page }
+    }
+
+    /// Where the user's own programs run: in the scenario's folder, and for unsaved work in that of its origin.
+    #[cfg(feature = "live")]
+    pub(crate) fn working_folder(folder: &Folder) -> Option<PathBuf> {
+        if folder.is_draft() {
+            Origin::of(folder)?.place
+        } else {
+            folder.path().map(Path::to_owned)
+        }
+    }
+
+    /// The system of these files. The fixes of its findings are not verified, because each edit would wait for that.
+    pub(crate) fn system(&self) -> Result<System, String> {
+        let Self { folder, engines, host, .. } = self;
+        let opened = folder.open_with(host, engines).map_err(|error| error.to_string())?;
+        let findings = lint::check_scenario_quickly(&opened).into();
+        let mut system = System { findings, ..System::build(&folder.name, opened)? };
+        if let Some(project) = &folder.project {
+            // The copies have none of the real ports, logins and wrong lines.
+            let real = lint::check_lines_and_ports(&lint::System::of_project(project));
+            system.findings = real.into_iter().chain(system.findings.iter().cloned()).collect();
+        }
+        Ok(system)
+    }
+}
+
+/// The files that the user edits, those that run, and the history of their changes.
+#[derive(Debug)]
+pub(crate) struct Files {
+    /// Its folder has the texts that the user edits.
+    pub source: Source,
+    pub(super) origin: Option<Origin>,
+    /// Whether the system was opened as a draft.
+    pub is_resumed: bool,
+    /// The texts that run now.
+    running: Texts,
+    /// Their system; none before the first change.
+    running_system: Option<Arc<System>>,
+    undo: Vec<Change>,
+    redo: Vec<Change>,
+    /// What the last change did, until that is shown.
+    pub message: Option<Message>,
+    /// Why the files are not on the disk, until that is shown.
+    pub error: Option<String>,
+    /// How often other files were run.
+    pub changes: u64,
+}
+
+/// What the line at the bottom of the Lab says after a change.
+#[derive(Debug)]
+pub(crate) struct Message {
+    pub text: String,
+    pub suggestion: Option<Suggestion>,
+}
+
+/// A step through the history of changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Step {
+    Undo,
+    Redo,
+}
+
+/// Why other files run now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Change,
+    Undo,
+    Redo,
+}
+
+/// A change in the history, with the texts to which undoing it, or doing it again, leads.
+#[derive(Debug)]
+struct Change {
+    /// In the past tense: "Added a sensor".
+    what: String,
+    /// The same in a word or two, if that sentence is too long for a button.
+    name: Option<String>,
+    texts: Texts,
+    /// What the folder had for the real machines together with these texts. A pasted broker brings its own real files,
+    /// with its passwords.
+    home: Arc<Home>,
+    kind: Kind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Kind {
+    Edit,
+    /// The texts were only typed, and have never run.
+    Typed,
+    /// A reset, which also replaces all of `home`. If the user had typed texts that did not run yet, they are kept here;
+    /// they may have mistakes.
+    Reset(Option<Texts>),
+}
+
+impl Change {
+    fn new(what: &str, texts: Texts, folder: &Folder) -> Self {
+        Self {
+            what: what.to_owned(),
+            name: None,
+            texts,
+            home: Arc::clone(&folder.home),
+            kind: Kind::Edit,
+        }
+    }
+}
+
+impl Files {
+    /// The files are saved, so nothing need be kept.
+    pub(crate) fn forget_draft(&self) {
+        if let Some(draft) = &self.source.draft {
+            (self.source.disk.forget)(draft);
+        }
+    }
+
+    /// Keeps the texts, so that they are there after a crash, or after another system was opened. Without a change, there
+    /// is nothing to keep.
+    pub(crate) fn keep_draft(&mut self) {
+        let Source { folder, draft, disk, .. } = &self.source;
+        let kept = match &self.origin {
+            Some(origin) if origin.has_files_of(folder) => return self.forget_draft(),
+            Some(origin) => draft.as_ref().map(|path| (disk.keep)(&origin.draft(folder), path)),
+            None => draft.as_ref().map(|path| (disk.keep)(folder, path)),
+        };
+        self.error = kept
+            .and_then(Result::err)
+            .map(|why| format!("This change is only in this window: {why}"));
+    }
+
+    pub(crate) fn new(mut source: Source) -> Self {
+        let origin = Origin::of(&source.folder);
+        let is_resumed = source.folder.is_draft();
+        if let Some(origin) = &origin
+            && is_resumed
+        {
+            origin.resume(&mut source.folder);
+        }
+        let running = source.folder.files.clone();
+        Self {
+            origin,
+            is_resumed,
+            source,
+            running,
+            running_system: None,
+            undo: Vec::new(),
+            redo: Vec::new(),
+            message: None,
+            error: None,
+            changes: 0,
+        }
+    }
+
+    pub(crate) fn is_origin_of(&self, draft: &Folder) -> bool {
+        self.origin.as_ref().is_some_and(|origin| origin.is_of(draft))
+    }
+
+    /// Says that these texts run, and not those of the source.
+    pub(crate) fn set_running(&mut self, texts: Texts) {
+        self.running = texts;
+    }
+
+    /// Whether the user has edited texts that do not run yet.
+    pub(crate) fn is_edited(&self) -> bool {
+        self.source.folder.files != self.running
+    }
+
+    /// Goes back to the texts that run.
+    pub(crate) fn revert(&mut self) {
+        let texts = std::mem::replace(&mut self.source.folder.files, self.running.clone());
+        self.redo.push(Change {
+            kind: Kind::Typed,
+            ..Change::new(TYPED_TEXT, texts, &self.source.folder)
+        });
+    }
+
+    /// The system of the edited texts.
+    ///
+    /// # Errors
+    /// In words, when it cannot run.
+    pub(crate) fn system(&self) -> Result<Arc<System>, String> {
+        self.source.system().map(Arc::new)
+    }
+
+    /// A link that opens the system that runs, in simulated time.
+    ///
+    /// # Errors
+    /// When the files cannot be written in one line.
+    pub(crate) fn link(&self) -> Result<String, String> {
+        let mut folder = self.source.folder.clone();
+        folder.files.clone_from(&self.running);
+        let run = RunSpec::new(folder, 0).to_compact_string().map_err(|why| why.to_string())?;
+        Ok(format!("{}#{run}", self.source.page))
+    }
+
+    /// Changes the files, and runs them.
+    ///
+    /// # Errors
+    /// When `edit` fails, or when the new files have a mistake. Then nothing has changed.
+    pub(crate) fn change<T>(
+        &mut self,
+        what: &str,
+        outbox: &Outbox,
+        edit: impl FnOnce(&mut Folder) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let before = self.source.folder.clone();
+        let changed = edit(&mut self.source.folder).and_then(|result| {
+            self.source.folder.forget_removed_bridges();
+            self.source.folder.refresh_displays()?;
+            self.source.folder.retitle_after(&before)?;
+            self.source.folder.forget_removed_brokers();
+            Ok((result, self.system()?))
+        });
+        match changed {
+            Ok((result, system)) => {
+                if before.files == self.running {
+                    self.remember(Change::new(what, self.running.clone(), &before));
+                } else {
+                    // Text that the user had typed is applied, too, and can be undone by itself.
+                    self.remember(Change::new(APPLIED_TEXT, self.running.clone(), &before));
+                    self.remember(Change::new(what, before.files.clone(), &before));
+                }
+                self.send(Operation::Change, what, &system, outbox);
+                Ok(result)
+            }
+            Err(why) => {
+                self.source.folder = before;
+                Err(why)
+            }
+        }
+    }
+
+    /// Runs `system`, which is that of the edited texts.
+    pub(crate) fn run(&mut self, what: &str, system: &Arc<System>, outbox: &Outbox) {
+        self.remember(Change::new(what, self.running.clone(), &self.source.folder));
+        self.send(Operation::Change, what, system, outbox);
+    }
+
+    fn remember(&mut self, change: Change) {
+        self.undo.push(change);
+        if self.undo.len() > MAX_UNDO {
+            self.undo.remove(0);
+        }
+        self.redo.clear();
+    }
+
+    /// Returns to the original files, as one change. Returns false if there is no difference.
+    ///
+    /// # Errors
+    /// When these files cannot run.
+    pub(crate) fn reset(&mut self, outbox: &Outbox) -> Result<bool, String> {
+        let Some(original) = self.origin.as_ref().and_then(Origin::original) else {
+            return Ok(false);
+        };
+        if original.files == self.source.folder.files && !self.is_edited() {
+            return Ok(false);
+        }
+        let mut source = self.source.clone();
+        source.folder.files = original.files;
+        source.folder.home = original.home;
+        let system = Arc::new(source.system()?);
+        let typed = if self.is_edited() { Some(self.source.folder.files.clone()) } else { None };
+        let kind = Kind::Reset(typed);
+        self.remember(Change {
+            kind,
+            ..Change::new(RESET, self.running.clone(), &self.source.folder)
+        });
+        self.source = source;
+        self.send(Operation::Change, RESET, &system, outbox);
+        Ok(true)
+    }
+
+    /// Gives the last change a short name.
+    pub(super) fn name_last(&mut self, name: impl Into<String>) {
+        if let Some(last) = self.undo.last_mut() {
+            last.name = Some(name.into());
+        }
+    }
+
+    /// Offers a further change with the message about the last one.
+    pub(super) fn suggest(&mut self, suggestion: Option<Suggestion>) {
+        if let Some(message) = &mut self.message {
+            message.suggestion = suggestion;
+        }
+    }
+
+    pub(crate) fn undo_depth(&self) -> usize {
+        self.undo.len()
+    }
+
+    /// The last change that can be undone, or done again.
+    pub(crate) fn next_step(&self, step: Step) -> Option<&str> {
+        let is_undo = step == Step::Undo;
+        if self.is_edited() {
+            return is_undo.then_some(TYPED_TEXT);
+        }
+        let changes = if is_undo { &self.undo } else { &self.redo };
+        changes.last().map(|change| change.name.as_deref().unwrap_or(&change.what))
+    }
+
+    /// Undoes the last change, or does it again.
+    ///
+    /// # Errors
+    /// When the texts from then cannot run any more.
+    pub(crate) fn step(&mut self, step: Step, outbox: &Outbox) -> Result<(), String> {
+        let is_undo = step == Step::Undo;
+        // Text that was only typed goes and comes back without a change of the running system.
+        if self.is_edited() {
+            if is_undo {
+                self.revert();
+            }
+            return Ok(());
+        }
+        if !is_undo && let Some(typed) = self.redo.pop_if(|change| change.kind == Kind::Typed) {
+            self.source.folder.files = typed.texts;
+            return Ok(());
+        }
+        let changes = if is_undo { &mut self.undo } else { &mut self.redo };
+        let Some(change) = changes.pop() else { return Ok(()) };
+        let mut source = self.source.clone();
+        source.folder.files.clone_from(&change.texts);
+        match change.kind {
+            Kind::Reset(_) => source.folder.home = Arc::clone(&change.home),
+            // Passwords and TLS that the user has chosen since then stay.
+            _ => {
+                Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.home.originals);
+            }
+        }
+        let system = match source.system() {
+            Ok(system) => Arc::new(system),
+            Err(why) => {
+                changes.push(change);
+                return Err(why);
+            }
+        };
+        let opposite_changes = if is_undo { &mut self.redo } else { &mut self.undo };
+        let (kind, typed) = match change.kind {
+            Kind::Reset(typed) => (Kind::Reset(None), typed),
+            kind => (kind, None),
+        };
+        opposite_changes.push(Change {
+            name: change.name.clone(),
+            kind,
+            ..Change::new(&change.what, self.running.clone(), &self.source.folder)
+        });
+        self.source = source;
+        let operation = if is_undo { Operation::Undo } else { Operation::Redo };
+        self.send(operation, &change.what, &system, outbox);
+        if let Some(typed) = typed {
+            self.source.folder.files = typed;
+            self.keep_draft();
+        }
+        Ok(())
+    }
+
+    /// Lets the world run `system`, which is that of the edited texts, and leaves a message about it.
+    fn send(&mut self, operation: Operation, what: &str, system: &Arc<System>, outbox: &Outbox) {
+        let new = self.source.folder.files.clone();
+        let old_texts = std::mem::replace(&mut self.running, new);
+        let old = self.running_system.replace(Arc::clone(system)).or_else(|| {
+            let mut old = self.source.clone();
+            old.folder.files = old_texts;
+            old.system().ok().map(Arc::new)
+        });
+        let restarted = old.map(|old| restarted(&old, system)).unwrap_or_default();
+        let title = match operation {
+            Operation::Change => "",
+            Operation::Undo => "Undone: ",
+            Operation::Redo => "Done again: ",
+        };
+        let text = format!("{title}{what}. {restarted}");
+        self.message = Some(Message { text, suggestion: None });
+        self.changes += 1;
+        self.keep_draft();
+        let files = Arc::new(self.source.folder.clone());
+        outbox.send(Command::ChangeSystem(Arc::clone(system), files));
+    }
+}
+
+/// Which nodes restart because they have other settings.
+fn restarted(old: &System, new: &System) -> String {
+    let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
+    let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));
+    let names: Vec<_> = nodes.map(|node| names::part(new, node.name.as_str())).collect();
+    if names.is_empty() { String::new() } else { format!("Restarted {}.", joined(names, "and")) }
+}

@@ -1,0 +1,270 @@
+//! Saves the system: in the user's own conf files, in its folder, or in a new one with files for each real machine.
+
+use std::path::{Path, PathBuf};
+
+use egui::{Label, Ui};
+use lucide_icons::Icon;
+
+use super::files::{Files, Message};
+use super::origin::Origin;
+use super::save_dialog::Dialog;
+use crate::files::discover::listed;
+use crate::files::folder::Folder;
+use crate::files::folder::transaction::Transaction;
+use crate::files::save::in_place::contents;
+use crate::files::save::machines::{README, is_readme_without_programs};
+use crate::gui::context::outbox::Outbox;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::controls::typed_path;
+use crate::gui::widgets::{IN_BROWSER, dialog};
+
+#[derive(Debug)]
+pub(crate) struct Saving {
+    /// The system as it was opened, or last saved.
+    saved: Folder,
+    /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.
+    place: Option<PathBuf>,
+    pub(super) dialog: Option<Dialog>,
+    /// A save that waits for the user's answer, and the names of the files that another program has changed meanwhile.
+    pub(super) conflict: Option<(Transaction, Vec<String>)>,
+}
+
+/// The entries of the menu.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SaveAction {
+    Save,
+    SaveAs,
+    Machines,
+}
+
+impl Saving {
+    pub(crate) fn new(files: &Files) -> Self {
+        let folder = &files.source.folder;
+        let origin = files.origin.as_ref();
+        let before_draft = if files.is_resumed { origin.and_then(Origin::folder) } else { None };
+        Self {
+            saved: before_draft.unwrap_or_else(|| folder.clone()),
+            place: origin.and_then(|origin| origin.place.clone()),
+            dialog: None,
+            conflict: None,
+        }
+    }
+
+    /// Whether the user has changed something since the system was opened or saved.
+    pub(crate) fn is_changed(&self, files: &Files) -> bool {
+        files.source.folder.files != self.saved.files
+    }
+
+    pub(crate) fn show_button(&mut self, ui: &mut Ui, files: &mut Files) {
+        let has_place = self.place.is_some() || self.saved.originals.is_some();
+        let can_save = !has_place || self.is_changed(files);
+        let hint =
+            if can_save { "Write the files to the disk" } else { "There are no unsaved changes" };
+        let button = Button::new(if has_place { "Save" } else { "Save…" }).icon(Icon::Save);
+        if button.named("Save rules").hint(hint).enabled(can_save).clicked(ui) {
+            self.begin(SaveAction::Save, files);
+        }
+    }
+
+    /// Writes the changed files, or asks what it must know first.
+    pub(crate) fn begin(&mut self, action: SaveAction, files: &mut Files) {
+        if self.place.is_none()
+            && self.saved.originals.is_some()
+            && let Err(why) = files.system()
+        {
+            files.error = Some(format!(
+                "Not saved, because the real broker would not start with this file: {why}"
+            ));
+            return;
+        }
+        let folder = &mut files.source.folder;
+        // A new board needs an address if the others have one.
+        let lacks_address = || {
+            let boards = folder.machines().len();
+            let only_some_have_one = (1..boards).contains(&folder.machine_confs().len());
+            only_some_have_one && boards > self.saved.machines().len()
+        };
+        // An undo can take all addresses away, and saving would then remove the files of all machines.
+        let has_lost_addresses = !folder.machines().is_empty()
+            && folder.machine_confs().is_empty()
+            && !self.saved.machine_confs().is_empty();
+        let needs_no_dialog = action == SaveAction::Save
+            && !has_lost_addresses
+            && !lacks_address()
+            && folder.secure(folder.home.security.clone()).is_ok();
+        if needs_no_dialog && let Some(changes) = self.changes(folder) {
+            return self.write_or_ask(changes, files);
+        }
+        let mut dialog = Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none());
+        dialog.is_about_machines |= action == SaveAction::Machines || has_lost_addresses;
+        if has_lost_addresses {
+            dialog.use_addresses(&self.saved.machines(), folder);
+        }
+        self.dialog = Some(dialog);
+    }
+
+    /// What changes on the disk; none if the system has no place there for it.
+    fn changes(&self, edited: &Folder) -> Option<Transaction> {
+        if let Some(place) = &self.place {
+            let all = |folder: &Folder| {
+                contents(folder.machine_files().into_iter().chain(folder.own_files()).collect())
+            };
+            let mut old = all(&self.saved);
+            let new = all(edited);
+            // While the text of the scenario has a mistake, its machines are not known.
+            old.retain(|path, _| {
+                place.join(path).exists()
+                    && (new.contains_key(path) || !edited.machines().is_empty())
+            });
+            if let Some(text) = old.get_mut(Path::new(README))
+                && let Ok(on_disk) = std::fs::read_to_string(place.join(README))
+                && is_readme_without_programs(&on_disk)
+            {
+                *text = on_disk;
+            }
+            if old == new {
+                // A text editor may have changed a board's file, so that the file for its machine is out of date on the disk.
+                // Leaving that file out of `old` makes it a conflict, and the user is asked.
+                old.retain(|path, text| {
+                    !path.starts_with(crate::files::save::machines::FOLDER)
+                        || std::fs::read_to_string(place.join(path))
+                            .is_ok_and(|on_disk| on_disk == *text)
+                });
+            }
+            return Some(Transaction { folder: place.clone(), old, new });
+        }
+        // Conf files have no place for boards and programs.
+        let boards =
+            |folder: &Folder| folder.scenario().parse::<toml::Table>().ok()?.remove("board");
+        let folder = edited.originals.clone()?;
+        if boards(edited) != boards(&self.saved) {
+            return None;
+        }
+        Some(Transaction {
+            folder,
+            old: self.saved.changed_originals()?,
+            new: edited.changed_originals()?,
+        })
+    }
+
+    fn write_or_ask(&mut self, changes: Transaction, files: &mut Files) {
+        let conflicts = changes.conflicts();
+        if conflicts.is_empty() {
+            self.write(&changes, files);
+        } else {
+            self.conflict = Some((changes, conflicts));
+        }
+    }
+
+    /// Writes the changes, and leaves a message or an error in `files`.
+    pub(super) fn write(&mut self, changes: &Transaction, files: &mut Files) {
+        let texts: Vec<_> = changes.changed().collect();
+        let has_same_files = changes.old.keys().eq(changes.new.keys());
+        let written = changes.check().and_then(|()| match texts[..] {
+            // A change of a single file needs no transaction.
+            [(path, new)] if has_same_files && changes.conflicts().is_empty() => {
+                let replace_text = files.source.disk.replace_text;
+                replace_text(&changes.folder.join(path), &changes.old[path], new)
+            }
+            _ => changes.write(),
+        });
+        let names = listed(
+            texts.iter().filter_map(|(path, _)| Some(path.file_name()?.display().to_string())),
+        );
+        let removed = changes.old.keys().filter(|path| !changes.new.contains_key(*path));
+        let removed = listed(removed.map(|path| path.display().to_string()));
+        let saved = match texts[..] {
+            [] => "No file needed a change.".to_owned(),
+            _ => format!("Saved in {}: {names}.", changes.folder.display()),
+        };
+        match written {
+            Ok(()) if removed.is_empty() => self.done(saved, files),
+            Ok(()) => self.done(format!("{saved} Removed: {removed}."), files),
+            Err(why) => files.error = Some(format!("Not saved: {why}")),
+        }
+    }
+
+    /// Notes that the present files are saved, and says so with `message`.
+    fn done(&mut self, message: String, files: &mut Files) {
+        self.saved = files.source.folder.clone();
+        files.message = Some(Message { text: message, suggestion: None });
+        files.origin = Some(Origin::saved(self.place.clone(), &self.saved));
+        files.forget_draft();
+    }
+
+    /// Shows the dialog or the question while it is open.
+    pub(crate) fn show(&mut self, ui: &Ui, files: &mut Files, outbox: &Outbox) {
+        if let Some((changes, conflicts)) = self.conflict.take() {
+            let modal = dialog::show(ui, "Overwrite these changes?", dialog::SMALL, |ui| {
+                let text = format!(
+                    "Another program has changed {}. Nothing is saved yet.",
+                    listed(conflicts.clone())
+                );
+                ui.add(Label::new(text).wrap());
+                let buttons = [
+                    Button::new("Overwrite"),
+                    Button::primary("Save as…"),
+                    Button::quiet("Cancel"),
+                ];
+                ui.horizontal(|ui| buttons.map(|button| button.clicked(ui))).inner
+            });
+            let [overwrites, saves_as, cancels] = modal.inner;
+            if overwrites {
+                self.write(&changes, files);
+            } else if saves_as {
+                self.begin(SaveAction::SaveAs, files);
+            } else if !cancels && !modal.is_closed {
+                self.conflict = Some((changes, conflicts));
+            }
+        } else if let Some(mut dialog) = self.dialog.take() {
+            let width = dialog::SMALL + 100.0;
+            let modal =
+                dialog::show(ui, dialog.title(), width, |ui| dialog.show(ui, &files.source.folder));
+            let saves = modal.inner;
+            if saves {
+                dialog.error = self.finish(&mut dialog, files, outbox).err();
+            }
+            let is_saved = saves && dialog.error.is_none();
+            if !is_saved && !modal.is_closed {
+                self.dialog = Some(dialog);
+            }
+        }
+    }
+
+    /// Saves the system with the answers of the dialog.
+    pub(super) fn finish(
+        &mut self,
+        dialog: &mut Dialog,
+        files: &mut Files,
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        files.system()?;
+        let chosen = dialog.apply(&files.source.folder)?;
+        let path = dialog.path.as_deref().map(typed_path);
+        if let Some(path) = &path {
+            (files.source.disk.save_as)(&chosen.with_machine_files(), path)?;
+        }
+        files.source.folder.home = chosen.home;
+        if chosen.files != files.source.folder.files {
+            files.change("Added the settings for the real machines", outbox, |folder| {
+                folder.files = chosen.files;
+                Ok(())
+            })?;
+        }
+        match (path, self.changes(&files.source.folder)) {
+            (Some(path), _) => {
+                self.place = if IN_BROWSER { None } else { Some(path.clone()) };
+                let words = if IN_BROWSER { "Saved as" } else { "Saved. To run it: twinboard" };
+                self.done(format!("{words} {}", path.display()), files);
+            }
+            (None, Some(changes)) => self.write_or_ask(changes, files),
+            (None, None) => {}
+        }
+        Ok(())
+    }
+
+    /// The folder of the system, if it has one.
+    pub(crate) fn place(&self) -> Option<&PathBuf> {
+        self.place.as_ref()
+    }
+}

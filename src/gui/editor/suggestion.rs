@@ -1,0 +1,93 @@
+//! The changes that the Lab suggests after another one. Each has a button that makes it.
+
+use super::Files;
+use crate::files::edit::NewTile;
+use crate::gui::context::outbox::Outbox;
+use crate::mqtt::BridgeRule;
+use crate::system::{BridgeName, HostName, System};
+use crate::trace::names;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Suggestion {
+    /// A second bridge between the same boards, with this rule. Many expect a loop from one rule that goes both ways, but a
+    /// loop needs that second bridge.
+    Loop { from: HostName, to: HostName, rule: BridgeRule },
+    /// A tile for the sensor of a new board on the display with this title, and the bridge that it needs.
+    Tile(NewTile, String),
+}
+
+impl Suggestion {
+    /// The suggestion after a rule has got the direction `both`. None if the system may have a loop already, or if the
+    /// bridge leads out of the system.
+    pub(super) fn of_rule(system: &System, bridge: &str, rule: &BridgeRule) -> Option<Self> {
+        let mut bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        if system.findings.iter().any(|finding| finding.id == "loop")
+            || bridges.any(|other| !other.is_known_as_bridge())
+        {
+            return None;
+        }
+        let (node, index) = system.bridge_index(&BridgeName::new(bridge)).ok()?;
+        let to = system.node(node).as_broker()?.bridges[index].remote.as_ref()?;
+        Some(Self::Loop {
+            from: system.hosts[node.host].name.clone(),
+            to: HostName::new(to.as_str()),
+            rule: rule.clone(),
+        })
+    }
+
+    /// The suggestion after a board was added. None if the board publishes nothing, or if the system has no display.
+    pub(super) fn of_board(files: &Files, board: &str) -> Option<Self> {
+        let system = files.system().ok()?;
+        let takes_tiles = files.source.folder.takes_tiles();
+        let programs = || {
+            system.programs().map(|(index, name, program)| {
+                (&system.hosts[index.host], name.as_str(), &program.setup)
+            })
+        };
+        let (topic, _) = programs()
+            .filter(|(host, ..)| host.name.as_str() == board)
+            .find_map(|(.., setup)| setup.facts.publishes.first())?;
+        let (host, display, _) = programs()
+            .find(|(host, name, setup)| host.broker().is_some() && takes_tiles(name, setup))?;
+        let tile = NewTile {
+            source: board.to_owned(),
+            topic: topic.clone(),
+            key: None,
+            board: host.name.to_string(),
+            display: Some(display.to_owned()),
+        };
+        Some(Self::Tile(tile, names::part(&system, display)))
+    }
+
+    /// Its sentence, and the text of its button.
+    pub(crate) fn texts(&self) -> (&'static str, String) {
+        match self {
+            Self::Loop { .. } => (
+                "This makes no loop: no broker sends a message back over the bridge that brought it. A second bridge with this rule would.",
+                "Add that bridge".to_owned(),
+            ),
+            Self::Tile(_, display) => (
+                "Its sensor needs a bridge to reach the other boards.",
+                format!("Show it on {display}"),
+            ),
+        }
+    }
+
+    pub(crate) fn apply(&self, files: &mut Files, outbox: &Outbox) -> Result<(), String> {
+        let system = files.system()?;
+        match self {
+            Self::Loop { from, to, rule } => files.change("Added a bridge", outbox, |folder| {
+                let bridge =
+                    folder.add_bridge(from.as_str(), to.as_str(), system.known_login(to))?;
+                let first_rules = folder.rules_of(&bridge)?;
+                folder.change_rule(&bridge, None, Some(rule))?;
+                first_rules.iter().try_for_each(|old| folder.change_rule(&bridge, Some(old), None))
+            }),
+            Self::Tile(tile, _) => files.change("Added a tile and its bridge", outbox, |folder| {
+                let login = system.known_login(&HostName::new(&tile.board));
+                folder.add_bridge(&tile.source, &tile.board, login)?;
+                folder.add_tile(tile, login)
+            }),
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The end of a report: each problem once, and the worst first.
+
+use std::cmp::Reverse;
+
+use super::problem::{Problem, Severity};
+use super::results::Outcome;
+use super::{Grade, Results, Trial};
+use crate::text::capitalized;
+use crate::verdict::{Cause, Diagnosis};
+
+/// A failure or a likely mistake.
+#[derive(Debug, Clone)]
+pub(crate) struct ListedProblem {
+    /// A sentence without its full stop.
+    pub text: String,
+    /// The trials that have shown it; none for a mistake that only its packets show.
+    pub trials: Vec<Trial>,
+    /// What the program has printed in those trials.
+    pub errors: Vec<String>,
+    pub fix: Option<String>,
+}
+
+impl Outcome {
+    /// Whether one of its problems is among [`Results::listed_problems`].
+    pub(crate) fn is_listed(&self) -> bool {
+        self.problems.iter().any(|(problem, _)| problem.severity(self.trial).is_listed())
+    }
+}
+
+impl Results {
+    /// The failures, and then the likely mistakes.
+    pub(crate) fn listed_problems(&self) -> Vec<ListedProblem> {
+        let mut distinct: Vec<(&Problem, Severity, ListedProblem)> = Vec::new();
+        for outcome in &self.outcomes {
+            // The error belongs to the worst problem of its trial.
+            let mut error = outcome.error.clone();
+            for (problem, fix) in &outcome.problems {
+                let severity = problem.severity(outcome.trial);
+                if !severity.is_listed() {
+                    continue;
+                }
+                let index = distinct
+                    .iter()
+                    .position(|(known, ..)| known.is_same_as(problem))
+                    .unwrap_or_else(|| {
+                        let text = capitalized(&problem.to_string());
+                        let listed = ListedProblem {
+                            text,
+                            trials: Vec::new(),
+                            errors: Vec::new(),
+                            fix: fix.clone(),
+                        };
+                        distinct.push((problem, severity, listed));
+                        distinct.len() - 1
+                    });
+                let (.., listed) = &mut distinct[index];
+                if !listed.trials.contains(&outcome.trial) {
+                    listed.trials.push(outcome.trial);
+                }
+                if let Some(error) = error.take().filter(|error| !listed.errors.contains(error)) {
+                    listed.errors.push(error);
+                }
+            }
+        }
+        distinct.sort_by_key(|(_, severity, _)| Reverse(*severity));
+        let mistakes =
+            self.other_causes().into_iter().filter(|found| found.cause.is_client_mistake());
+        let of_packets = mistakes.map(|found| ListedProblem {
+            text: capitalized(&found.what),
+            trials: Vec::new(),
+            errors: Vec::new(),
+            fix: found.fix.map(str::to_owned),
+        });
+        distinct.into_iter().map(|(.., listed)| listed).chain(of_packets).collect()
+    }
+
+    /// What the warnings say that are usually a choice.
+    pub(crate) fn choices(&self) -> Vec<&'static str> {
+        let mut choices = Vec::new();
+        for (_, severity) in self.problems() {
+            if let Severity::Choice(words) = severity
+                && !choices.contains(&words)
+            {
+                choices.push(words);
+            }
+        }
+        choices
+    }
+
+    /// The first of each cause that the verdict has found, and that no trial has judged.
+    pub(crate) fn other_causes(&self) -> Vec<&Diagnosis> {
+        let mut causes: Vec<_> =
+            self.diagnoses.iter().filter(|found| !self.has_judged(found.cause)).collect();
+        causes.dedup_by_key(|found| found.cause);
+        causes
+    }
+
+    fn problems(&self) -> impl Iterator<Item = (&Problem, Severity)> {
+        self.outcomes.iter().flat_map(|outcome| {
+            outcome.problems.iter().map(|(problem, _)| (problem, problem.severity(outcome.trial)))
+        })
+    }
+
+    /// Whether the trials have brought this cause about, and have judged it by themselves.
+    fn has_judged(&self, cause: Cause) -> bool {
+        let has_found =
+            |test: fn(&Problem) -> bool| self.problems().any(|(problem, _)| test(problem));
+        match cause {
+            Cause::NoSubscribe
+            | Cause::CleanSession
+            | Cause::Qos0Subscription
+            | Cause::StaleWill
+            | Cause::DiskErased
+            | Cause::InMemory
+            | Cause::Refused => true,
+            Cause::NoExpiry => has_found(|problem| matches!(problem, Problem::NoExpiry(_))),
+            Cause::AbandonedSession => {
+                has_found(|problem| matches!(problem, Problem::ChangedId { .. }))
+            }
+            Cause::Defaults => {
+                has_found(|problem| matches!(problem, Problem::StateOverwritten { .. }))
+            }
+            // A program falls silent when a payload or an error has ended its network loop.
+            Cause::Unacknowledged | Cause::KeepAlive => self.outcomes.iter().any(|outcome| {
+                outcome.has_lost_network_thread
+                    || (outcome.trial, outcome.grade) == (Trial::Payloads, Grade::Failed)
+            }),
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! The errors with a stack trace that the program has printed, and when. The world keeps only the end of its output.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::world::lab_view::CommandView;
+use crate::world::printed_error::{ErrorKind, PrintedError, printed_errors};
+
+/// So many of the last ones are kept.
+const MAX_TRACEBACKS: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Tracebacks {
+    /// The number of lines that have been read.
+    lines: usize,
+    /// By the numbers of their lines, each with the time when it was first seen.
+    all: BTreeMap<usize, (Duration, PrintedError)>,
+}
+
+impl Tracebacks {
+    pub(super) fn read(&mut self, program: &CommandView, now: Duration) {
+        if program.line_breaks == self.lines {
+            return;
+        }
+        self.lines = program.line_breaks;
+        let Some((whole_lines, _)) = program.output.rsplit_once('\n') else { return };
+        let first_line = self.lines.saturating_sub(whole_lines.split('\n').count());
+        let oldest = self.all.keys().next().copied().unwrap_or_default();
+        for error in printed_errors(whole_lines) {
+            let line = first_line + error.line;
+            if let Some((_, known)) = self.all.get_mut(&line) {
+                // Its frames may come later than its message.
+                known.place = known.place.take().or(error.place);
+            } else if error.kind > ErrorKind::Line && line >= oldest {
+                self.all.insert(line, (now, error));
+            }
+        }
+        while self.all.len() > MAX_TRACEBACKS {
+            self.all.pop_first();
+        }
+    }
+
+    /// The first of the most telling errors that were seen after the start of a time, and until its end. One that the program has also caught in the `calm` times is routine.
+    pub(super) fn worst(
+        &self,
+        time: &Range<Duration>,
+        calm: &[Range<Duration>],
+    ) -> Option<&PrintedError> {
+        let is_calm =
+            |at: &Duration| *at <= time.start && calm.iter().any(|calm| calm.contains(at));
+        let routine: Vec<_> = self
+            .all
+            .values()
+            .filter(|(at, _)| is_calm(at))
+            .map(|(_, error)| (&error.message, &error.place))
+            .collect();
+        let errors = self
+            .all
+            .values()
+            .filter(|(at, _)| time.start < *at && *at <= time.end)
+            .map(|(_, error)| error);
+        errors
+            .filter(|error| {
+                error.kind > ErrorKind::Traceback
+                    || !routine.contains(&(&error.message, &error.place))
+            })
+            .min_by_key(|error| Reverse(error.kind))
+    }
+
+    /// The last error that has ended a network thread, with its time.
+    pub(super) fn last_of_network_thread(&self) -> Option<&(Duration, PrintedError)> {
+        self.all.values().rfind(|(_, error)| error.kind == ErrorKind::EndedNetworkThread)
+    }
+}

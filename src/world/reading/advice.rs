@@ -1,0 +1,203 @@
+//! Adds advice to the journey of a message that has stopped at a bridge: which `topic` rule is
+//! missing, and what mosquitto would do differently.
+
+use std::cell::LazyCell;
+
+use super::crossing::Crossing;
+use crate::broker::settings::differences::Difference;
+use crate::conf::Engine;
+use crate::conf::mosquitto::rule_line;
+use crate::mqtt::{Direction, Filter, QoS, Topic};
+use crate::system::{Broker, CableName, HostName};
+use crate::trace::Endpoint;
+use crate::verdict::journey::{Hop, HopState, InMosquitto, Journey, Loss, Receiver, Visit};
+use crate::world::Snapshot;
+
+/// So many of the newest messages show who publishes a topic.
+const RECENT_MESSAGES: usize = 200;
+
+pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
+    let crossings = LazyCell::new(|| snapshot.crossings());
+    for (index, hop) in journey.hops.iter_mut().enumerate() {
+        let (Receiver::Bridge { cable, .. }, Some(visit)) = (&hop.to, hop.visit) else { continue };
+        let is_discarded = hop.state == HopState::Delivered
+            && journey.visits.iter().all(|visit| visit.hop != Some(index));
+        if !is_discarded
+            && !matches!(hop.state, HopState::NoRule { .. } | HopState::Lost(Loss::OnCable))
+        {
+            continue;
+        }
+        let visit = &journey.visits[visit];
+        let crossing = crossings.all.iter().find(|crossing| {
+            crossing.bridge.name == cable.as_str() && visit.broker.as_board() == Some(crossing.from)
+        });
+        let Some(crossing) = crossing else { continue };
+        // The rules may have changed since.
+        let has_rule = crossing.forward(&visit.topic).is_some();
+        if is_discarded {
+            if has_rule || crossing.direction != Direction::In {
+                continue;
+            }
+            // It was queued for a rule that is gone.
+            let local = Endpoint::Board(crossing.to.clone());
+            hop.state = HopState::NoRule { direction: Direction::In, local };
+        }
+        hop.in_mosquitto = in_mosquitto(snapshot, crossing, hop, visit);
+        if !has_rule
+            && let Some((rule, reached)) = crossings.new_rule(crossing, &visit.topic, hop.qos)
+            && reached.iter().any(|(broker, topic)| has_subscriber(snapshot, broker, topic))
+            // With publishers on both sides, one direction is a decision and no mistake.
+            && !reached.iter().any(|(broker, topic)| has_publisher(snapshot, broker, topic))
+        {
+            hop.missing_rule = Some(rule_line(&rule));
+        }
+    }
+}
+
+/// Whether a broker is mosquitto, or stands for it.
+pub(crate) fn is_mosquitto(broker: &Broker) -> bool {
+    broker.engine == Engine::Mosquitto || broker.settings.limits.has(Difference::OldSubscriptions)
+}
+
+fn in_mosquitto(
+    snapshot: &Snapshot,
+    crossing: &Crossing<'_>,
+    hop: &Hop,
+    visit: &Visit,
+) -> Option<InMosquitto> {
+    let bridge = crossing.bridge;
+    if hop.state == HopState::Lost(Loss::OnCable) {
+        // With a clean session, Twinboard's bridge does the same.
+        let differs = !bridge.peer && !bridge.cleansession && hop.qos == QoS::AtMostOnce;
+        let is_retained = visit.retain && crossing.keeps_retain();
+        return (differs && is_retained).then_some(InMosquitto::RetainedAgain);
+    }
+    let (.., broker) = snapshot.system.brokers().find(|(_, host, _)| host.name == *crossing.to)?;
+    let has_rule = crossing.forward(&visit.topic).is_some();
+    if has_rule || bridge.peer || crossing.direction != Direction::In || is_mosquitto(broker) {
+        return None;
+    }
+    let old = &snapshot.lab.history.old_subscriptions;
+    let mut rules = bridge.rules.kept(Direction::In);
+    if hop.arrival().is_some() || old.matches(&CableName::new(&bridge.name), &visit.topic) {
+        Some(InMosquitto::OldSubscription)
+    } else if visit.retain && rules.any(|(_, rule)| rule.remote_filter().matches(&visit.topic)) {
+        Some(InMosquitto::CancelledRule)
+    } else {
+        None
+    }
+}
+
+/// Whether a program or a client from outside subscribes to a topic at a broker.
+fn has_subscriber(snapshot: &Snapshot, broker: &HostName, topic: &Topic) -> bool {
+    let programs = snapshot.programs().map(|(_, program)| program);
+    let mut filters: Vec<&Filter> = programs
+        .filter(|program| snapshot.broker_of(program) == Some(broker))
+        .flat_map(|program| &program.setup.facts.subscribes)
+        .map(|(filter, _)| filter)
+        .collect();
+    for client in &snapshot.lab.clients {
+        if client.session.broker.as_board() == Some(broker) {
+            filters.extend(client.subscriptions.keys());
+        }
+    }
+    filters.iter().any(|filter| filter.matches(topic))
+}
+
+/// Whether a client publishes a topic at a broker: by its settings, or lately.
+fn has_publisher(snapshot: &Snapshot, broker: &HostName, topic: &Topic) -> bool {
+    let programs = snapshot.programs().map(|(_, program)| program);
+    let mut topics = programs
+        .filter(|program| snapshot.broker_of(program) == Some(broker))
+        .flat_map(|program| &program.setup.facts.publishes);
+    if topics.any(|(published, _)| published == topic) {
+        return true;
+    }
+    let journeys = &snapshot.lab.journeys;
+    let mut publishers = Vec::new();
+    for message in journeys.since(0).rev().take(RECENT_MESSAGES) {
+        if message.topic != topic || publishers.contains(&message.origin) {
+            continue;
+        }
+        publishers.push(message.origin);
+        let visits = journeys.get(message.key).map(|journey| journey.visits).unwrap_or_default();
+        if visits.first().is_some_and(|first| first.broker.as_board() == Some(broker)) {
+            return true;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::files::folder::Folder;
+    use crate::world::fixtures::SimLab;
+
+    /// The rules that are advised for the message of a line of the console, after these other lines.
+    fn advice(folder: &Folder, lines: &[&str]) -> Vec<String> {
+        let mut lab = SimLab::of(folder);
+        for line in lines {
+            lab.console(line);
+        }
+        let snapshot = lab.snapshot();
+        let last = snapshot.lab.journeys.since(0).rfind(|message| message.topic.as_str() == "t");
+        let journey = snapshot.follower().journey(last.expect("a message").key).expect("known");
+        journey.hops.into_iter().filter_map(|hop| hop.missing_rule).collect()
+    }
+
+    /// Brokers with the ports 1883, 1884 and so on, each with these further lines.
+    fn brokers(lines: &[&str]) -> Folder {
+        let mut scenario = "title = \"Test\"\n".to_owned();
+        let mut files = std::collections::BTreeMap::new();
+        for (index, lines) in lines.iter().enumerate() {
+            scenario += &format!("[[board]]\nname = \"b{index}\"\nconf = \"b{index}.conf\"\n");
+            let conf = format!("listener {}\nallow_anonymous true\n{lines}\n", 1883 + index);
+            files.insert(format!("b{index}.conf"), conf);
+        }
+        files.insert("scenario.toml".to_owned(), scenario);
+        Folder::of("test", files)
+    }
+
+    fn bridge(port: u16, lines: &str) -> String {
+        format!("connection to{port}\naddress localhost:{port}\n{lines}")
+    }
+
+    const PUBLISH: &str = "mosquitto_pub -p 1883 -t t -m 1 -q 1";
+    const SUBSCRIBE: &str = "mosquitto_sub -p 1884 -t t";
+
+    #[test]
+    fn a_rule_is_advised_only_if_somebody_beyond_the_bridge_wants_the_topic() {
+        let pair = brokers(&[&bridge(1884, "topic other out 1"), ""]);
+        assert_eq!(advice(&pair, &[SUBSCRIBE, PUBLISH]), ["topic t out 1"]);
+        assert_eq!(advice(&pair, &[PUBLISH]), [""; 0]);
+        assert_eq!(advice(&pair, &["mosquitto_sub -p 1884 -t u", PUBLISH]), [""; 0]);
+
+        let chain = brokers(&[&bridge(1884, "topic x out"), &bridge(1885, "topic # out"), ""]);
+        assert_eq!(advice(&chain, &["mosquitto_sub -p 1885 -t t", PUBLISH]), ["topic t out 1"]);
+    }
+
+    #[test]
+    fn the_rule_keeps_the_other_direction_unless_that_is_in_use() {
+        let pair = brokers(&[&bridge(1884, "topic t in 1"), ""]);
+        assert_eq!(advice(&pair, &[SUBSCRIBE, PUBLISH]), ["topic t both 1"]);
+        let other_side = "mosquitto_pub -p 1884 -t t -m 2";
+        assert_eq!(advice(&pair, &[SUBSCRIBE, other_side, PUBLISH]), [""; 0]);
+    }
+
+    #[test]
+    fn no_rule_is_advised_that_makes_a_loop() {
+        let [second, third] = [1885, 1883].map(|port| bridge(port, "topic t out 1"));
+        let ring = brokers(&[&bridge(1884, "topic other out 1"), &second, &third]);
+        assert!(!advice(&ring, &[SUBSCRIBE, PUBLISH]).contains(&"topic t out 1".to_owned()));
+
+        let echo = brokers(&[&bridge(1884, "try_private false\ntopic # in 1"), ""]);
+        assert_eq!(advice(&echo, &[SUBSCRIBE, PUBLISH]), [""; 0]);
+    }
+
+    #[test]
+    fn peers_and_the_nodes_of_a_cluster_get_no_rule() {
+        let cluster = Folder::builtin("cluster").expect("built in");
+        assert_eq!(advice(&cluster, &[PUBLISH]), [""; 0]);
+        assert_eq!(advice(&cluster, &[SUBSCRIBE, PUBLISH]), [""; 0]);
+    }
+}

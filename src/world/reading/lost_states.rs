@@ -1,0 +1,319 @@
+//! Finds the sensors whose states a program has lost by ending, and why. Programs have no disk, so a state survives only in
+//! a broker. This is no broken promise of MQTT, and the ledger does not count it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::program::{Origin, SensorName, SensorState};
+use crate::system::{Action, HostName, NodeName};
+use crate::trace::{Endpoint, Event};
+use crate::verdict::journey::{self, Journey};
+use crate::world::Snapshot;
+use crate::world::history::{Change, What};
+use crate::world::snapshot::{HostView, ProgramView};
+
+/// Threads report in any order, so a packet can be this many entries before the change that it carries.
+pub(crate) const REORDERED_ENTRIES: u64 = 50;
+/// For the same reason, the packet's time can be this much earlier than the time of the change.
+pub(crate) const REORDERED_TIME: Duration = Duration::from_millis(5);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct LostState {
+    pub program: NodeName,
+    pub sensor: SensorName,
+    /// The state that is lost, in words: "KO".
+    pub was: String,
+    /// When the sensor got that state; none if that was before this start of the lab.
+    pub since: Option<Duration>,
+    /// The state that has come back in its place; none while the program has none.
+    pub is: Option<String>,
+    pub reason: LossReason,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum LossReason {
+    NeverSent,
+    NotAcknowledged,
+    NotRetained,
+    /// The broker of this board has ended since, and has no disk.
+    NoPersistence(HostName),
+    /// The brokers' disks have gone with an edited system.
+    EditedSystem,
+    /// The program has started with its default.
+    NothingRestored,
+    /// The message from which it has restored had another state.
+    OtherMessage,
+}
+
+/// The sensors at the end of the lab's previous start. The live world keeps them in the data folder, for the windows only.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct EarlierStates {
+    pub sensors: LastStates,
+    /// Whether they belong to an edited system, which has taken the brokers' disks with it.
+    pub are_of_edited_system: bool,
+}
+
+/// By the names of the program and of its sensor.
+pub(crate) type LastStates = BTreeMap<String, BTreeMap<String, LastState>>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LastState {
+    /// As [`SensorState::words`].
+    pub value: String,
+    pub unsent: bool,
+}
+
+/// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after another start.
+pub(crate) fn lost_states(snapshot: &Snapshot) -> Vec<LostState> {
+    let programs = snapshot.programs().filter(|(_, program)| program.setup.is_built_in());
+    let sensors = programs.flat_map(|(host, program)| {
+        let sensors = program.state.own_sensors.iter();
+        sensors.map(move |state| Sensor { snapshot, host, program, state })
+    });
+    sensors.filter_map(|sensor| sensor.loss()).collect()
+}
+
+/// One of a program's own sensors.
+struct Sensor<'a> {
+    snapshot: &'a Snapshot,
+    host: &'a HostView,
+    program: &'a ProgramView,
+    state: &'a SensorState,
+}
+
+impl Sensor<'_> {
+    fn loss(&self) -> Option<LostState> {
+        match self.state.origin {
+            _ if !self.program.run.is_alive() && self.state.unsent => self.unsent_click(),
+            None => self.unsent_click(),
+            Some((Origin::Restored | Origin::Assumed, at)) => self.other_state(at),
+            Some((Origin::Clicked | Origin::Measured | Origin::Live, _)) => None,
+        }
+    }
+
+    /// The changes to a known state, newest first.
+    fn changes(&self) -> impl Iterator<Item = &Change> {
+        let lane = self.snapshot.lab.history.sensor(&self.program.name, &self.state.name);
+        lane.iter().rev().filter(|change| matches!(change.what, What::Value(Some(_), _)))
+    }
+
+    /// The loss of the last change, while the program has not restored any state.
+    fn unsent_click(&self) -> Option<LostState> {
+        let mut changes = self.changes();
+        let last = changes.next()?;
+        let is_repeated = changes.next().is_some_and(|earlier| words(earlier) == words(last));
+        // A packet that a cable holds is not in the trace yet.
+        let is_held = self.snapshot.follower().is_holding(self.program.name.as_str());
+        if is_repeated || is_held || self.fate_of(last) != Some(LossReason::NeverSent) {
+            return None;
+        }
+        Some(self.lost(words(last), Some(last.at), None, LossReason::NeverSent))
+    }
+
+    /// The loss, if the state that the program has taken at `restored_at` is not the one that it had before.
+    fn other_state(&self, restored_at: Duration) -> Option<LostState> {
+        let is = self.state.words().to_owned();
+        let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
+            Some(change) if words(change) == is => return None,
+            Some(change) => (words(change), Some(change.at), self.fate_of(change)),
+            None => {
+                let earlier = &self.snapshot.lab.live.as_ref()?.earlier_states;
+                let sensors = earlier.sensors.get(self.program.name.as_str())?;
+                let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
+                (last.value.clone(), None, self.earlier_reason(earlier, last))
+            }
+        };
+        let reason = reason.unwrap_or(match self.state.origin {
+            Some((Origin::Assumed, _)) => LossReason::NothingRestored,
+            _ => LossReason::OtherMessage,
+        });
+        Some(self.lost(was, since, Some(is), reason))
+    }
+
+    fn lost(
+        &self,
+        was: String,
+        since: Option<Duration>,
+        is: Option<String>,
+        reason: LossReason,
+    ) -> LostState {
+        let program = self.program.name.clone();
+        LostState { program, sensor: self.state.name.clone(), was, since, is, reason }
+    }
+
+    fn earlier_reason(&self, earlier: &EarlierStates, last: &LastState) -> Option<LossReason> {
+        let board = self.snapshot.broker_of(self.program);
+        if let Some(board) = board.filter(|board| !self.is_persistent(board)) {
+            return Some(LossReason::NoPersistence(board.clone()));
+        }
+        if last.unsent {
+            return Some(LossReason::NotAcknowledged);
+        }
+        earlier.are_of_edited_system.then_some(LossReason::EditedSystem)
+    }
+
+    /// Why no broker has kept a change; none if the trace does not show a reason.
+    fn fate_of(&self, change: &Change) -> Option<LossReason> {
+        let journey = self.message_with(change);
+        let visit = journey.as_ref().and_then(|journey| journey.visits.first());
+        let is_in_trace = self.snapshot.entries.get(change.number).is_some();
+        match visit {
+            None if journey.is_none() && is_in_trace => return Some(LossReason::NeverSent),
+            None if journey.as_ref().is_some_and(|journey| journey.is_complete) => {
+                return Some(LossReason::NotAcknowledged);
+            }
+            Some(visit) if !visit.is_accepted => return Some(LossReason::NotAcknowledged),
+            _ => {}
+        }
+        let board = visit.and_then(|visit| visit.broker.as_board());
+        let board = board.or(self.snapshot.broker_of(self.program))?;
+        if !self.is_persistent(board) && self.end_after(board.as_str(), change.at).is_some() {
+            return Some(LossReason::NoPersistence(board.clone()));
+        }
+        visit.is_some_and(|visit| !visit.retain).then_some(LossReason::NotRetained)
+    }
+
+    /// The first message that the same process has published after a change.
+    fn message_with(&self, change: &Change) -> Option<Journey> {
+        let name = &self.program.name;
+        let ends = [self.end_after(name.as_str(), change.at), self.power_off_after(change.at)];
+        let ended_at = ends.into_iter().flatten().min().unwrap_or(Duration::MAX);
+        // A program that is stopped may still publish, but it does not connect again.
+        let mut lane = self.snapshot.lab.history.part(name.as_str()).iter();
+        let next_process =
+            lane.find(|next| next.at >= ended_at && matches!(next.what, What::Connected(_)));
+        let until = next_process.map_or(Duration::MAX, |connected| connected.at);
+
+        let origin = journey::Origin::Client(Endpoint::Program(name.clone()));
+        let later =
+            self.snapshot.lab.journeys.since(change.number.saturating_sub(REORDERED_ENTRIES));
+        let first = later.take_while(|message| message.at < until).find(|message| {
+            *message.origin == origin
+                && message.is_message()
+                && message.at + REORDERED_TIME >= change.at
+        })?;
+        self.snapshot.follower().journey(first.key)
+    }
+
+    fn is_persistent(&self, board: &HostName) -> bool {
+        self.snapshot.brokers().all(|(host, broker)| host.name != *board || broker.persistent)
+    }
+
+    /// When a program or a broker was first ended after this time. A broker has the name of its board.
+    fn end_after(&self, part: &str, after: Duration) -> Option<Duration> {
+        self.command_after(part, after, |command| {
+            matches!(
+                command,
+                Event::Node { action: Action::Stop | Action::Kill | Action::Restart, .. }
+                    | Event::Power { on: false, .. }
+            )
+        })
+    }
+
+    fn power_off_after(&self, after: Duration) -> Option<Duration> {
+        let is_off = |command: &Event| matches!(command, Event::Power { on: false, .. });
+        self.command_after(self.host.name.as_str(), after, is_off)
+    }
+
+    fn command_after(
+        &self,
+        part: &str,
+        after: Duration,
+        fits: impl Fn(&Event) -> bool,
+    ) -> Option<Duration> {
+        let mut lane = self.snapshot.lab.history.part(part).iter();
+        Some(lane.find(|change| change.at >= after && change.command().is_some_and(&fits))?.at)
+    }
+}
+
+/// The value of a sensor after a change, as [`SensorState::words`].
+fn words(change: &Change) -> String {
+    let What::Value(state, text) = &change.what else { return String::new() };
+    SensorState { state: *state, text: text.clone(), ..SensorState::default() }.words().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::files::folder::Folder;
+    use crate::world::fixtures::SimLab;
+
+    /// "card1_monitor 3: KO to OK, NeverSent".
+    fn losses(lab: &mut SimLab) -> Vec<String> {
+        let text = |loss: LostState| {
+            let is = loss.is.unwrap_or("nothing".to_owned());
+            format!("{} {}: {} to {is}, {:?}", loss.program, loss.sensor, loss.was, loss.reason)
+        };
+        lost_states(&lab.snapshot()).into_iter().map(text).collect()
+    }
+
+    #[test]
+    fn a_click_that_was_never_sent_is_lost_from_the_end_of_its_program_until_the_next_click() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.act("board1", Action::Kill).click("card1_monitor", 3);
+        assert_eq!(losses(&mut lab), [""; 0], "the program can still send it");
+        let unknown = ["card1_monitor 3: KO to nothing, NeverSent"];
+        assert_eq!(losses(lab.act("card1_monitor", Action::Stop)), unknown);
+        assert_eq!(losses(lab.act("card1_monitor", Action::Start)), unknown);
+        lab.act("board1", Action::Start).wait(Duration::from_secs(10));
+        assert_eq!(losses(&mut lab), ["card1_monitor 3: KO to OK, NeverSent"]);
+        assert_eq!(losses(lab.click("card1_monitor", 3)), [""; 0]);
+    }
+
+    #[test]
+    fn a_click_is_lost_behind_a_cut_cable_and_with_the_power() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card2_monitor", 5).cut("card2_monitor").click("card2_monitor", 5);
+        lab.power("board2", false).mend("card2_monitor").power("board2", true);
+        assert_eq!(losses(&mut lab), ["card2_monitor 5: OK to KO, NeverSent"]);
+    }
+
+    #[test]
+    fn a_click_is_lost_if_its_packet_is_dropped() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.drop_next("card1_monitor").click("card1_monitor", 1);
+        lab.act("card1_monitor", Action::Kill).act("card1_monitor", Action::Start);
+        assert_eq!(losses(&mut lab), ["card1_monitor 1: KO to OK, NotAcknowledged"]);
+    }
+
+    #[test]
+    fn a_state_that_a_broker_has_kept_is_not_lost() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card1_monitor", 2).act("board1", Action::Kill);
+        assert_eq!(losses(lab.act("card1_monitor", Action::Restart)), [""; 0]);
+        assert_eq!(losses(lab.act("card1_monitor", Action::Restart)), [""; 0]);
+        assert_eq!(losses(lab.act("board1", Action::Start).wait(Duration::from_secs(10))), [""; 0]);
+        assert_eq!(losses(lab.power("board1", false).power("board1", true)), [""; 0]);
+    }
+
+    #[test]
+    fn a_broker_without_persistence_is_named() {
+        let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+        for text in folder.files.values_mut() {
+            *text = text.replace("persistence true", "persistence false");
+        }
+        let mut lab = SimLab::of(&folder);
+        lab.click("card2_monitor", 4).power("board2", false).power("board2", true);
+        lab.wait(Duration::from_secs(10));
+        let lost = lost_states(&lab.snapshot());
+        let board = HostName::new("board2");
+        assert!(
+            matches!(&lost[..], [state] if state.reason == LossReason::NoPersistence(board.clone())),
+            "{lost:?}"
+        );
+    }
+
+    #[test]
+    fn a_retained_message_of_another_client_is_named() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card1_monitor", 2).act("card1_monitor", Action::Stop);
+        let all_ok = r#"{"sensor_1":true,"sensor_2":true,"sensor_3":true}"#;
+        lab.console(&format!("mosquitto_pub -t sensors/card1 -r -q 2 -m '{all_ok}'"));
+        assert_eq!(
+            losses(lab.act("card1_monitor", Action::Start)),
+            ["card1_monitor 2: KO to OK, OtherMessage"]
+        );
+    }
+}

@@ -1,0 +1,252 @@
+//! Advice that names an option is followed in real mosquitto: the installed 2.0, and the 2.1 that `TWINBOARD_MOSQUITTO`
+//! names. Both brokers must then start, and a message must cross the bridge.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use serde::Deserialize;
+use twinboard::mqtt::QoS;
+use twinboard::mqtt::packet::ProtocolLevel;
+
+use crate::advice::USER;
+use crate::common::answer::{answer_in, folder, shown};
+use crate::common::client::{Client, ClientEvent};
+use crate::common::process::{Process, free_port};
+
+/// A broker `edge` with a bridge to a broker `hub`. In all texts, `HUB` and `TLS` are ports, and `DIR` is the folder.
+struct Case {
+    /// The check whose advice is followed.
+    id: &'static str,
+    /// Further lines of the bridge and of the hub. Each replaces a usual line with the same option.
+    edge: &'static str,
+    hub: &'static str,
+    /// The words of the advice that are followed.
+    advice: &'static str,
+    /// What a person then writes in the two files. `-option` removes a line.
+    new_edge: &'static str,
+    new_hub: &'static str,
+    /// The beginning of the only version that has this finding.
+    version: &'static str,
+}
+
+const fn edge(id: &'static str, edge: &'static str, advice: &'static str) -> Case {
+    Case { id, edge, hub: "", advice, new_edge: advice, new_hub: "", version: "" }
+}
+
+const fn hub(id: &'static str, hub: &'static str, advice: &'static str) -> Case {
+    Case { id, edge: "", hub, advice, new_edge: "", new_hub: advice, version: "" }
+}
+
+const TLS: &str = "+listener TLS 127.0.0.1\ncertfile DIR/crt\nkeyfile DIR/key";
+const HALF_TLS: &str = "+listener TLS 127.0.0.1\ncertfile DIR/crt";
+const CAFILE: &str = "bridge_cafile DIR/crt";
+const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
+/// With this line, `check` is not told that the bridge leads to the hub.
+const UNKNOWN: &str = "# unknown";
+
+#[rustfmt::skip]
+const CASES: [Case; 31] = [
+    Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
+    Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
+    Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
+    Case { new_edge: "-bridge_cafile", ..edge("unreachable", CAFILE, "remove the bridge's TLS options") },
+    Case { new_edge: "-cafile", ..edge("misleading", "cafile DIR/crt", "remove the line") },
+    Case { new_hub: "-require_certificate", ..hub("misleading", "require_certificate true", "remove the listener's TLS options") },
+    Case { new_hub: "keyfile DIR/key", ..hub("mistake", HALF_TLS, "keyfile FILE") },
+    Case { new_edge: "-remote_password", ..edge("misleading", "remote_password p", "remove this line") },
+    Case { new_hub: "-keepalive_interval", ..hub("mistake", "keepalive_interval 60", "remove this line") },
+    Case { new_edge: "-bridge_receive_maximum", version: "2.0", ..edge("mistake", "bridge_receive_maximum 5", "remove this line") },
+    edge("misleading", "address 127.0.0.1 HUB", "address 127.0.0.1:HUB"),
+    Case { hub: "retain_available false", ..edge("refused", "", "bridge_outgoing_retain false") },
+    Case { hub: "max_qos 0", ..edge("refused", "topic t out 0", "notifications false") },
+    Case { hub: "max_keepalive 30", new_edge: "keepalive_interval 30", version: "2.1", ..edge("refused", "", "keepalive_interval") },
+    Case {
+        hub: "allow_anonymous false\npassword_file DIR/users",
+        new_edge: "remote_username u\nremote_password p",
+        ..edge("refused", "", "a `remote_username` and a `remote_password`")
+    },
+    edge("refused", "start_type once", "start_type automatic"),
+    edge("echo", "topic t both 1\ntry_private false", "try_private true"),
+    edge("undone", "topic t in 1\n+topic t out 1", "bridge_attempt_unsubscribe false"),
+    edge("default-qos", "topic t out", "topic t out 1"),
+    edge("no-session", "cleansession true", "cleansession false"),
+    edge("no-session", "local_cleansession true", "local_cleansession false"),
+    edge("misleading", MQTT_5, "bridge_protocol_version mqttv311"),
+    Case { version: "2.1", ..edge("no-session", MQTT_5, "bridge_session_expiry_interval 86400") },
+    Case { hub: UNKNOWN, ..edge("retain-flag", "topic t in 1\ntry_private false", "bridge_protocol_version mqttv50") },
+    edge("retain-flag", "bridge_outgoing_retain false", "bridge_outgoing_retain true"),
+    edge("second-address", "address 127.0.0.1:HUB localhost:HUB", "round_robin true"),
+    edge("memory-only", "", "persistence true"),
+    edge("burst", "max_queued_messages 5", "max_queued_messages 1000"),
+    hub("refuses-all", "allow_anonymous false", "allow_anonymous true"),
+    Case {
+        edge: "remote_username u\nremote_password p",
+        new_hub: "password_file DIR/users",
+        ..hub("refuses-all", "allow_anonymous false", "password_file")
+    },
+    hub("open-listener", "listener HUB", "listener HUB 127.0.0.1"),
+];
+
+#[derive(Debug, Deserialize)]
+struct Finding {
+    id: String,
+    cure: String,
+}
+
+fn option(line: &str) -> &str {
+    line.split(' ').next().unwrap_or_default()
+}
+
+/// Each change replaces the line with its option, or is added at the end. `+` always adds it, and `-` removes the option.
+fn changed(text: &str, changes: &str) -> String {
+    let mut lines: Vec<_> = text.lines().collect();
+    for change in changes.lines() {
+        if let Some(removed) = change.strip_prefix('-') {
+            lines.retain(|line| option(line) != removed);
+        } else if let Some(old) = lines.iter_mut().find(|line| option(line) == option(change)) {
+            *old = change;
+        } else {
+            lines.push(change.trim_start_matches('+'));
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
+/// The options of 2.1 that this mosquitto calls unknown.
+fn unknown_options(program: &str) -> BTreeSet<&'static str> {
+    let is_unknown = |option: &&str| {
+        // The second line ends the program in any case.
+        let folder = folder(&[("a.conf", &format!("{option}\nthe_end\n"))]);
+        let output = Command::new(program).arg("-c").arg(folder.path().join("a.conf")).output();
+        String::from_utf8_lossy(&output.expect("mosquitto runs").stderr)
+            .contains(&format!("Unknown configuration variable \"{option}\""))
+    };
+    include_str!("../golden/options.txt").lines().filter(is_unknown).collect()
+}
+
+fn write_certificate(folder: &Path) {
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
+    std::fs::write(folder.join("crt"), made.cert.pem()).expect("a file");
+    std::fs::write(folder.join("key"), made.signing_key.serialize_pem()).expect("a file");
+}
+
+/// A compose file that tells `check` the version, and in which all ports and paths are those of this machine.
+fn compose(version: &str, folder: &str) -> String {
+    let service = |name| {
+        format!(
+            "  {name}:\n    image: eclipse-mosquitto:{version}\n    network_mode: host\n    \
+             volumes: ['./{name}.conf:/mosquitto/config/mosquitto.conf', '.:{folder}']\n"
+        )
+    };
+    format!("services:\n{}{}", service("edge"), service("hub"))
+}
+
+fn follow(case: &Case, program: &str, version: &str, unknown: &BTreeSet<&str>) {
+    let folder = folder(&[("users", USER)]);
+    let path = shown(folder.path());
+    let [edge_port, hub_port, tls_port] = [(); 3].map(|()| free_port());
+    let filled = |text: &str| {
+        let text = text.replace("HUB", &hub_port.to_string());
+        text.replace(" TLS 127", &format!(" {tls_port} 127"))
+            .replace(":TLS", &format!(":{tls_port}"))
+            .replace("DIR", &path)
+    };
+    let edge = format!(
+        "user root\npersistence_location DIR/\nlistener {edge_port} 127.0.0.1\nallow_anonymous true\n\
+         connection up\naddress 127.0.0.1:HUB\nrestart_timeout 1\ntopic t out 1"
+    );
+    let edge = changed(&edge, case.edge);
+    let hub = changed("user root\nlistener HUB 127.0.0.1\nallow_anonymous true", case.hub);
+    write_certificate(folder.path());
+    for (name, text) in
+        [("edge.conf", &edge), ("hub.conf", &hub), ("compose.yml", &compose(version, &path))]
+    {
+        std::fs::write(folder.path().join(name), filled(text)).expect("a file");
+    }
+    let address = filled("--address=127.0.0.1:HUB=simulated");
+    let mut arguments = vec!["check", "--losses", "--format", "json"];
+    if case.hub == UNKNOWN {
+        arguments.push(&address);
+    }
+    let findings = || -> Vec<Finding> {
+        serde_json::from_str(&answer_in(folder.path(), &arguments).0).expect("JSON")
+    };
+    let is_meant =
+        |finding: &Finding| finding.id == case.id && finding.cure.contains(&filled(case.advice));
+    let before = findings();
+    let context = format!("{version}: {}\n{edge}{hub}{before:#?}", case.advice);
+    for word in before.iter().flat_map(|finding| finding.cure.split([' ', '`'])) {
+        assert!(!unknown.contains(word), "{word} in {context}");
+    }
+    assert_eq!(before.iter().any(is_meant), version.starts_with(case.version), "{context}");
+    if !version.starts_with(case.version) {
+        return;
+    }
+
+    let start = |name, port, text: String| {
+        let mut broker = Process::with_file(program, folder.path(), name, port, &filled(&text));
+        broker.start();
+        broker
+    };
+    let hub = start("hub.conf", hub_port, changed(&hub, case.new_hub));
+    let edge = start("edge.conf", edge_port, changed(&edge, case.new_edge));
+    assert!(!findings().iter().any(is_meant), "{context}");
+    eprintln!("following {version}: {}", case.advice);
+    if case.edge.contains("topic t in") {
+        assert_crosses(&hub, &edge);
+    } else {
+        assert_crosses(&edge, &hub);
+    }
+}
+
+/// The message is retained, so it also crosses a bridge that connects later.
+fn assert_crosses(from: &Process, to: &Process) {
+    let connect = |name, broker: &Process| {
+        let mut client =
+            Client::new(name, true).with_version(ProtocolLevel::V5).with_login("u", "p");
+        client.connect(broker.address()).expect("a connection");
+        client
+    };
+    let mut subscriber = connect("subscriber", to);
+    subscriber.subscribe("t", QoS::AtMostOnce).expect("a subscription");
+    let mut publisher = connect("publisher", from);
+    publisher.publish("t", "hello", QoS::AtMostOnce, true).expect("a connection");
+    assert!(matches!(subscriber.receive(), Ok(ClientEvent::Arrived(_))), "{}", to.log());
+}
+
+#[test]
+#[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn each_fix_that_names_an_option_works_in_mosquitto_2_0_and_2_1() {
+    let newer =
+        std::env::var("TWINBOARD_MOSQUITTO").expect("TWINBOARD_MOSQUITTO names a mosquitto 2.1");
+    let unknown = unknown_options("mosquitto");
+    for case in &CASES {
+        follow(case, "mosquitto", "2.0.11", &unknown);
+        follow(case, &newer, "2.1", &BTreeSet::new());
+    }
+}
+
+/// `program` must know the options of mosquitto 2.1.
+fn assert_zero_is_no_limit(program: &str) {
+    for option in ["global_max_clients", "global_max_connections", "max_connections"] {
+        let folder = folder(&[]);
+        let conf = format!("{option} 0");
+        let mut broker = Process::new(program, folder.path(), "a", free_port(), &conf);
+        broker.start();
+        assert_crosses(&broker, &broker);
+        let (said, _) = answer_in(folder.path(), &["check"]);
+        assert!(!said.contains("at most"), "{said}");
+    }
+}
+
+#[test]
+fn a_limit_of_zero_clients_is_no_limit() {
+    assert_zero_is_no_limit(env!("CARGO_BIN_EXE_twinboard"));
+}
+
+#[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn a_limit_of_zero_clients_is_no_limit_in_mosquitto() {
+    assert_zero_is_no_limit(&std::env::var("TWINBOARD_MOSQUITTO").expect("a mosquitto 2.1"));
+}
