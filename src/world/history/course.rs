@@ -1,5 +1,6 @@
-//! The numbers that a program has received in a whole run, for a chart. A long run gets a coarser chart, so the memory is
-//! bounded, and no part of the run is missing.
+//! The points for a chart of the numbered test messages (1, 2, 3, …) that a program has received
+//! over time. When there are too many points, their spacing doubles. So the memory is bounded, and
+//! the chart still covers the whole run.
 
 use std::time::Duration;
 
@@ -12,11 +13,13 @@ const FINEST_SPACING: Duration = Duration::from_millis(50);
 /// When a number arrived, and the number.
 type Point = (Duration, u64);
 
+/// A sample of the numbers that one program has received.
 #[derive(Debug, Clone)]
 pub(crate) struct Course {
     points: Vec<Point>,
     /// The shortest time between two of the points.
     spacing: Duration,
+    /// The last number, which the sample may not have.
     newest: Option<Point>,
     longest_gap: Option<(Duration, Duration)>,
 }
@@ -28,6 +31,7 @@ impl Default for Course {
 }
 
 impl Course {
+    /// Records that `number` has arrived at the time `at`.
     pub(super) fn add(&mut self, at: Duration, number: u64) {
         if let Some((previous, _)) = self.newest
             && let Some((from, to)) = longest_gap([previous, at].into_iter())
@@ -56,7 +60,8 @@ impl Course {
         points
     }
 
-    /// The longest time without a number, if it is a second or more. All numbers count, not only the sample.
+    /// The start and the end of the longest time without a number, if it is a second or more. All
+    /// numbers count, not only the sample.
     pub(crate) fn longest_gap(&self) -> Option<(Duration, Duration)> {
         self.longest_gap
     }

@@ -1,5 +1,9 @@
-//! How each sensor and each part of a system changed over time, for the timeline. It lasts longer than the entries of the
-//! trace, because it has no single messages. Each lane forgets its oldest changes, so its memory is bounded.
+//! How each sensor and each part of a system (a board, a node or a cable) has changed over time.
+//! The timeline shows it, and `reading` asks it what state a part had earlier.
+//!
+//! Each sensor and each part has a lane: a list of changes, such as "connected" or "killed", which
+//! is filled from the entries of the trace. Lanes reach further back than the trace, because they
+//! have no single messages. Each lane forgets its oldest changes, so its memory is bounded.
 
 mod course;
 mod numbers;
@@ -30,7 +34,9 @@ use crate::verdict::ledger::Ledger;
 
 /// How many changes a lane keeps.
 pub(crate) const MAX_CHANGES: usize = 500;
-/// A longer value is shortened.
+/// In a full lane with more problems than this, a new problem replaces the oldest problem.
+const MANY_PROBLEMS: usize = MAX_CHANGES / 10;
+/// A sensor's value is shortened to this many characters.
 const MAX_CHARS: usize = 200;
 /// Problems of one part that follow each other within this time are one change.
 const BURST: Duration = Duration::from_secs(1);
@@ -40,6 +46,7 @@ pub(crate) type Lane = VecDeque<Change>;
 
 static EMPTY: Lane = VecDeque::new();
 
+/// One change in a lane.
 #[derive(Debug, Clone)]
 pub(crate) struct Change {
     pub at: Duration,
@@ -48,11 +55,14 @@ pub(crate) struct Change {
     pub what: What,
 }
 
+/// What has changed.
 #[derive(Debug, Clone)]
 pub(crate) enum What {
-    /// The new state of a sensor, and its value if that is more than OK or KO.
+    /// The new state of a sensor (OK, KO, or `None` for unknown), and its value if that is more
+    /// than OK or KO.
     Value(Option<bool>, Option<Arc<str>>),
-    /// To the broker of this board, if that is part of the system.
+    /// The part has connected to the broker of this board; `None` if its target is not a board of
+    /// the system.
     Connected(Option<HostName>),
     Disconnected,
     /// A command that breaks or repairs the part.
@@ -63,8 +73,10 @@ pub(crate) enum What {
 
 #[derive(Debug, Clone)]
 pub(crate) enum Problem {
-    /// The name of a packet. Its entry may be large.
+    /// A cable has lost a packet of this type. Only the name is kept, because its entry may be
+    /// large.
     LostPacket(&'static str),
+    /// A broker or a program has reported the problem in this entry.
     Reported(Arc<Entry>),
 }
 
@@ -82,7 +94,8 @@ impl Change {
     }
 }
 
-/// A copy is cheap: it shares all that has not changed since.
+/// All lanes, and the other summaries of the trace. Each snapshot has a copy, which is cheap: it
+/// shares all that has not changed since.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct History {
     /// The number and the time of the first entry.
@@ -113,6 +126,7 @@ impl History {
         self.sensors.get(&(program.clone(), sensor.clone())).map_or(&EMPTY, Arc::as_ref)
     }
 
+    /// The changes of the board, node or cable with this name.
     pub(crate) fn part(&self, name: &str) -> &Lane {
         self.parts.get(name).map_or(&EMPTY, Arc::as_ref)
     }
@@ -142,7 +156,7 @@ impl History {
         commands
     }
 
-    /// Follows the tiles and the bridges of the system that runs now.
+    /// Adapts the history to the displays and the bridges of the system that runs now.
     pub(super) fn follow_system(&mut self, system: &System, ledger: &Ledger) {
         Arc::make_mut(&mut self.old_subscriptions).follow(system);
         self.readings = Arc::new(self.readings.of(system, ledger));
@@ -190,7 +204,8 @@ impl History {
             } => {
                 self.add_problem(program.as_str(), entry, Problem::Reported(Arc::clone(entry)));
             }
-            // The timeline shows the last role of a machine, so none is left out of a burst.
+            // The timeline shows whether a broker is primary or standby now, so these events are
+            // kept even within a burst.
             Event::Broker { board, event: BrokerEvent::Standby { .. } } => {
                 self.add(
                     board.as_str(),
@@ -260,6 +275,7 @@ impl History {
         }
     }
 
+    /// Adds a problem to a lane, unless it follows another one within [`BURST`].
     fn add_problem(&mut self, part: &str, entry: &Entry, problem: Problem) {
         let is_burst = self.part(part).back().is_some_and(|last| {
             matches!(last.what, What::Problem(_)) && entry.at < last.at + BURST
@@ -274,15 +290,17 @@ impl History {
     }
 }
 
+/// The number of the newest open connection of each client id.
 type OpenConnections = BTreeMap<Option<ClientId>, u64>;
 
+/// Appends a change to a lane. A full lane forgets an old change first.
 fn push(lane: &mut Arc<Lane>, entry: &Entry, what: What) {
     let lane = Arc::make_mut(lane);
     if lane.len() == MAX_CHANGES {
         // Many problems must not take the place of the changes that say what state the part is in.
         let is_problem = |change: &Change| matches!(change.what, What::Problem(_));
         let has_many_problems = matches!(what, What::Problem(_))
-            && lane.iter().filter(|change| is_problem(change)).count() > MAX_CHANGES / 10;
+            && lane.iter().filter(|change| is_problem(change)).count() > MANY_PROBLEMS;
         let forgotten =
             if has_many_problems { lane.iter().position(is_problem).unwrap_or(0) } else { 0 };
         lane.remove(forgotten);

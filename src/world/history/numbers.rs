@@ -1,4 +1,9 @@
-//! The counted messages that have arrived at a program: which numbers came from which broker, with the gaps and repeats.
+//! Records which numbered test messages each program has received, and from which broker. Windows
+//! and reports show with them what a failure has lost or repeated.
+//!
+//! A counter is a built-in program that publishes `{"n": 1, …}`, `{"n": 2, …}` and so on. The
+//! numbers are kept in batches: 1, 2, 3, 7, 8 is the two batches 1 to 3 and 7 to 8, with a gap of
+//! three numbers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -31,7 +36,8 @@ pub(crate) struct Batch {
     pub is_repeat: bool,
 }
 
-/// The numbers of all programs, for the windows and for reports. A copy shares all that has not changed since.
+/// The numbers of all programs, for the windows and for reports. A copy shares all that has not
+/// changed since.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NumbersByProgram(Arc<BTreeMap<NodeName, Arc<Numbers>>>);
 
@@ -68,7 +74,8 @@ pub(crate) struct Numbers {
 }
 
 impl Numbers {
-    /// `is_resent` says that this is a QoS 2 PUBLISH with the DUP flag, which the receiver does not count twice.
+    /// Adds a number to the last batch of its series, or begins a new batch. `is_resent` marks a
+    /// QoS 2 PUBLISH with the DUP flag, which the receiver does not count twice.
     fn add(
         &mut self,
         at: Duration,
@@ -85,11 +92,12 @@ impl Numbers {
         }
         self.course.add(at, number);
         let last = self.batches.iter_mut().rfind(|batch| batch.series == series);
-        let continues = |batch: &&mut Batch| {
-            (batch.last + 1, batch.broker.as_ref(), batch.is_repeat) == (number, broker, is_repeat)
-                && at <= batch.to + PAUSE
-        };
-        if let Some(batch) = last.filter(continues) {
+        if let Some(batch) = last
+            && batch.last + 1 == number
+            && batch.broker.as_ref() == broker
+            && batch.is_repeat == is_repeat
+            && at <= batch.to + PAUSE
+        {
             batch.last = number;
             batch.to = at;
             return;
@@ -114,7 +122,8 @@ impl Numbers {
             .any(|batch| (batch.first..=batch.last).contains(&number) && batch.series == *series)
     }
 
-    /// If numbers just below this batch are missing: how many, and the batch with the number below them.
+    /// If numbers just below this batch are missing: how many, and the batch with the number below
+    /// them.
     pub(crate) fn gap_before(&self, batch: &Batch) -> Option<(u64, &Batch)> {
         if batch.is_repeat {
             return None;

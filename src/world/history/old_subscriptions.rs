@@ -1,11 +1,15 @@
-//! The subscriptions that each bridge would have at its remote broker if it were mosquitto's. Such a bridge does not
-//! unsubscribe when a rule is removed.
+//! Tracks the subscriptions that each bridge would have at its remote broker if mosquitto ran it.
+//!
+//! When the user removes a `topic … in` rule, mosquitto does not unsubscribe, so the messages keep
+//! coming while the session lasts. `reading/advice.rs` uses this to tell the user that a message
+//! which has stopped in the lab would arrive with mosquitto.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::mqtt::{BridgeRule, Direction, Filter, Topic};
 use crate::system::{CableName, System};
 
+/// The bridges by the names of their cables, which are their own names.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OldSubscriptions(BTreeMap<CableName, Bridge>);
 
@@ -13,12 +17,13 @@ pub(crate) struct OldSubscriptions(BTreeMap<CableName, Bridge>);
 struct Bridge {
     /// Its present rules.
     rules: Vec<BridgeRule>,
-    /// `bridge_attempt_unsubscribe`
+    /// The option `bridge_attempt_unsubscribe`: whether it unsubscribes for each `out` rule.
     unsubscribes: bool,
     subscriptions: BTreeSet<Filter>,
 }
 
 impl OldSubscriptions {
+    /// Whether mosquitto's bridge would have a subscription that matches this topic.
     pub(crate) fn matches(&self, cable: &CableName, topic: &Topic) -> bool {
         let Some(bridge) = self.0.get(cable) else { return false };
         bridge.subscriptions.iter().any(|filter| filter.matches(topic))
@@ -37,6 +42,7 @@ impl OldSubscriptions {
         }
     }
 
+    /// Subscribes and unsubscribes as mosquitto's bridge does after a CONNACK.
     pub(super) fn record_connection(&mut self, cable: &CableName, session_present: bool) {
         let Some(bridge) = self.0.get_mut(cable) else { return };
         if !session_present {

@@ -1,5 +1,9 @@
-//! What devices have published for the tiles that show them. A device is no part of the system, so its last message is the
-//! only truth that the lab has.
+//! Records the values that devices have published, so that `reading/truth.rs` can check whether the
+//! displays show them.
+//!
+//! A tile is the place of one value on a program's display. A device is a client outside the
+//! system, such as a real thermometer. The lab cannot look into a device, so its last message
+//! counts as the true value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,12 +18,14 @@ use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{Ledger, Publication, SessionKey};
 use crate::world::reading::crossing::{self, Crossing};
 
-/// The truth for one tile.
+/// The value that one tile should show.
 #[derive(Debug, Clone)]
 pub(crate) struct Reading {
     viewer: Arc<Viewer>,
-    /// Unknown until the device has published a value, and while the order of its messages is not known.
+    /// Unknown until the device has published a value, and while the order of its messages is not
+    /// known.
     pub state: SensorState,
+    /// The changes of the value, oldest first.
     pub lane: Arc<Lane>,
     /// The last message with a value.
     pub journey: Option<JourneyKey>,
@@ -32,14 +38,16 @@ pub(crate) struct Reading {
 struct Viewer {
     setup: Setup,
     tile: TileReader,
-    /// The topics on which the tile's messages can be published, each with its brokers; without any, all brokers count.
+    /// The topics on which the tile's messages can be published, each with its brokers; without
+    /// any, all brokers count.
     sources: BTreeMap<Topic, BTreeSet<HostName>>,
 }
 
-// Callers may keep a `LabView` across `catch_unwind`. The function in `setup` is never called from here.
+// Callers may keep a `LabView` across `catch_unwind`. The function in `setup` is never called from
+// here.
 impl std::panic::RefUnwindSafe for Viewer {}
 
-/// By the program and the name of the tile.
+/// All readings, by the names of the program and of its tile.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Readings(BTreeMap<(NodeName, SensorName), Reading>);
 
@@ -55,10 +63,12 @@ impl Reading {
 
     /// Whether a message is one for this tile.
     fn follows(&self, message: &Publication<'_>) -> bool {
-        let brokers = self.viewer.sources.get(message.topic).zip(message.broker.as_board());
-        brokers.is_some_and(|(all, board)| all.is_empty() || all.contains(board))
+        let Some(brokers) = self.viewer.sources.get(message.topic) else { return false };
+        let Some(board) = message.broker.as_board() else { return false };
+        brokers.is_empty() || brokers.contains(board)
     }
 
+    /// Takes the value from a message for this tile, if the payload has one.
     fn record(&mut self, entry: &Entry, message: &Publication<'_>, ledger: &Ledger) {
         let Some(state) = self.viewer.tile.read(message.payload, entry.at) else { return };
         let state = if message.may_be_old { SensorState::unknown(state.name, 0) } else { state };
@@ -74,8 +84,8 @@ impl Reading {
         self.journey = Some(message.journey);
     }
 
-    /// Reads what was published before the tile's program started, from the last retained message on. The program
-    /// cannot know the others.
+    /// Reads what was published before the tile's program started, from the last retained message
+    /// on. The program cannot know the others.
     fn catch_up(mut self, ledger: &Ledger) -> Self {
         let all =
             ledger.entries().iter().filter_map(|entry| Some((entry, ledger.publication(entry)?)));
@@ -105,7 +115,7 @@ impl Readings {
         });
         let sensors: BTreeSet<_> = sensors.collect();
         let crossings = Crossing::all_of(system);
-        let mut all = BTreeMap::new();
+        let mut readings = BTreeMap::new();
         for (_, name, program) in system.programs() {
             let has_sensor = |tile: &TileReader| {
                 [tile.sensor.name.as_str(), &tile.sensor.key]
@@ -124,10 +134,10 @@ impl Readings {
                     Some(old) => Reading { viewer, ..old.clone() },
                     None => Reading::new(viewer).catch_up(ledger),
                 };
-                all.insert(key, reading);
+                readings.insert(key, reading);
             }
         }
-        Self(all)
+        Self(readings)
     }
 
     /// The same tiles, of which nothing is known.
@@ -140,7 +150,8 @@ impl Readings {
         )
     }
 
-    /// Gives a published message to the tiles that show it. The ledger must have recorded the entry.
+    /// Gives a published message to the tiles that show it. The ledger must have recorded the
+    /// entry.
     pub(super) fn record(readings: &mut Arc<Self>, entry: &Entry, ledger: &Ledger) {
         let Some(message) = ledger.publication(entry) else { return };
         if readings.iter().any(|reading| reading.follows(&message)) {
@@ -161,7 +172,9 @@ impl Readings {
     }
 }
 
-/// All places from which a rule brings messages to a tile, and the board that the tile names, even if none does.
+/// The topics and brokers at which a device can publish for a tile: all from which bridges bring
+/// messages to `target`, the broker of the tile's program. The board that the tile names counts
+/// even if no bridge does that.
 fn sources(
     system: &System,
     crossings: &[Crossing<'_>],
@@ -176,13 +189,16 @@ fn sources(
         Target::Node(name) => board(name.as_str()),
         Target::Outside(_) => None,
     };
-    let mut all = crossing::sources(crossings, viewer_board, tile.topic(), false);
+    let mut boards_by_topic = crossing::sources(crossings, viewer_board, tile.topic(), false);
     let named = tile.sensor.of.as_deref().and_then(board);
     if let Some(named) = named
         && viewer_board.is_some()
-        && all.values().all(|boards| !boards.contains(named))
+        && boards_by_topic.values().all(|boards| !boards.contains(named))
     {
-        all.entry(tile.topic().clone()).or_default().insert(named);
+        boards_by_topic.entry(tile.topic().clone()).or_default().insert(named);
     }
-    all.into_iter().map(|(topic, boards)| (topic, boards.into_iter().cloned().collect())).collect()
+    boards_by_topic
+        .into_iter()
+        .map(|(topic, boards)| (topic, boards.into_iter().cloned().collect()))
+        .collect()
 }

@@ -1,6 +1,9 @@
-//! The last requests to HTTP listeners. On a cable, a request is MQTT. In real time, each has a connection of its own, and
-//! the server reports its path and its status. In simulated time, a program's requests share a connection, and the status
-//! follows from the acknowledgement.
+//! Records the last requests to the HTTP listeners of brokers, for the windows.
+//!
+//! A listener translates each request to MQTT, and the trace has only these packets, so the
+//! requests are reconstructed from them. In real time, each request has a connection of its own,
+//! and the server reports its path and its status. In simulated time, a program's requests share a
+//! connection, and the status follows from the acknowledgement.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -16,6 +19,7 @@ use crate::trace::{Connection, Endpoint, Entry, PacketEvent, payload_preview};
 const MAX_REQUESTS: usize = 300;
 pub(crate) const PUBLISH: &str = "POST /publish";
 
+/// A request, as far as it is known yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HttpRequest {
     pub at: Duration,
@@ -68,10 +72,12 @@ impl Carries {
     }
 }
 
+/// The last requests to all brokers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Requests {
     /// The oldest first.
     pub all: VecDeque<HttpRequest>,
+    /// The open MQTT connections that carry requests, by their numbers.
     open: BTreeMap<u64, Carries>,
 }
 
@@ -89,7 +95,8 @@ impl Requests {
         self.open.get(&connection) == Some(&Carries::OneRequest)
     }
 
-    /// `peer` is the address from which the packet's connection comes.
+    /// Begins or completes a request with a packet. `peer` is the address from which the packet's
+    /// connection comes, by which the server's answer is matched later.
     pub(super) fn record(&mut self, entry: &Entry, packet: &PacketEvent, peer: Option<SocketAddr>) {
         let number = packet.connection.number;
         if let Some(carries) = Carries::of(packet) {

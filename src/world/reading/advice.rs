@@ -1,5 +1,8 @@
-//! Adds advice to the journey of a message that has stopped at a bridge: which `topic` rule is
-//! missing, and what mosquitto would do differently.
+//! Adds advice for a message that has stopped at a bridge: which `topic` rule is missing, and what
+//! mosquitto would do differently. `follower` calls this for each journey that it returns.
+//!
+//! A journey is all that has become of one message. It has a visit for each broker that the message
+//! has reached, and a hop from there to each receiver. A crossing is one direction of a bridge.
 
 use std::cell::LazyCell;
 
@@ -16,15 +19,18 @@ use crate::world::Snapshot;
 /// So many of the newest messages show who publishes a topic.
 const RECENT_MESSAGES: usize = 200;
 
+/// Sets `missing_rule` and `in_mosquitto` of the hops that have stopped at a bridge. A rule is
+/// advised only if the message would then reach a subscriber.
 pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
     let crossings = LazyCell::new(|| snapshot.crossings());
     for (index, hop) in journey.hops.iter_mut().enumerate() {
         let (Receiver::Bridge { cable, .. }, Some(visit)) = (&hop.to, hop.visit) else { continue };
+        // The packet has crossed the bridge, but the broker behind it has not taken the message.
         let is_discarded = hop.state == HopState::Delivered
             && journey.visits.iter().all(|visit| visit.hop != Some(index));
-        if !is_discarded
-            && !matches!(hop.state, HopState::NoRule { .. } | HopState::Lost(Loss::OnCable))
-        {
+        let has_stopped = is_discarded
+            || matches!(hop.state, HopState::NoRule { .. } | HopState::Lost(Loss::OnCable));
+        if !has_stopped {
             continue;
         }
         let visit = &journey.visits[visit];
@@ -54,11 +60,13 @@ pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
     }
 }
 
-/// Whether a broker is mosquitto, or stands for it.
+/// Whether a broker is mosquitto, or imitates it.
 pub(crate) fn is_mosquitto(broker: &Broker) -> bool {
     broker.engine == Engine::Mosquitto || broker.settings.limits.has(Difference::OldSubscriptions)
 }
 
+/// Why the message of a hop would arrive if mosquitto ran the bridge; `None` if that would make no
+/// difference.
 fn in_mosquitto(
     snapshot: &Snapshot,
     crossing: &Crossing<'_>,
@@ -74,6 +82,8 @@ fn in_mosquitto(
     }
     let (.., broker) = snapshot.system.brokers().find(|(_, host, _)| host.name == *crossing.to)?;
     let has_rule = crossing.forward(&visit.topic).is_some();
+    // The other differences come from subscriptions that mosquitto's bridge has without a rule in
+    // force. So they concern only incoming messages of an ordinary bridge of another broker.
     if has_rule || bridge.peer || crossing.direction != Direction::In || is_mosquitto(broker) {
         return None;
     }
@@ -133,7 +143,8 @@ mod tests {
     use crate::files::folder::Folder;
     use crate::world::fixtures::SimLab;
 
-    /// The rules that are advised for the message of a line of the console, after these other lines.
+    /// The rules that are advised for the message of a line of the console, after these other
+    /// lines.
     fn advice(folder: &Folder, lines: &[&str]) -> Vec<String> {
         let mut lab = SimLab::of(folder);
         for line in lines {

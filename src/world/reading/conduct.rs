@@ -1,5 +1,9 @@
-//! Judges one of the user's programs as a process: whether it has crashed, and whether it connects. `run`, `test` and the
-//! windows all ask this module. The mistakes in its packets are found in `verdict/clients`.
+//! Judges one of the user's own programs as a process: whether it has crashed, and whether it
+//! connects. `twinboard run`, `twinboard test` and the windows all ask this module. The mistakes in
+//! its packets are found in `verdict/clients`.
+//!
+//! The live world collects the facts in a [`Conduct`], and a [`Standing`] sums them up. The program
+//! should connect through its cable: a proxy at `MQTT_PORT`, on which faults can be set.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,13 +17,12 @@ pub(crate) const MAX_ATTEMPTS_PER_SECOND: u32 = 20;
 
 /// What the live world has seen of a program, in all its runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-
 pub(crate) struct Conduct {
     /// When its last process was started.
     pub started: Option<Duration>,
     /// The last time that it ended by itself.
     pub exit: Option<Exit>,
-    /// The first such end that was an error.
+    /// How it ended the first time that it ended with an error.
     pub crash: Option<String>,
     pub has_connected: bool,
     /// Since when it runs without a connection, although its broker can be reached.
@@ -32,7 +35,8 @@ pub(crate) struct Conduct {
 }
 
 impl Conduct {
-    /// How its last process has ended by itself; none while that runs, and after a step has ended it.
+    /// How its last process has ended by itself; none while that runs, and after a step has ended
+    /// it.
     pub(crate) fn last_exit(&self) -> Option<&Exit> {
         self.exit.as_ref().filter(|exit| Some(exit.at) >= self.started)
     }
@@ -69,7 +73,6 @@ impl fmt::Display for OtherProtocol {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Exit {
     pub at: Duration,
-
     /// "ended with exit status 1", with the line of its error.
     pub how: String,
 }
@@ -78,7 +81,7 @@ impl Attempts {
     pub(crate) const FIX: &str = "wait for a second or more after each failed attempt";
 
     /// "tried to connect 500 times in one second, without a pause"; none if it has paused.
-    fn haste(self) -> Option<String> {
+    fn missing_pause_remark(self) -> Option<String> {
         let most = self.most_per_second;
         if most <= MAX_ATTEMPTS_PER_SECOND {
             return None;
@@ -104,7 +107,8 @@ pub(crate) enum Standing {
     Unrecognized,
     /// As `Unrecognized`, and a fault of its cable has therefore had no effect.
     FaultMissed,
-    /// It has ended its connection with DISCONNECT, as a program does that connects for each message.
+    /// It has ended its connection with DISCONNECT, as a program does that connects for each
+    /// message.
     Left,
     /// It has been without a connection for this time. It is overdue after twice its keep-alive.
     Away {
@@ -160,7 +164,8 @@ impl fmt::Display for Standing {
 }
 
 impl Snapshot {
-    /// None if the program is not of the kind `command`, or in simulated time.
+    /// How one of the user's programs is doing; `None` for a built-in program, and in simulated
+    /// time.
     pub(crate) fn standing(&self, program: &ProgramView) -> Option<Standing> {
         let conduct = &self.lab.command(&program.name)?.conduct;
         Some(match (&conduct.crash, &program.run, conduct.absent_since) {
@@ -181,6 +186,8 @@ impl Snapshot {
         })
     }
 
+    /// The standing of a program that was connected, and could have connected again from `since`
+    /// on.
     fn absence(&self, program: &NodeName, since: Duration) -> Standing {
         let client = self.lab.client_of(program);
         if client.is_some_and(|client| client.has_left) {
@@ -192,14 +199,16 @@ impl Snapshot {
         Standing::Away { time, is_overdue: keep_alive.is_some_and(|interval| time >= 2 * interval) }
     }
 
-    /// Whether a program that has not connected may be one of the clients from this machine that belong to no program.
+    /// Whether a program that has not connected may be one of the clients from this machine that
+    /// belong to no program.
     fn may_be_unrecognized(&self, program: &ProgramView) -> bool {
         let broker = self.broker_of(program);
         self.lab.command(&program.name).is_some_and(|view| !view.conduct.has_connected)
             && self.lab.clients.iter().any(|client| client.is_stranger_at(broker))
     }
 
-    /// What a user should know about a program besides its standing, as sentences without their full stops.
+    /// What a user should know about a program besides its standing, as sentences without their
+    /// full stops.
     pub(crate) fn remarks_on(&self, program: &ProgramView) -> Vec<String> {
         let Some(conduct) = self.lab.command(&program.name).map(|view| &view.conduct) else {
             return Vec::new();
@@ -231,8 +240,8 @@ impl Snapshot {
             standing.map(|standing| standing.to_string())
         };
         let mut remarks = Vec::from_iter(connection);
-        if let Some(haste) = self.lab.attempts(program.name.as_str()).haste() {
-            remarks.push(format!("{haste}. Fix: {}", Attempts::FIX));
+        if let Some(remark) = self.lab.attempts(program.name.as_str()).missing_pause_remark() {
+            remarks.push(format!("{remark}. Fix: {}", Attempts::FIX));
         }
         if conduct.has_unread_click {
             let remark = "has not read a click from its standard input, so its sensor shows a \

@@ -1,4 +1,7 @@
-//! Compares what programs show with the packets that crossed the cables.
+//! Adds to the verdict what packets alone cannot show: programs that display something wrong. It
+//! compares the programs in a snapshot with each other, and with the ledger, which knows from the
+//! packets what was published and acknowledged. Each finding is a `Breach`, a violation in the
+//! verdict. A sensor's state is OK (`true`) or KO (`false`).
 
 use std::collections::BTreeMap;
 
@@ -11,7 +14,7 @@ use crate::verdict::ledger::{Ledger, Transit};
 use crate::world::condition::unmet_reason;
 use crate::world::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
 
-/// A sensor may change by itself just before the verdict. No cable has seen that message yet.
+/// For this time after a sensor has changed, its message may exist although no packet shows it.
 const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
 
 /// Finds programs that show different states of a sensor although all nodes are connected and
@@ -33,8 +36,8 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     breaches
 }
 
-/// Whether a fault may keep a message back. The verdict does not count one with QoS 0 as in flight, nor one that has not
-/// reached its first broker.
+/// Whether a fault may keep a message back. The verdict does not count one with QoS 0 as in flight,
+/// nor one that has not reached its first broker.
 fn may_keep_message_back(ledger: &Ledger, snapshot: &Snapshot) -> bool {
     let holds_packets = snapshot.cables.iter().any(|cable| !cable.held.is_empty());
     Transit::of(ledger, holds_packets).is_any_connection_held_up()
@@ -71,6 +74,7 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
         return breaches;
     }
     let keeps_state = |broker: &BrokerView| broker.persistent && broker.reports_status;
+    // The acknowledged retained messages, by their broker and their publisher's client id.
     let mut retained: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for message in ledger.messages().filter(|message| message.retain && message.promised) {
         let publisher = (message.broker.as_board(), message.publisher.client.as_str());

@@ -46,6 +46,7 @@ impl<'a> Crossing<'a> {
         all
     }
 
+    /// The two directions of a bridge in the config file of `local`.
     fn both(
         local: &'a HostName,
         remote: &'a HostName,
@@ -77,8 +78,8 @@ impl<'a> Crossing<'a> {
         !self.bridge.try_private && self.bridge.level != ProtocolLevel::V5
     }
 
-    /// A rule that forwards a topic under its own name, and leaves the other direction as it is. Peers and the nodes of
-    /// a cluster have no rules.
+    /// A rule that forwards a topic under its own name, and leaves the other direction as it is.
+    /// Peers and the nodes of a cluster have no rules.
     fn rule_for(&self, topic: &Topic, qos: QoS) -> Option<BridgeRule> {
         if self.bridge.peer {
             return None;
@@ -121,6 +122,7 @@ pub(crate) struct Crossings<'a> {
 }
 
 impl Snapshot {
+    /// The crossings of all bridges, each with whether it works at this moment.
     pub(crate) fn crossings(&self) -> Crossings<'_> {
         let down = self.brokers().filter(|(_, broker)| broker.run != RunState::Running);
         let down: BTreeSet<_> = down.map(|(host, _)| &host.name).collect();
@@ -129,6 +131,7 @@ impl Snapshot {
             for (view, bridge) in view.bridges.iter().zip(&broker.settings.bridges) {
                 let Some(remote) = &view.remote else { continue };
                 let local = &host.name;
+                // The lab may not know the state of a bridge at a broker that it does not run.
                 let is_unknown = broker.is_remote() && view.state == BridgeState::Connecting;
                 let works = (is_unknown || matches!(view.state, BridgeState::Connected { .. }))
                     && view.cable == CableState::Whole
@@ -157,8 +160,9 @@ pub(crate) struct Route {
 }
 
 impl<'a> Crossings<'a> {
-    /// A rule with which a crossing would forward a topic, and the brokers that would then get it, each with its name
-    /// there. None if there is no valid rule, or it would make a loop.
+    /// A rule with which the crossing `first` would forward a topic, and the brokers that would
+    /// then get the message, each with its topic there. `None` if there is no valid rule, or the
+    /// rule would make a loop.
     pub(crate) fn new_rule(
         &self,
         first: &Crossing<'a>,
@@ -169,7 +173,8 @@ impl<'a> Crossings<'a> {
         let mut reached = Vec::new();
         let mut next = vec![(first, topic.clone())];
         while let Some((came_by, name)) = next.pop() {
-            if came_by.to == first.from && name == *topic || reached.len() > MAX_SOURCES {
+            let is_back_at_start = came_by.to == first.from && name == *topic;
+            if is_back_at_start || reached.len() > MAX_SOURCES {
                 return None;
             }
             if reached.contains(&(came_by.to, name.clone())) {
@@ -178,8 +183,12 @@ impl<'a> Crossings<'a> {
             for crossing in self.all.iter().filter(|crossing| crossing.from == came_by.to) {
                 let is_way_back = crossing.bridge.name == came_by.bridge.name;
                 let is_between_peers = crossing.bridge.peer && came_by.bridge.peer;
-                if (crossing.echoes() || !is_way_back) && !is_between_peers {
-                    next.extend(crossing.forward(&name).map(|name| (crossing, name)));
+                // A peer does not pass on what it has from another peer.
+                if is_between_peers || (is_way_back && !crossing.echoes()) {
+                    continue;
+                }
+                if let Some(forwarded) = crossing.forward(&name) {
+                    next.push((crossing, forwarded));
                 }
             }
             reached.push((came_by.to, name));
@@ -187,13 +196,14 @@ impl<'a> Crossings<'a> {
         Some((rule, reached))
     }
 
-    /// Whether rules bring messages from a broker to this topic at this other one.
+    /// Whether the rules bring any message from the broker `from` to `topic` at the broker `to`.
     pub(crate) fn brings(&self, from: &HostName, (to, topic): (&HostName, &Topic)) -> bool {
         sources(&self.all, Some(to), topic, false).values().any(|brokers| brokers.contains(from))
     }
 
     /// The route that needs the fewest new rules; none if no bridges join the two brokers.
     pub(crate) fn route(&self, (from, topic): (&HostName, &Topic), to: &HostName) -> Option<Route> {
+        // A breadth-first search, in which a step that needs no new rule goes to the front.
         let first = Route { topic: topic.clone(), missing: Vec::new() };
         let mut next = VecDeque::from([(from, first)]);
         let mut seen = BTreeSet::new();
@@ -218,8 +228,9 @@ impl<'a> Crossings<'a> {
         None
     }
 
-    /// Since when what a program shows of another board's sensor may be old: it gets no messages, a bridge on the way is
-    /// down, or the programs that publish the state are away.
+    /// Since when what a program shows of another board's sensor may be old: the program gets no
+    /// messages, a bridge on the way is down, or the publishers of the state are away. `None` if
+    /// the state is up to date, unknown, or of the program's own sensor.
     pub(crate) fn old_since(
         &self,
         program: &ProgramView,
@@ -272,8 +283,8 @@ impl<'a> Crossings<'a> {
             return false;
         }
         let broker = self.snapshot.broker_of(program);
-        let all = sources(&self.all, broker, topic, false);
-        let reached = sources(&self.all, broker, topic, true);
+        let all_sources = sources(&self.all, broker, topic, false);
+        let working_sources = sources(&self.all, broker, topic, true);
         let publishes = |other: &ProgramView, sources: &Sources<'_>| {
             let mut brokers =
                 other.setup.facts.publishes.iter().filter_map(|(topic, _)| sources.get(topic));
@@ -288,15 +299,16 @@ impl<'a> Crossings<'a> {
             .snapshot
             .programs()
             .map(|(_, other)| other)
-            // A line of the console ends after its message, and the next one comes from another line.
+            // A line of the console ends after its message, and the next one comes from another
+            // line.
             .filter(|other| other.name != program.name && other.setup.line().is_none());
-        let mut senders = others.filter(|other| publishes(other, &all)).peekable();
+        let mut senders = others.filter(|other| publishes(other, &all_sources)).peekable();
         if senders.peek().is_none() {
             // A client outside the system publishes it, at any of these brokers.
-            return all == reached || !sensor.needs_bridge;
+            return all_sources == working_sources || !sensor.needs_bridge;
         }
         senders.any(|other| {
-            if !self.is_reachable(other) || !publishes(other, &reached) {
+            if !self.is_reachable(other) || !publishes(other, &working_sources) {
                 return false;
             }
             // A sender that only republishes the state must get the change itself.

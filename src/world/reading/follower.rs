@@ -1,5 +1,9 @@
-//! Follows messages through a snapshot. The ledger knows only packets, so this adds what the world knows besides them:
-//! cables that hold packets or are cut silently, and programs and bridges that have no session.
+//! Answers "what has become of this message?" for the windows and the console.
+//!
+//! The answer is a journey: a visit for each broker that the message has reached, and a hop from
+//! there to each receiver. The ledger builds journeys from packets alone. This file adds what no
+//! packet shows: subscribers that missed the message because they had no session, and cables (the
+//! links between nodes) that hold its packet or are cut silently, so that neither end notices.
 
 use super::advice::add_advice;
 use crate::cable::CableState;
@@ -10,12 +14,16 @@ use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Receiver
 use crate::world::history::What;
 use crate::world::snapshot::Snapshot;
 
+/// An entry number after all entries of the trace, to ask for the present state of a cable.
+const NOW: u64 = u64::MAX;
+
+/// Gives the complete journeys of the messages in one snapshot.
 pub(crate) struct Follower<'a> {
     pub snapshot: &'a Snapshot,
     subscribers: Vec<Subscriber>,
 }
 
-/// A program, or one end of a bridge.
+/// A program, or one end of a bridge, with the subscriptions that its settings give it.
 struct Subscriber {
     to: Receiver,
     broker: HostName,
@@ -23,6 +31,7 @@ struct Subscriber {
     is_persistent: bool,
     /// Whether it is a plain client, whose user may expect any message.
     is_plain: bool,
+    /// Whether it is a bridge between peers: brokers that all connect to each other.
     is_peer: bool,
 }
 
@@ -73,10 +82,11 @@ impl Snapshot {
 }
 
 impl Follower<'_> {
-    /// None if the ledger has forgotten it.
+    /// The complete journey of a message; `None` if the ledger has forgotten the message.
     pub(crate) fn journey(&self, key: JourneyKey) -> Option<Journey> {
         let mut journey = self.snapshot.lab.journeys.get(key)?;
         let mut hops = std::mem::take(&mut journey.hops);
+        // For each visit, the cable through which the message has reached that broker.
         let came_by: Vec<_> = journey
             .visits
             .iter()
@@ -85,7 +95,7 @@ impl Follower<'_> {
         for hop in &mut hops {
             if let Some(visit) = hop.visit {
                 self.name_program(hop, &journey.visits[visit]);
-                self.update(hop, &journey.visits[visit], came_by[visit].as_deref());
+                self.apply_cable_faults(hop, &journey.visits[visit], came_by[visit].as_deref());
             }
         }
         journey.hops = hops;
@@ -137,7 +147,8 @@ impl Follower<'_> {
         }
     }
 
-    /// The entry with which a subscriber last connected before a visit, and whether that connection was still open.
+    /// The entry with which a subscriber last connected before a visit, and whether that connection
+    /// was still open.
     fn last_connection(&self, subscriber: &Subscriber, visit: &Visit) -> Option<(u64, bool)> {
         let lane = self.snapshot.lab.history.part(subscriber.to.cable()?);
         let mut is_open = true;
@@ -149,18 +160,13 @@ impl Follower<'_> {
 
     /// Marks a hop as held or silenced, if a fault of a cable keeps its message back.
     /// `came_by` is the cable that has brought the message to the hop's broker.
-    fn update(&self, hop: &mut Hop, visit: &Visit, came_by: Option<&str>) {
+    fn apply_cable_faults(&self, hop: &mut Hop, visit: &Visit, came_by: Option<&str>) {
         let cable = self.faulty_balancer_cable(hop, visit).or(hop.to.cable()).map(str::to_owned);
         let is_unseen = matches!(hop.state, HopState::InFlight | HopState::Unknown);
-        let is_silenced = hop.delay.is_none()
-            && !hop.state.is_unwanted()
-            && !(hop.is_retained && visit.message.is_none())
-            && cable.as_deref().is_some_and(|cable| self.is_cut_silently(cable, visit.entry))
-            && !matches!(hop.state, HopState::Dropped(_))
-            && hop.publishes().next().is_none_or(|(_, first)| {
-                hop.is_retained || first.publish().is_some_and(|publish| publish.dup)
-            });
-        if is_silenced {
+        if hop.delay.is_none()
+            && let Some(cable) = &cable
+            && self.was_delayed_by_silent_cut(hop, visit, cable)
+        {
             hop.delay = Some(HopState::Silenced);
         }
         // With QoS 2, a broker may wait for the PUBREL of the publisher.
@@ -170,9 +176,8 @@ impl Follower<'_> {
         let holding = outgoing.into_iter().chain(incoming).find(|cable| self.is_holding(cable));
         hop.state = match holding {
             Some(cable) => HopState::Held(CableName::new(cable)),
-
             None if is_unseen
-                && cable.as_deref().is_some_and(|cable| self.is_cut_silently(cable, u64::MAX)) =>
+                && cable.as_deref().is_some_and(|cable| self.is_cut_silently(cable, NOW)) =>
             {
                 HopState::Silenced
             }
@@ -180,17 +185,31 @@ impl Follower<'_> {
         };
     }
 
-    /// For the client of a balancer: the one of its two cables that holds packets or is cut silently.
+    /// Whether the broker first sent the message of a hop into a cable that was cut silently.
+    fn was_delayed_by_silent_cut(&self, hop: &Hop, visit: &Visit, cable: &str) -> bool {
+        let is_never_sent = hop.state.is_unwanted() || matches!(hop.state, HopState::Dropped(_));
+        // Nobody was seen to publish this retained message, so there was no live delivery to delay.
+        let is_only_retained = hop.is_retained && visit.message.is_none();
+        if is_never_sent || is_only_retained || !self.is_cut_silently(cable, visit.entry) {
+            return false;
+        }
+        // The first attempt must be missing: the trace has no PUBLISH, or only a later copy.
+        hop.publishes().next().is_none_or(|(_, first)| {
+            hop.is_retained || first.publish().is_some_and(|publish| publish.dup)
+        })
+    }
+
+    /// For the client of a balancer: the one of its two cables that holds packets or is cut
+    /// silently.
     fn faulty_balancer_cable(&self, hop: &Hop, visit: &Visit) -> Option<&str> {
         let mut forwarded = self.snapshot.lab.forwarded.iter();
         let connection = forwarded
             .find(|open| open.client.as_ref() == hop.to.session() && open.target == visit.broker)?;
         let cables = [&connection.balancer.as_ref()?.1, &connection.cable].map(CableName::as_str);
-        cables
-            .into_iter()
-            .find(|cable| self.is_holding(cable) || self.is_cut_silently(cable, u64::MAX))
+        cables.into_iter().find(|cable| self.is_holding(cable) || self.is_cut_silently(cable, NOW))
     }
 
+    /// Whether a cable has the fault `hold`, and a packet waits in it now.
     pub(crate) fn is_holding(&self, cable: &str) -> bool {
         let connections = self.snapshot.lab.held.iter().map(|packet| &packet.connection);
         let mut cables = connections
@@ -203,7 +222,8 @@ impl Follower<'_> {
                 .any(|view| view.name.as_str() == cable && view.is_holding())
     }
 
-    /// Whether a cable was cut silently before the entry with this number, whatever other faults it had.
+    /// Whether a cable was cut silently before the entry with this number, whatever other faults it
+    /// had.
     pub(crate) fn is_cut_silently(&self, cable: &str, before: u64) -> bool {
         let mut faults = CableFaults::default();
         for change in
@@ -216,12 +236,15 @@ impl Follower<'_> {
         faults.state(cable) == CableState::Silent
     }
 
-    /// Adds the hops to the subscribers of which the broker had no subscription for the message.
+    /// Adds a hop for each subscriber that the broker of the visit `index` did not send the message
+    /// to, if there is a reason to tell. `came_by` is the cable that has brought the message.
     fn add_absent(&self, journey: &mut Journey, index: usize, came_by: Option<&str>) {
         let visit = &journey.visits[index];
         let is_refused =
             journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_)));
-        if is_refused || !visit.is_accepted || !visit.is_new() && !journey.is_will() {
+        // A subscriber can miss only a message that the broker has accepted during this trace.
+        let is_new = visit.is_new() || journey.is_will();
+        if is_refused || !visit.is_accepted || !is_new {
             return;
         }
         // A peer sends its messages to all others itself.
@@ -252,7 +275,8 @@ impl Follower<'_> {
             ))
         });
         let mut absent: Vec<_> = absent.collect();
-        // The hop that says that nobody has subscribed has no visit after it, so another one can take its place.
+        // The hop that says that nobody has subscribed has no visit after it, so another one can
+        // take its place.
         let unwanted = journey
             .hops
             .iter()

@@ -1,5 +1,9 @@
-//! Finds the sensors whose states a program has lost by ending, and why. Programs have no disk, so a state survives only in
-//! a broker. This is no broken promise of MQTT, and the ledger does not count it.
+//! Finds the sensor states that a built-in program has lost by ending, and why, so that the windows
+//! can explain it. For example, the user clicks a sensor to KO while the broker is down, and
+//! restarts the program: the sensor is OK again, because the click was never sent.
+//!
+//! Programs have no disk, so a state survives only in a broker. Such a loss breaks no promise of
+//! MQTT, and the verdict does not count it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,11 +18,13 @@ use crate::world::Snapshot;
 use crate::world::history::{Change, What};
 use crate::world::snapshot::{HostView, ProgramView};
 
-/// Threads report in any order, so a packet can be this many entries before the change that it carries.
+/// Threads report in any order, so a packet can be this many entries before the change that it
+/// carries.
 pub(crate) const REORDERED_ENTRIES: u64 = 50;
 /// For the same reason, the packet's time can be this much earlier than the time of the change.
 pub(crate) const REORDERED_TIME: Duration = Duration::from_millis(5);
 
+/// A state that a sensor had before its program ended, and has not got back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LostState {
     pub program: NodeName,
@@ -32,6 +38,7 @@ pub(crate) struct LostState {
     pub reason: LossReason,
 }
 
+/// Why the program has not got the state back. The first three say what became of its message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LossReason {
     NeverSent,
@@ -39,7 +46,7 @@ pub(crate) enum LossReason {
     NotRetained,
     /// The broker of this board has ended since, and has no disk.
     NoPersistence(HostName),
-    /// The brokers' disks have gone with an edited system.
+    /// The user has edited the system, and the brokers' stored state now belongs to that copy.
     EditedSystem,
     /// The program has started with its default.
     NothingRestored,
@@ -47,7 +54,8 @@ pub(crate) enum LossReason {
     OtherMessage,
 }
 
-/// The sensors at the end of the lab's previous start. The live world keeps them in the data folder, for the windows only.
+/// The sensors at the end of the lab's previous start. The live world keeps them in the data
+/// folder, for the windows only.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct EarlierStates {
     pub sensors: LastStates,
@@ -65,7 +73,8 @@ pub(crate) struct LastState {
     pub unsent: bool,
 }
 
-/// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after another start.
+/// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after
+/// another start.
 pub(crate) fn lost_states(snapshot: &Snapshot) -> Vec<LostState> {
     let programs = snapshot.programs().filter(|(_, program)| program.setup.is_built_in());
     let sensors = programs.flat_map(|(host, program)| {
@@ -84,6 +93,7 @@ struct Sensor<'a> {
 }
 
 impl Sensor<'_> {
+    /// The state that this sensor has lost, if any.
     fn loss(&self) -> Option<LostState> {
         match self.state.origin {
             _ if !self.program.run.is_alive() && self.state.unsent => self.unsent_click(),
@@ -112,7 +122,8 @@ impl Sensor<'_> {
         Some(self.lost(words(last), Some(last.at), None, LossReason::NeverSent))
     }
 
-    /// The loss, if the state that the program has taken at `restored_at` is not the one that it had before.
+    /// The loss, if the state that the program has taken at `restored_at` is not the one that it
+    /// had before.
     fn other_state(&self, restored_at: Duration) -> Option<LostState> {
         let is = self.state.words().to_owned();
         let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
@@ -143,6 +154,7 @@ impl Sensor<'_> {
         LostState { program, sensor: self.state.name.clone(), was, since, is, reason }
     }
 
+    /// Why a state from the lab's previous start is lost; `None` if no reason is known.
     fn earlier_reason(&self, earlier: &EarlierStates, last: &LastState) -> Option<LossReason> {
         let board = self.snapshot.broker_of(self.program);
         if let Some(board) = board.filter(|board| !self.is_persistent(board)) {
@@ -201,7 +213,8 @@ impl Sensor<'_> {
         self.snapshot.brokers().all(|(host, broker)| host.name != *board || broker.persistent)
     }
 
-    /// When a program or a broker was first ended after this time. A broker has the name of its board.
+    /// When a program or a broker was first ended after this time. A broker has the name of its
+    /// board.
     fn end_after(&self, part: &str, after: Duration) -> Option<Duration> {
         self.command_after(part, after, |command| {
             matches!(
@@ -298,11 +311,8 @@ mod tests {
         lab.click("card2_monitor", 4).power("board2", false).power("board2", true);
         lab.wait(Duration::from_secs(10));
         let lost = lost_states(&lab.snapshot());
-        let board = HostName::new("board2");
-        assert!(
-            matches!(&lost[..], [state] if state.reason == LossReason::NoPersistence(board.clone())),
-            "{lost:?}"
-        );
+        let expected = LossReason::NoPersistence(HostName::new("board2"));
+        assert!(matches!(&lost[..], [state] if state.reason == expected), "{lost:?}");
     }
 
     #[test]

@@ -1,5 +1,9 @@
-//! What can be concluded from a snapshot of a world: whether the displays are right, where a message has gone, and
-//! whether the programs behave. Nothing here changes a world.
+//! Draws conclusions from a snapshot of a world, for the windows and the verdict. Nothing here
+//! changes a world.
+//!
+//! `truth`, `consistency` and `lost_states` check whether programs show the right sensor states.
+//! `crossing` knows the routes over bridges, `follower` where a message has gone, and `advice`
+//! which bridge rule it lacks. `conduct` says whether the user's own programs run and connect.
 
 pub(crate) mod advice;
 pub(crate) mod conduct;

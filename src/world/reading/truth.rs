@@ -1,5 +1,8 @@
-//! Compares what programs show of a sensor with the state of that sensor at its own board, or with what its device has
-//! published. The verdict of the command line and the windows both use it.
+//! Checks whether displays are right. The verdict of the command line and the windows both use it.
+//!
+//! A tile is the place where a program (the viewer) shows a sensor of another board. Its truth is
+//! the state of that sensor in the program that owns it. For a device, which is a client outside
+//! the system, the truth is the last value that the device has published.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,6 +15,8 @@ use crate::world::snapshot::{ProgramView, RunState, Snapshot};
 
 /// A state that arrives within this time is not called late.
 const LATE_AFTER: Duration = Duration::from_secs(2);
+/// Times that differ by no more than this count as the same moment.
+const TIME_TOLERANCE: Duration = Duration::from_millis(100);
 
 /// A sensor of another board, as one program shows it.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +28,7 @@ pub(crate) struct Tile<'a> {
     pub truth: &'a SensorState,
 }
 
+/// Who has the sensor that a tile shows.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Owner<'a> {
     Program(&'a ProgramView),
@@ -48,7 +54,8 @@ impl<'a> Owner<'a> {
 }
 
 impl Snapshot {
-    /// The device of a reading, if it has a will and has lost its connection, so that its broker publishes that will.
+    /// The device of a reading, if it has a will and has lost its connection, so that its broker
+    /// publishes that will.
     pub(crate) fn offline_device(&self, reading: &Reading) -> Option<&Client> {
         let client = self
             .lab
@@ -61,7 +68,7 @@ impl Snapshot {
 }
 
 impl Tile<'_> {
-    /// Whether it can be seen, and differs from a known state.
+    /// Whether the viewer runs, and shows something else than the sensor's known state.
     pub(crate) fn is_wrong(&self) -> bool {
         self.viewer.run == RunState::Running
             && self.truth.state.is_some()
@@ -84,13 +91,14 @@ impl Tile<'_> {
     pub(crate) fn delay(&self, snapshot: &Snapshot) -> Option<Duration> {
         let (_, arrived) = self.shown.origin?;
         let lane = self.owner.lane(snapshot, &self.truth.name);
-        let earlier = lane.iter().rev().filter(|change| change.at <= arrived + LATE_AFTER / 20);
+        // Going back from the arrival, find the change with which the sensor took the shown value.
+        let earlier = lane.iter().rev().filter(|change| change.at <= arrived + TIME_TOLERANCE);
         let same = earlier.skip_while(|change| !change.has_value_of(self.shown));
         let first = same.take_while(|change| change.has_value_of(self.shown)).last()?;
         // A viewer that had this state before its restart only gets it again.
         let seen = snapshot.lab.history.sensor(&self.viewer.name, &self.shown.name).iter();
         let mut seen =
-            seen.filter(|change| change.at >= first.at && change.at + LATE_AFTER / 20 < arrived);
+            seen.filter(|change| change.at >= first.at && change.at + TIME_TOLERANCE < arrived);
         let delay = arrived.saturating_sub(first.at);
         if delay < LATE_AFTER || seen.any(|change| change.has_value_of(self.shown)) {
             return None;
@@ -103,13 +111,15 @@ fn are_equal(one: &SensorState, other: &SensorState) -> bool {
     (one.state, &one.text) == (other.state, &other.text)
 }
 
-/// The name of a sensor at its own board, and that board if several boards have a sensor with this name.
+/// The name of a sensor at its own board, and that board if several boards have a sensor with this
+/// name.
 type SensorId<'a> = (&'a SensorName, Option<String>);
 
-/// All sensors that programs have or show, in the order of the system. Tiles for devices are left out.
+/// All sensors that programs have or show, in the order of the system. Tiles for devices are left
+/// out.
 fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState)> {
     // How many programs have a sensor of each name.
-    let mut owners = BTreeMap::<_, usize>::new();
+    let mut owner_counts = BTreeMap::<_, usize>::new();
     // The names of the sensors of each board, and those names by their keys in the messages.
     let mut named = BTreeSet::new();
     let mut by_key = BTreeMap::new();
@@ -117,7 +127,7 @@ fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState
         let is_counted = program.setup.kind.name == "sensors" || program.setup.command().is_some();
         for name in program.setup.facts.buttons() {
             let board = host.name.as_str().to_lowercase();
-            *owners.entry(name).or_default() += usize::from(is_counted);
+            *owner_counts.entry(name).or_default() += usize::from(is_counted);
             if let Some(key) = program.setup.key_of(name) {
                 by_key.insert((board.clone(), key), name);
             }
@@ -139,7 +149,8 @@ fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState
         for sensor in program.state.sensors().filter(|sensor| !is_of_device(sensor)) {
             let of = sensor.of.as_deref().map(|of| titles.get(of).copied().unwrap_or(of));
             let board = of.unwrap_or(host.name.as_str()).to_lowercase();
-            // A tile can have another name than its sensor. Then the key in the messages shows which one it is.
+            // A tile can have another name than its sensor. Then the key in the messages shows
+            // which one it is.
             let name = if let Some(key) = program.setup.key_of(&sensor.name)
                 && !named.contains(&(board.clone(), &sensor.name))
             {
@@ -147,7 +158,7 @@ fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState
             } else {
                 &sensor.name
             };
-            let is_ambiguous = owners.get(name).is_some_and(|count| *count > 1);
+            let is_ambiguous = owner_counts.get(name).is_some_and(|count| *count > 1);
             let id = (name, is_ambiguous.then_some(board));
             all.push((id, program, sensor));
         }
@@ -155,7 +166,8 @@ fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState
     all
 }
 
-/// The tiles of devices. One that is not made for a device counts only after a message: its board may be missing.
+/// The tiles that show devices. A tile that is not declared as a device's counts only after a
+/// message has come, because it may instead belong to a board that the system lacks.
 fn device_tiles(snapshot: &Snapshot) -> impl Iterator<Item = Tile<'_>> {
     let viewers = snapshot
         .programs()
@@ -170,12 +182,13 @@ fn device_tiles(snapshot: &Snapshot) -> impl Iterator<Item = Tile<'_>> {
     })
 }
 
-/// All tiles that can be compared with something. Of several programs with the same sensor, one that runs has the truth.
+/// All tiles that can be compared with something. Of several programs with the same sensor, one
+/// that runs has the truth.
 pub(crate) fn tiles(snapshot: &Snapshot) -> Vec<Tile<'_>> {
     let all = sensors(snapshot);
     let mut owners: BTreeMap<_, (&ProgramView, &SensorState)> = BTreeMap::new();
     for (id, program, sensor) in all.iter().filter(|(.., sensor)| sensor.of.is_none()) {
-        if owners.get(id).is_none_or(|(known, _)| !known.run.is_alive() && program.run.is_alive()) {
+        if owners.get(id).is_none_or(|(owner, _)| !owner.run.is_alive() && program.run.is_alive()) {
             owners.insert(id, (program, sensor));
         }
     }
@@ -187,8 +200,9 @@ pub(crate) fn tiles(snapshot: &Snapshot) -> Vec<Tile<'_>> {
     tiles.chain(device_tiles(snapshot)).collect()
 }
 
-/// The first sensor that two programs, or a program and a device, have differently. With `all_known`, a sensor that a program does not know counts
-/// too. `name_of` gives the name of a program in the sentence.
+/// A sentence about the first sensor on which two programs, or a program and a device, disagree;
+/// `None` if all agree. With `all_known`, a sensor that a program does not know counts too.
+/// `name_of` gives the name of a program in the sentence.
 pub(in crate::world) fn disagreement(
     snapshot: &Snapshot,
     all_known: bool,
