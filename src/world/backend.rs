@@ -1,6 +1,9 @@
-//! The trait that each world implements: what it can do with its hosts, nodes and cables. The live
-//! world does it with sockets and threads, the simulated world in virtual time. The rules for each
-//! command are in [`commands`](super::commands).
+//! The trait that each world implements, so that [`commands`](super::commands) can carry out a
+//! command in the same way in both. The live world implements it with sockets and threads, the
+//! simulated world in virtual time.
+//!
+//! A node is a broker, a program or a balancer. The nodes of a host share its power and its disk. A
+//! cable carries the connections from one node to another, and can have faults.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,6 +32,7 @@ pub(super) trait WorldBackend {
     async fn replace_programs(&mut self, system: Arc<System>) -> Result<(), String>;
     /// Adds an event to the trace.
     fn record(&mut self, event: Event);
+    /// The trace, the verdict and all else that the world has recorded.
     fn recorded(&mut self) -> &mut WorldRecord;
     /// Tells the trace and the history which system runs now.
     fn record_system(&mut self) {
@@ -53,7 +57,8 @@ pub(super) trait WorldBackend {
     /// Freezes or thaws a node.
     async fn freeze(&mut self, node: NodeIndex, frozen: bool) -> Result<(), String>;
 
-    /// The real port of a broker or a balancer. A simulated world has none, and uses those of the config files.
+    /// The real port of a broker or a balancer. A simulated world has none, and uses those of the
+    /// config files.
     fn public_port(&self, _node: NodeIndex) -> Option<u16> {
         None
     }
@@ -64,6 +69,7 @@ pub(super) trait WorldBackend {
     fn send_to_broker(&mut self, broker: NodeIndex, input: broker::Input) -> Result<(), String>;
     /// The status of Twinboard's broker while it runs, after all inputs so far.
     async fn broker_status(&self, broker: NodeIndex) -> Option<broker::Status>;
+    /// Whether a program is connected to its broker.
     fn connection(&self, program: NodeIndex) -> ConnectionState;
     /// Gives an input to a program, which must run.
     fn send_input(&mut self, program: NodeIndex, input: Input) -> Result<(), String>;
@@ -72,8 +78,10 @@ pub(super) trait WorldBackend {
 
     /// The state of a cable, if there is one of that name.
     fn cable_state(&self, name: &CableName) -> Option<CableState>;
+    /// Sets or removes a fault of a cable. The caller records the command in the trace.
     fn apply(&mut self, name: &CableName, command: CableCommand);
-    /// Fails if a fault of this cable would not reach its owner.
+    /// Fails if a fault of this cable may have no effect, because the user's program that should
+    /// use the cable seems to bypass it.
     fn check_fault(&mut self, _name: &CableName) -> Result<(), String> {
         Ok(())
     }
@@ -84,6 +92,7 @@ pub(super) trait WorldBackend {
     /// Makes a host's disk full or slow, or ends that.
     fn set_disk(&mut self, host: usize, fault: Option<DiskFault>);
 
+    /// Carries out a request that needs real time. The simulated world refuses it.
     async fn handle_live(&mut self, _request: LiveRequest) -> Result<(), String> {
         Err(LiveRequest::NEEDS_REAL_TIME.to_owned())
     }
@@ -93,6 +102,6 @@ pub(super) trait WorldBackend {
     /// Archives the state, so that all brokers start empty. Only while no node runs. The text says
     /// what happened.
     fn archive_state(&mut self) -> Result<String, String>;
-    /// Puts an archived state back. Only while no node runs.
+    /// Puts back the state that is archived in the folder `aside`. Only while no node runs.
     fn restore_state(&mut self, aside: &Path) -> Result<String, String>;
 }

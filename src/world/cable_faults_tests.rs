@@ -1,4 +1,6 @@
-//! Compares the faults that [`CableFaults`] reads from a trace with those that the cables of its world really have.
+//! Tests that the faults of a cable (the link between two nodes) can be reconstructed from the
+//! trace alone. Random commands set and remove faults in a simulated world. After each, what
+//! [`CableFaults`] has read from the trace must equal the faults that the cables really have.
 
 use std::time::Duration;
 
@@ -8,6 +10,7 @@ use crate::random::Random;
 use crate::system::{CableName, Command, NodeName};
 use crate::trace::CableFaults;
 
+/// The faults to choose from, in the TOML of a scenario.
 const FAULTS: [&str; 14] = [
     "cut = {}",
     "silent = {}",
@@ -30,7 +33,7 @@ fn pick<'a, T>(random: &mut Random, from: &'a [T]) -> &'a T {
     &from[usize::try_from(random.next_u64() % count).expect("an index")]
 }
 
-/// Without what the faults remember of packets.
+/// The text and the direction of each fault, without what it remembers of packets.
 fn outline(faults: &[Fault]) -> Vec<(String, Option<Direction>)> {
     faults.iter().map(|fault| (fault.to_string(), fault.direction)).collect()
 }
@@ -38,6 +41,7 @@ fn outline(faults: &[Fault]) -> Vec<(String, Option<Direction>)> {
 #[test]
 fn a_trace_tells_the_faults_of_the_real_cables() {
     let start = SimLab::builtin("dual-board").0;
+    // A fault such as "drop two packets" ends by itself. The test must meet that case.
     let mut used_up = 0;
     for seed in 0..8 {
         let mut random = Random(seed);

@@ -1,4 +1,9 @@
-//! Whether a scenario's condition holds in a snapshot, and if not, why.
+//! Decides whether a condition of a scenario holds in a snapshot of a world, and if not, why.
+//!
+//! The script of a scenario waits for conditions, such as "the display shows sensor 2 as OK" or
+//! "the bridge is connected". The reason is the text for the user when such a step fails:
+//! "global_display shows sensor 2 as KO". A function here that returns a reason returns `None` if
+//! its condition holds.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -17,12 +22,12 @@ pub fn holds(condition: &Condition, snapshot: &Snapshot) -> bool {
 
 /// Why the condition does not hold; `None` if it holds.
 pub fn unmet_reason(condition: &Condition, snapshot: &Snapshot) -> Option<String> {
-    reason(condition, &Views::of(snapshot))
+    reason(condition, &SnapshotIndex::of(snapshot))
 }
 
 /// As [`unmet_reason`], for a window: the text has the titles of the parts in place of their ids.
 pub(crate) fn unmet_in_titles(condition: &Condition, snapshot: &Snapshot) -> Option<String> {
-    reason(condition, &Views { has_titles: true, ..Views::of(snapshot) })
+    reason(condition, &SnapshotIndex { has_titles: true, ..SnapshotIndex::of(snapshot) })
 }
 
 /// As [`unmet_reason`] for many conditions, without searching the snapshot for each of them.
@@ -30,23 +35,24 @@ pub(crate) fn unmet_reasons<'a>(
     conditions: impl Iterator<Item = &'a Condition>,
     snapshot: &Snapshot,
 ) -> impl Iterator<Item = Option<String>> {
-    let views = Views::of(snapshot);
-    conditions.map(move |condition| reason(condition, &views))
+    let index = SnapshotIndex::of(snapshot);
+    conditions.map(move |condition| reason(condition, &index))
 }
 
 /// An index of a snapshot: its parts by their names. It also caches the reasons for `Agree` and
 /// `Quiet`, which need a look at the whole snapshot.
-struct Views<'a> {
+struct SnapshotIndex<'a> {
     snapshot: &'a Snapshot,
     hosts: BTreeMap<&'a str, &'a HostView>,
     programs: BTreeMap<&'a str, &'a ProgramView>,
     bridges: BTreeMap<&'a str, &'a BridgeState>,
     disagreement: OnceCell<Option<String>>,
     unsettled: OnceCell<Option<String>>,
+    /// Whether the reasons call parts by their titles ("Board 1") instead of their ids.
     has_titles: bool,
 }
 
-impl<'a> Views<'a> {
+impl<'a> SnapshotIndex<'a> {
     fn of(snapshot: &'a Snapshot) -> Self {
         let bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
         Self {
@@ -69,77 +75,83 @@ impl<'a> Views<'a> {
     }
 }
 
-fn reason(condition: &Condition, views: &Views<'_>) -> Option<String> {
+fn reason(condition: &Condition, index: &SnapshotIndex<'_>) -> Option<String> {
     match condition {
-        Condition::Shows { program, sensor, shown } => not_shown(program, sensor, shown, views),
-        Condition::Online(program) if online(program, views) => None,
-        Condition::Online(program) => Some(format!("{} is not connected", views.name(program))),
-        Condition::Offline(program) if online(program, views) => {
-            Some(format!("{} is connected", views.name(program)))
+        Condition::Shows { program, sensor, shown } => not_shown(program, sensor, shown, index),
+        Condition::Online(program) if online(program, index) => None,
+        Condition::Online(program) => Some(format!("{} is not connected", index.name(program))),
+        Condition::Offline(program) if online(program, index) => {
+            Some(format!("{} is connected", index.name(program)))
         }
         Condition::Offline(_) => None,
-        Condition::Connected(bridge) => match bridge_state(bridge, views) {
+        Condition::Connected(bridge) => match bridge_state(bridge, index) {
             Some(BridgeState::Connected { .. }) => None,
             Some(BridgeState::Waiting { reason, .. }) => {
                 Some(format!("{bridge} is not connected: {reason}"))
             }
             _ => Some(format!("{bridge} is not connected")),
         },
-        Condition::Disconnected(bridge) => match bridge_state(bridge, views) {
+        Condition::Disconnected(bridge) => match bridge_state(bridge, index) {
             Some(BridgeState::Connected { .. }) => Some(format!("{bridge} is connected")),
             _ => None,
         },
         Condition::Standby(board) => {
-            let host = views.hosts.get(board.as_str()).copied();
-            let board = views.name(board);
+            let host = index.hosts.get(board.as_str()).copied();
+            let board = index.name(board);
             match host.and_then(HostView::broker).and_then(|broker| broker.role) {
                 Some(Role::Standby { can_take_over: true }) => None,
                 Some(role) => Some(format!("{board} is not ready to take over: {role}")),
                 None => Some(format!("{board} is not a standby")),
             }
         }
-        Condition::Published { program, count } => unpublished(program, *count, views),
+        Condition::Published { program, count } => unpublished(program, *count, index),
         Condition::Received { program, topic, payload } => {
-            not_received(program, topic, payload.as_deref(), views)
+            not_received(program, topic, payload.as_deref(), index)
         }
         Condition::NotReceived { program, topic, payload } => {
-            let is_missing = not_received(program, topic, payload.as_deref(), views).is_some();
+            let is_missing = not_received(program, topic, payload.as_deref(), index).is_some();
             if is_missing {
                 return None;
             }
             let opposite = Condition::Received {
-                program: views.name(program),
+                program: index.name(program),
                 topic: topic.clone(),
                 payload: payload.clone(),
             };
             Some(opposite.to_string())
         }
-        Condition::Counted { program, counts } => miscounted(program, counts, views),
-        Condition::Agree => views
+        Condition::Counted { program, counts } => miscounted(program, counts, index),
+        Condition::Agree => index
             .disagreement
-            .get_or_init(|| disagreement(views.snapshot, true, |id| views.name(id)))
+            .get_or_init(|| disagreement(index.snapshot, true, |id| index.name(id)))
             .clone(),
         Condition::Quiet => {
-            views.unsettled.get_or_init(|| unsettled_reason(views.snapshot)).clone()
+            index.unsettled.get_or_init(|| unsettled_reason(index.snapshot)).clone()
         }
     }
 }
 
-fn program<'a>(name: &str, views: &Views<'a>) -> Option<&'a ProgramView> {
-    views.programs.get(name).copied()
+fn program<'a>(name: &str, index: &SnapshotIndex<'a>) -> Option<&'a ProgramView> {
+    index.programs.get(name).copied()
 }
 
-fn online(name: &str, views: &Views<'_>) -> bool {
-    program(name, views).is_some_and(ProgramView::is_online)
+fn online(name: &str, index: &SnapshotIndex<'_>) -> bool {
+    program(name, index).is_some_and(ProgramView::is_online)
 }
 
-fn bridge_state<'a>(name: &str, views: &Views<'a>) -> Option<&'a BridgeState> {
-    views.bridges.get(name).copied()
+fn bridge_state<'a>(name: &str, index: &SnapshotIndex<'a>) -> Option<&'a BridgeState> {
+    index.bridges.get(name).copied()
 }
 
-fn not_shown(name: &str, sensor: &SensorName, expected: &str, views: &Views<'_>) -> Option<String> {
-    let mut sensors = program(name, views).into_iter().flat_map(|program| program.state.sensors());
-    let found = sensors.find(|known| known.name == *sensor);
+/// Says what the program shows of a sensor, unless that is `expected`.
+fn not_shown(
+    name: &str,
+    sensor: &SensorName,
+    expected: &str,
+    index: &SnapshotIndex<'_>,
+) -> Option<String> {
+    let mut sensors = program(name, index).into_iter().flat_map(|program| program.state.sensors());
+    let found = sensors.find(|state| state.name == *sensor);
     let holds = match found {
         Some(state) => state.shows(expected),
         None => expected == "unknown",
@@ -148,12 +160,14 @@ fn not_shown(name: &str, sensor: &SensorName, expected: &str, views: &Views<'_>)
         return None;
     }
     let actual = found.map_or("unknown", SensorState::words);
-    Some(format!("{} shows {} as {actual}", views.name(name), sensor.title()))
+    Some(format!("{} shows {} as {actual}", index.name(name), sensor.title()))
 }
 
-fn unpublished(name: &str, count: u64, views: &Views<'_>) -> Option<String> {
-    let program = program(name, views);
-    let name = views.name(name);
+/// Says how far a counter (a program that publishes 1, 2, 3, …) has got, unless `count` of its
+/// numbers are acknowledged.
+fn unpublished(name: &str, count: u64, index: &SnapshotIndex<'_>) -> Option<String> {
+    let program = program(name, index);
+    let name = index.name(name);
     let acknowledged = program.and_then(|program| program.state.shown.number("acknowledged"));
     let acknowledged = acknowledged.unwrap_or_default();
     if acknowledged >= count {
@@ -162,14 +176,16 @@ fn unpublished(name: &str, count: u64, views: &Views<'_>) -> Option<String> {
     Some(format!("{name} has published only {acknowledged} (counting acknowledged numbers)"))
 }
 
+/// Says what the program received last, unless it has received this message. Without a `payload`,
+/// any message on the topic counts.
 fn not_received(
     name: &str,
     topic: &str,
     payload: Option<&str>,
-    views: &Views<'_>,
+    index: &SnapshotIndex<'_>,
 ) -> Option<String> {
-    let program = program(name, views);
-    let name = views.name(name);
+    let program = program(name, index);
+    let name = index.name(name);
     let mut received = program.iter().flat_map(|program| &program.state.shown.messages);
     let last = received.clone().next();
     let found = received.any(|message| {
@@ -186,9 +202,11 @@ fn not_received(
     })
 }
 
-fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> {
-    let program = program(name, views);
-    let name = views.name(name);
+/// Says what a tally (a program that receives a counter's numbers) has counted, unless that fits
+/// `counts`.
+fn miscounted(name: &str, counts: &Counts, index: &SnapshotIndex<'_>) -> Option<String> {
+    let program = program(name, index);
+    let name = index.name(name);
     let Some(shown) = program.map(|program| &program.state.shown) else {
         return Some(format!("{name} has counted nothing yet"));
     };
@@ -196,13 +214,13 @@ fn miscounted(name: &str, counts: &Counts, views: &Views<'_>) -> Option<String> 
         return Some(format!("{name} has not subscribed yet"));
     }
     let number = |count: &str| shown.number(count).unwrap_or_default();
-    let wrong = |wanted: Option<u64>, count| wanted.is_some_and(|wanted| wanted != number(count));
-    let short = |wanted: Option<u64>, count| wanted.is_some_and(|wanted| number(count) < wanted);
-    let is_wrong = short(counts.received, "received")
-        || short(counts.min_missing, "missing")
-        || wrong(counts.missing, "missing")
-        || wrong(counts.doubled, "doubled")
-        || wrong(counts.out_of_order, "out of order");
+    let differs = |wanted: Option<u64>, count| wanted.is_some_and(|wanted| wanted != number(count));
+    let is_below = |wanted: Option<u64>, count| wanted.is_some_and(|wanted| number(count) < wanted);
+    let is_wrong = is_below(counts.received, "received")
+        || is_below(counts.min_missing, "missing")
+        || differs(counts.missing, "missing")
+        || differs(counts.doubled, "doubled")
+        || differs(counts.out_of_order, "out of order");
     if !is_wrong {
         return None;
     }

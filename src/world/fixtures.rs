@@ -1,4 +1,9 @@
-//! Snapshots for tests: the dual-board scenario at one moment, as plain values.
+//! Fixtures for the tests of the whole crate: snapshots that are built from plain values, so that a
+//! test can change any field, and [`SimLab`], which drives a simulated world in few words.
+//!
+//! The dual board is the main built-in scenario. It has two boards, each with a broker and a
+//! program with three sensors (OK or KO). A bridge joins the brokers, and a display on board 2
+//! shows all six sensors.
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -35,7 +40,8 @@ pub(crate) fn builtin_system(name: &str) -> Arc<System> {
     Arc::new(System::build(name, opened).expect("a valid system"))
 }
 
-/// All nodes run, and sensor 2 is KO. Times count from noon UTC.
+/// A snapshot of the dual board in which all nodes run, and sensor 2 is KO. Times count from noon
+/// UTC.
 pub(crate) fn dual_board() -> Snapshot {
     let board1 = HostView {
         name: HostName::new("board1"),
@@ -105,7 +111,8 @@ pub(crate) fn dual_board() -> Snapshot {
     }
 }
 
-/// As [`dual_board`], but with a counter on board 1 and a tally on board 2 instead of its programs.
+/// As [`dual_board`], but with other programs: a counter on board 1 has published numbers, and a
+/// tally on board 2 has received them.
 pub(crate) fn counting() -> Snapshot {
     let mut snapshot = dual_board();
     Arc::make_mut(&mut snapshot.system).windows = false;
@@ -139,7 +146,8 @@ pub(crate) fn counting() -> Snapshot {
     snapshot
 }
 
-/// Sets a number that a program of [`counting`] shows. With more than 0, it is a fault if it is one in the program.
+/// Sets a number that a program of [`counting`] shows, such as "received". The counts of missing,
+/// duplicate and reordered messages are marked as faults if they are above 0.
 pub(crate) fn set_count(snapshot: &mut Snapshot, program: &str, name: &str, number: u64) {
     let counts = &mut program_mut(snapshot, program).state.shown.counts;
     let count = counts.iter_mut().find(|count| count.name == name).expect("a known number");
@@ -232,8 +240,9 @@ fn program(
     ProgramView { name, setup, uses_own_broker: true, run, state }
 }
 
-/// The boards `east` and `west` have a sensor `door` and a sensor `gate`, each with its own topic and only `true` or `false`
-/// as its payload. Both have a bridge to `hub` with this rule, and `hub` shows all four sensors.
+/// The boards `east` and `west` have a sensor `door` and a sensor `gate`, each with its own topic
+/// and only `true` or `false` as its payload. Both have a bridge to `hub` with this rule, and `hub`
+/// shows all four sensors.
 pub(crate) fn doors(rule: &str) -> Folder {
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
     let conf =
@@ -272,6 +281,7 @@ impl SimLab {
         Self(world)
     }
 
+    /// Runs a `mosquitto_pub` or `mosquitto_sub` command line.
     pub(crate) fn console(&mut self, line: &str) -> &mut Self {
         self.execute(to_command(&PrivateStep::Console(line.to_owned()).into()))
     }
@@ -286,10 +296,12 @@ impl SimLab {
         self.execute(Command::Node { node: NodeName::new(node), action })
     }
 
+    /// Toggles the sensor with this number.
     pub(crate) fn click(&mut self, program: &str, sensor: u8) -> &mut Self {
         self.execute(Command::Toggle { program: NodeName::new(program), sensor: sensor.into() })
     }
 
+    /// Toggles the sensor with this name.
     pub(crate) fn toggle(&mut self, program: &str, sensor: &str) -> &mut Self {
         let sensor = serde_json::from_value(sensor.into()).expect("a name");
         self.execute(Command::Toggle { program: NodeName::new(program), sensor })

@@ -1,4 +1,8 @@
-//! What only Twinboard's own windows read of a world.
+//! The part of a snapshot that is private to this crate: topics, history, diagnoses, the console,
+//! and the state of the user's own programs. Mostly the windows read it.
+//!
+//! `Snapshot` is a public struct with public fields, so a new field there would break programs that
+//! use the library. New fields go into [`LabView`] instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -33,7 +37,8 @@ pub struct LabView {
     pub(crate) loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// The first packet that a cable holds, for each connection and direction.
     pub(crate) held: Vec<PacketEvent>,
-    /// What a final verdict would find besides the packets: wrong states of programs, and wrong retained messages.
+    /// What a final verdict would find besides the packets: wrong states of programs, and wrong
+    /// retained messages.
     pub(crate) breaches: Vec<Breach>,
     /// The user's own clients, in the order of their first connections.
     pub(crate) clients: Vec<Client>,
@@ -46,7 +51,8 @@ pub struct LabView {
     pub(crate) forwarded: Vec<Arc<Connection>>,
     /// The last lines of the console, oldest first.
     pub(crate) console: Vec<Arc<Run>>,
-    /// Why the goal of the last command was not reached. Unlike the last error, this is none if the goal already held.
+    /// Why the goal of the last command was not reached. Unlike the last error, this is none if the
+    /// goal already held.
     pub(crate) why_not_done: Option<String>,
     /// None in simulated time.
     pub(crate) live: Option<LiveView>,
@@ -69,13 +75,15 @@ pub(crate) struct LiveView {
     pub network: BTreeMap<HostName, NetworkView>,
     /// The ports that the listeners of each broker have now.
     pub ports: BTreeMap<HostName, Vec<u16>>,
-    /// The status and the body of the answer to the user's last HTTP request to each board; none until it comes.
+    /// The status and the body of the answer to the user's last HTTP request to each board; none
+    /// until it comes.
     pub http_answers: BTreeMap<HostName, Option<HttpAnswer>>,
 }
 
+/// The status and the body of an HTTP response, or why there is none.
 pub(crate) type HttpAnswer = Result<(u16, Arc<str>), String>;
 
-/// A program of the kind `command`.
+/// One of the user's own programs (`kind = "command"`), which runs as a process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct CommandView {
     /// The end of what it has printed.
@@ -90,10 +98,11 @@ pub(crate) struct CommandView {
 /// Whether devices on the network can connect to a board.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct NetworkView {
-    /// False if the config file has a listener on the network already.
+    /// Whether the user can open and close the board to the network. False if the config file has a
+    /// listener on the network already.
     pub has_switch: bool,
     pub is_open: bool,
-    /// Where they can connect now.
+    /// Where devices can connect now.
     pub addresses: Vec<SocketAddr>,
     pub needs_password: bool,
 }
@@ -113,10 +122,13 @@ impl CommandView {
 }
 
 impl LabView {
+    /// The output and behaviour of one of the user's programs; `None` for a built-in program, and
+    /// in simulated time.
     pub(crate) fn command(&self, program: &NodeName) -> Option<&CommandView> {
         self.live.as_ref()?.programs.get(program)
     }
 
+    /// How often a client has tried to connect through this cable.
     pub(crate) fn attempts(&self, cable: &str) -> Attempts {
         self.totals.attempts.get(&CableName::new(cable)).copied().unwrap_or_default()
     }

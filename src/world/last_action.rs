@@ -1,4 +1,6 @@
-//! Finds what happened last in a snapshot, so that the map can show its packets again.
+//! Finds the last click on a sensor in the trace, or else the last message that a client has
+//! published. The map (the window's drawing of the system) uses it to replay the packets that
+//! followed.
 
 use std::sync::Arc;
 
@@ -12,7 +14,8 @@ use crate::trace::{Entry, Event};
 const MAX_SEARCHED: usize = 2_000;
 
 impl Snapshot {
-    /// The entry of the last click on a sensor, or of the last message; none if its packets are not known any more.
+    /// The entry of the last click on a sensor, or of the last message; none if its packets are not
+    /// known any more.
     pub(crate) fn last_click_or_message(&self) -> Option<&Arc<Entry>> {
         if let Some(click) = self.trace.iter().rev().find(|entry| self.is_click(entry))
             && click.number >= self.entries.first_number()
@@ -29,8 +32,8 @@ impl Snapshot {
             return false;
         };
         let Some((_, program)) = self.program(program) else { return false };
-        program.state.own_sensors.iter().any(|known| {
-            known.name == *sensor && matches!(known.origin, Some((Origin::Clicked, _)))
+        program.state.own_sensors.iter().any(|state| {
+            state.name == *sensor && matches!(state.origin, Some((Origin::Clicked, _)))
         })
     }
 }

@@ -1,7 +1,10 @@
-//! The worlds that run a system: `live` in real time, `sim` in simulated time.
+//! A world runs a system: the brokers, programs and balancers of a scenario, and the cables between
+//! them, on which faults can be set. It takes commands, records a trace of what happens, and gives
+//! snapshots of its state to the windows and the command line. There are two worlds: `live` runs in
+//! real time, and `sim` in simulated time.
 //!
-//! Both share the requests (`request`, `commands`), the trace and the verdict (`record`), and the snapshots
-//! (`view`). Each has its own actions on nodes and cables (`backend`).
+//! Both share the requests (`request`, `commands`), the trace and the verdict (`record`), and the
+//! snapshots (`view`). Each has its own actions on nodes and cables (`backend`).
 
 mod backend;
 #[cfg(feature = "live")]

@@ -1,5 +1,8 @@
-//! Works out the state of a broker that reports no status, such as mosquitto, from the packets on
-//! its cables: who is connected to it, and which topics it has.
+//! Works out the state of a broker that reports no status, such as mosquitto: who is connected to
+//! it, and which topics it has. Snapshots show this in place of a status.
+//!
+//! Each connection to a broker goes through a cable, a proxy that reports all packets. These
+//! packets are the only source here.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,9 +13,10 @@ use crate::mqtt::Packet;
 use crate::system::{BridgeName, CableName, HostName};
 use crate::trace::{Connection, PacketEvent};
 
-/// The connections with a successful CONNACK, by their numbers.
+/// The open connections that have had a successful CONNACK.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ObservedConnections {
+    /// Each connection and the time of its CONNACK, by the connection's number.
     connections: BTreeMap<u64, (Arc<Connection>, Duration)>,
 }
 
@@ -31,7 +35,7 @@ impl ObservedConnections {
         self.connections.remove(&number);
     }
 
-    /// Since when the bridge has been connected.
+    /// Since when the bridge has been connected; `None` if it is not connected.
     pub(crate) fn bridge(&self, name: &BridgeName) -> Option<Duration> {
         let mut connections = self.connections.values();
         connections
@@ -67,7 +71,8 @@ impl ObservedConnections {
     }
 }
 
-/// Adds what a packet shows of a broker's topics: a message that came to it, or a retained one from before its start.
+/// Updates the topics of the broker of `board` from a PUBLISH: either one that the broker receives,
+/// or a retained message that it sends on a topic that is not in the table yet.
 #[cfg(feature = "live")]
 pub(super) fn add_topic(
     table: &mut crate::broker::status::TopicTable,
@@ -84,13 +89,14 @@ pub(super) fn add_topic(
     let connection = &packet.connection;
     let bridge =
         broker.settings.bridges.iter().find(|bridge| bridge.name == connection.cable.as_str());
-    let is_retained =
+    let is_retained_copy =
         publish.retain && bridge.is_none() && packet.sender().as_board() == Some(board);
     let (topic, at, client) =
         if packet.receiver().as_board() == Some(board) && packet.outcome.arrived() {
             let renamed = bridge.and_then(|bridge| bridge.rules.rename(Direction::In, topic));
             (renamed.unwrap_or_else(|| topic.clone()), Some(at), connection.client.clone())
-        } else if is_retained && table.get(topic).is_none() {
+        } else if is_retained_copy && table.get(topic).is_none() {
+            // No cable has seen this message arrive, so its time and its publisher are unknown.
             (topic.clone(), None, None)
         } else {
             return;

@@ -1,10 +1,14 @@
-//! Finds the errors in a program's output, and their places in the stack traces of Python, Node.js, Java, .NET, Go and
-//! Rust. It judges nothing: a program may print an error and go on.
+//! Finds the errors in the output of a user's program, so that reports and `twinboard test` can
+//! quote one line instead of a whole stack trace: `KeyError: 1 (at lamp.py:31)`.
+//!
+//! It knows the stack traces of Python, Node.js, Java, .NET, Go and Rust. It judges nothing: a
+//! program may print an error and go on.
 
 use std::fmt;
 
 use crate::text::{brief, shortened};
 
+/// The message of an error is shortened to this many characters.
 const MAX_CHARS: usize = 300;
 /// The last error is looked for in so many last lines. A stack trace of Java or Go can be long.
 const MAX_LINES: usize = 100;
@@ -13,7 +17,7 @@ const MAX_MESSAGE_LINES: usize = 5;
 /// A line with one of these words names an error.
 const ERROR_WORDS: [&str; 4] = ["error", "exception", "panic", "fatal"];
 /// npm, Node.js and Go add lines with these beginnings to the program's error.
-const NO_ERRORS: [&str; 3] = ["npm ", "Emitted 'error'", "panic("];
+const RUNTIME_REMARKS: [&str; 3] = ["npm ", "Emitted 'error'", "panic("];
 /// A frame with one of these parts is in a runtime or in an MQTT library.
 const RUNTIME_PARTS: [&str; 15] = [
     "/paho/mqtt/",
@@ -36,26 +40,28 @@ const RUNTIME_PARTS: [&str; 15] = [
 const PACKAGE_PARTS: [&str; 5] =
     ["/site-packages/", "/dist-packages/", "/node_modules/", "/pkg/mod/", "/.cargo/"];
 
+/// An error that a program has printed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PrintedError {
     /// The index of its line in the output.
     pub line: usize,
     pub message: String,
-    /// The innermost frame in the program's own code, as `lamp.py:31`.
+    /// The innermost frame in the program's own code, as `lamp.py:31`; `None` if the output shows
+    /// no such frame.
     pub place: Option<String>,
     pub kind: ErrorKind,
 }
 
-/// From the least to the most telling.
+/// How an error was printed, from the least to the most telling.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ErrorKind {
     /// A line without a stack trace.
     Line,
     /// An error with a stack trace. The program may have caught it.
     Traceback,
-    /// Nothing has caught it, so it has ended a thread.
+    /// An uncaught error, which has ended a thread.
     EndedThread,
-    /// That thread has run the network loop of paho for Python.
+    /// An uncaught error that has ended the thread with the network loop of paho for Python.
     EndedNetworkThread,
 }
 
@@ -74,20 +80,21 @@ pub(crate) fn last_error(output: &str) -> Option<PrintedError> {
 
 /// All errors, in their order.
 pub(crate) fn printed_errors(output: &str) -> Vec<PrintedError> {
-    let mut reader = Reader::default();
+    let mut scanner = ErrorScanner::default();
     for (index, line) in output.lines().enumerate() {
         let line = without_colours(line);
         // Python has a margin before the tracebacks of an exception group.
         let line = line.trim_start().strip_prefix("| ").unwrap_or(&line).trim_end();
-        if !line.is_empty() && !reader.read_python(index, line) {
-            reader.read_other(index, line);
+        if !line.is_empty() && !scanner.read_python(index, line) {
+            scanner.read_other(index, line);
         }
     }
-    reader.errors
+    scanner.errors
 }
 
+/// Collects the errors of an output line by line, and remembers the stack trace that it is in.
 #[derive(Default)]
-struct Reader {
+struct ErrorScanner {
     errors: Vec<PrintedError>,
     /// Python has said that the next traceback ends a thread.
     ends_thread: bool,
@@ -99,13 +106,14 @@ struct Reader {
     heading: Option<(usize, String)>,
 }
 
-impl Reader {
+impl ErrorScanner {
     fn add(&mut self, line: usize, message: &str, place: Option<String>, kind: ErrorKind) {
         let message = shortened(&brief(message), MAX_CHARS);
         self.errors.push(PrintedError { line, message, place, kind });
     }
 
-    /// Returns whether the line is part of a Python traceback, which has its frames before its error.
+    /// Returns whether the line is part of a Python traceback, which has its frames before its
+    /// error.
     fn read_python(&mut self, index: usize, line: &str) -> bool {
         if line.starts_with("Exception in thread ") && line.ends_with(':') {
             self.ends_thread = true;
@@ -129,6 +137,7 @@ impl Reader {
         true
     }
 
+    /// Adds the error of a Python traceback, whose last line is `message`.
     fn end_python_traceback(&mut self, index: usize, message: &str, frames: &[String]) {
         let is_network_loop = |frame: &String| {
             frame.contains("/paho/mqtt/client.py\"") && frame.ends_with(" in loop_forever")
@@ -140,14 +149,15 @@ impl Reader {
         } else {
             ErrorKind::EndedThread
         };
-        let innermost = frames.iter().rev().min_by_key(|frame| Origin::of(frame));
-        let frame = innermost.filter(|frame| Origin::of(frame) != Origin::Runtime);
+        let innermost = frames.iter().rev().min_by_key(|frame| FrameOwner::of(frame));
+        let frame = innermost.filter(|frame| FrameOwner::of(frame) != FrameOwner::Runtime);
         self.add(index, message, frame.and_then(|frame| python_place(frame)), kind);
         self.python_frames = None;
         self.ends_thread = false;
     }
 
-    /// The other runtimes have their frames after the error, innermost first.
+    /// Reads a line that is not part of a Python traceback. The other runtimes print their frames
+    /// after the error, indented and innermost first.
     fn read_other(&mut self, index: usize, line: &str) {
         if line.starts_with([' ', '\t']) {
             self.read_frame(&line.trim_start().replace('\\', "/"));
@@ -157,7 +167,7 @@ impl Reader {
             line.strip_suffix(':').and_then(|line| line.split_once(" panicked at "))
         {
             self.panic_place = place_in(&place.replace('\\', "/"));
-        } else if !NO_ERRORS.iter().any(|start| line.starts_with(start)) {
+        } else if !RUNTIME_REMARKS.iter().any(|start| line.starts_with(start)) {
             self.heading = Some((index, line.to_owned()));
             let lowercase = line.to_ascii_lowercase();
             if line.starts_with("Exception in thread \"") {
@@ -168,6 +178,8 @@ impl Reader {
         }
     }
 
+    /// Reads an indented line. If it is a stack frame, it belongs to the last error, or makes an
+    /// error of the heading above it.
     fn read_frame(&mut self, frame: &str) {
         let is_go = frame.contains(".go:");
         if !is_go && !frame.starts_with("at ") {
@@ -183,21 +195,21 @@ impl Reader {
         }
         let Some(error) = self.errors.last_mut() else { return };
         error.kind = error.kind.max(ErrorKind::Traceback);
-        if error.place.is_none() && Origin::of(frame) == Origin::Program {
+        if error.place.is_none() && FrameOwner::of(frame) == FrameOwner::Program {
             error.place = Some(place);
         }
     }
 }
 
-/// Whose code a frame is in.
+/// Whose code a stack frame is in, from the most to the least useful for the user.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Origin {
+enum FrameOwner {
     Program,
     Package,
     Runtime,
 }
 
-impl Origin {
+impl FrameOwner {
     fn of(frame: &str) -> Self {
         // The packages of Python are inside the folder of its runtime.
         let package = PACKAGE_PARTS.iter().find_map(|part| frame.find(part));
@@ -211,7 +223,8 @@ impl Origin {
     }
 }
 
-/// Whether a line begins with the name of an exception. Another thread may print into the middle of a traceback.
+/// Whether a line begins with the name of an exception. Another thread may print into the middle of
+/// a traceback.
 fn is_python_exception(line: &str) -> bool {
     let name = line.split_once(':').map_or(line, |(name, _)| name);
     let is_name = !name.contains([' ', '\t']) && name.contains(char::is_lowercase);
@@ -303,29 +316,70 @@ mod tests {
         let chain = "\nDuring handling of the above exception, another exception occurred:\n\n";
         let in_loop = python(&[network_loop, callback, json]);
         for (output, expected, kind) in [
-            (format!("{thread}{in_loop}ERROR: no news\ntick\nKeyError: 1"), "KeyError: 1 (at lamp.py:31)", ErrorKind::EndedNetworkThread),
-            (format!("{thread}{}KeyError: 0\n{chain}{in_loop}queue.Full", python(&[callback])), "queue.Full (at lamp.py:31)", ErrorKind::EndedNetworkThread),
-            (format!("{thread}{}TypeError: 3", python(&[network_loop])), "TypeError: 3", ErrorKind::EndedNetworkThread),
-            (format!("{thread}{}KeyError: 1", python(&[installed, json])), "KeyError: 1 (at main.py:7)", ErrorKind::EndedThread),
-            (format!("ERROR:root:again\n{in_loop}KeyError: 1"), "KeyError: 1 (at lamp.py:31)", ErrorKind::Traceback),
-            (format!("{in_loop}KeyError: 1").replace('\n', "\n    | "), "KeyError: 1 (at lamp.py:31)", ErrorKind::Traceback),
             (
-                "SyntaxError: no\n    at JSON.parse (<anonymous>)\n    at f (/a/node_modules/x/y.js:1:2)\n    at C:\\a\\lamp.js:4:40\n    at g (/a/b.js:1:1)".to_owned(),
+                format!("{thread}{in_loop}ERROR: no news\ntick\nKeyError: 1"),
+                "KeyError: 1 (at lamp.py:31)",
+                ErrorKind::EndedNetworkThread,
+            ),
+            (
+                format!("{thread}{}KeyError: 0\n{chain}{in_loop}queue.Full", python(&[callback])),
+                "queue.Full (at lamp.py:31)",
+                ErrorKind::EndedNetworkThread,
+            ),
+            (
+                format!("{thread}{}TypeError: 3", python(&[network_loop])),
+                "TypeError: 3",
+                ErrorKind::EndedNetworkThread,
+            ),
+            (
+                format!("{thread}{}KeyError: 1", python(&[installed, json])),
+                "KeyError: 1 (at main.py:7)",
+                ErrorKind::EndedThread,
+            ),
+            (
+                format!("ERROR:root:again\n{in_loop}KeyError: 1"),
+                "KeyError: 1 (at lamp.py:31)",
+                ErrorKind::Traceback,
+            ),
+            (
+                format!("{in_loop}KeyError: 1").replace('\n', "\n    | "),
+                "KeyError: 1 (at lamp.py:31)",
+                ErrorKind::Traceback,
+            ),
+            (
+                "SyntaxError: no\n    at JSON.parse (<anonymous>)\n    \
+                 at f (/a/node_modules/x/y.js:1:2)\n    at C:\\a\\lamp.js:4:40\n    \
+                 at g (/a/b.js:1:1)"
+                    .to_owned(),
                 "SyntaxError: no (at lamp.js:4)",
                 ErrorKind::Traceback,
             ),
             (
-                "Exception in thread \"t\" a.B: x\n\tat java.base/java.lang.Integer.parseInt(Integer.java:668)\n\tat Lamp.run(Lamp.java:3)".to_owned(),
+                "Exception in thread \"t\" a.B: x\n\t\
+                 at java.base/java.lang.Integer.parseInt(Integer.java:668)\n\t\
+                 at Lamp.run(Lamp.java:3)"
+                    .to_owned(),
                 "Exception in thread \"t\" a.B: x (at Lamp.java:3)",
                 ErrorKind::EndedThread,
             ),
-            ("System.FormatException: x\n   at Lamp.Run() in /a/Lamp.cs:line 12".to_owned(), "System.FormatException: x (at Lamp.cs:12)", ErrorKind::Traceback),
             (
-                "panic: x\n\ngoroutine 1 [running]:\npanic({0x1})\n\t/go/src/runtime/panic.go:7 +0x1\nmain.main()\n\t/a/main.go:5 +0x1d".to_owned(),
+                "System.FormatException: x\n   at Lamp.Run() in /a/Lamp.cs:line 12".to_owned(),
+                "System.FormatException: x (at Lamp.cs:12)",
+                ErrorKind::Traceback,
+            ),
+            (
+                "panic: x\n\ngoroutine 1 [running]:\npanic({0x1})\n\t\
+                 /go/src/runtime/panic.go:7 +0x1\n\
+                 main.main()\n\t/a/main.go:5 +0x1d"
+                    .to_owned(),
                 "panic: x (at main.go:5)",
                 ErrorKind::Traceback,
             ),
-            ("thread 'main' panicked at src/a.rs:2:5:\nno broker".to_owned(), "no broker (at a.rs:2)", ErrorKind::Traceback),
+            (
+                "thread 'main' panicked at src/a.rs:2:5:\nno broker".to_owned(),
+                "no broker (at a.rs:2)",
+                ErrorKind::Traceback,
+            ),
             ("\u{1b}[1;31mERROR\u{1b}[0m no news".to_owned(), "ERROR no news", ErrorKind::Line),
         ] {
             let error = last_error(&output).expect(expected);

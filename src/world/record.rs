@@ -1,4 +1,9 @@
-//! What both worlds record: the trace, and the ledger and the verdict that follow from it.
+//! What the live and the simulated world both record, and from which they make their snapshots.
+//!
+//! Each event becomes an entry of the trace. From the entries, the ledger works out which message
+//! is owed to which subscriber. The verdict lists the breaches (violations) of these promises.
+//! While a world runs, its verdict is preliminary. The final one also checks what the brokers
+//! retain and what the programs show.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -25,7 +30,8 @@ use crate::world::history::History;
 use crate::world::observed::ObservedConnections;
 use crate::world::reading::consistency;
 
-/// How often a message may come back to a broker, if the scenario does not say it.
+/// The limit of the loop protection, unless the scenario sets `fuse`: how often a message may come
+/// back to a broker before the bridge that brings it is cut.
 const DEFAULT_FUSE: u32 = 20;
 
 /// The boards whose brokers must keep their retained messages through any restart. A broker that
@@ -43,6 +49,7 @@ fn durable_boards(snapshot: &Snapshot) -> BTreeSet<&HostName> {
     durable.map(|(host, _)| &host.name).collect()
 }
 
+/// The trace of a world, and all that is derived from it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct WorldRecord {
     /// Only the last entries.
@@ -53,7 +60,9 @@ pub(super) struct WorldRecord {
     pub(super) observed: ObservedConnections,
     pub(super) history: History,
     pub(super) console: Transcript,
+    /// Those of `causes` that are present mistakes of the user's own clients.
     mistakes: Arc<[Diagnosis]>,
+    /// All diagnoses of the ledger at the last verdict.
     causes: Arc<[Diagnosis]>,
     verdict: Arc<Verdict>,
     /// The number of the newest entry that the verdict covers.
@@ -75,7 +84,7 @@ pub(super) struct WorldRecord {
 }
 
 impl WorldRecord {
-    /// Follows the tiles of the system that runs now. Returns the event that tells the trace of that system.
+    /// Tells the history which system runs now. Returns the event that tells the trace of it.
     #[must_use]
     pub(super) fn follow_system(&mut self, system: &System) -> Event {
         self.history.follow_system(system, &self.ledger);
@@ -106,8 +115,8 @@ impl WorldRecord {
         entry
     }
 
-    /// Whether the trace has entries that the verdict does not cover, or time decides about a message on its way or
-    /// about a client's mistake. A final verdict is never stale.
+    /// Whether the trace has entries that the verdict does not cover, or time decides about a
+    /// message on its way or about a client's mistake. A final verdict is never stale.
     pub(super) fn is_verdict_stale(&self) -> bool {
         let is_under_way = self.verdict.counts.under_way > 0;
         let is_waiting = self.ledger.clients.is_waiting(self.ledger.now());
@@ -123,14 +132,16 @@ impl WorldRecord {
         Arc::clone(&self.verdict)
     }
 
-    /// Gives a preliminary verdict on everything so far. All packets until `known_until` are in the trace.
+    /// Gives a preliminary verdict on everything so far. All packets until `known_until` are in the
+    /// trace.
     pub(super) fn judge(&mut self, known_until: Duration) {
         self.ledger.advance_time(known_until);
         self.set_verdict(Arc::new(judge(&self.ledger, false)));
     }
 
-    /// The event that gives the final verdict on everything so far. That verdict stands until the next command, so that its
-    /// reader gets it even if more entries come. `inspection` is what the brokers retain, `snapshot` what the programs show.
+    /// The event that gives the final verdict on everything so far. That verdict stands until the
+    /// next command, so that its reader gets it even if more entries come. `inspection` is what the
+    /// brokers retain, `snapshot` what the programs show.
     #[must_use]
     pub(super) fn conclusion(&mut self, inspection: &RetainedTopics, snapshot: &Snapshot) -> Event {
         self.ledger.advance_time(snapshot.now);
@@ -147,6 +158,8 @@ impl WorldRecord {
     /// What [`Self::conclusion`] would find besides the packets, as far as a snapshot shows it.
     pub(super) fn inspect(&self, snapshot: &Snapshot) -> Vec<Breach> {
         let is_at_rest = consistency::is_at_rest(snapshot);
+        // Retained messages can be compared only while no message is under way, and only at brokers
+        // that serve clients and report what they hold.
         let brokers = snapshot.brokers().filter(|(_, broker)| {
             is_at_rest
                 && broker.reports_status
@@ -165,7 +178,8 @@ impl WorldRecord {
         self.compare(&retained.collect(), snapshot).0
     }
 
-    /// Compares the trace with what the brokers retain and the programs show. Returns the breaches, and notes.
+    /// Compares the trace with what the brokers retain and the programs show. Returns the breaches,
+    /// and notes.
     fn compare(
         &self,
         inspection: &RetainedTopics,
@@ -234,7 +248,8 @@ impl WorldRecord {
     fn set_verdict(&mut self, verdict: Arc<Verdict>) {
         self.causes = self.ledger.diagnoses().into();
         let diagnoses = self.causes.iter().cloned();
-        // A built-in program also ignores its own old message, after the user has changed its sensors.
+        // A built-in program also ignores its own old message, after the user has changed its
+        // sensors.
         let is_users = |diagnosis: &Diagnosis| {
             diagnosis.cause != Cause::Ignored
                 || self.ledger.clients.iter().any(|client| client.session == diagnosis.session)
@@ -246,8 +261,9 @@ impl WorldRecord {
         self.judged = self.trace.last_number();
     }
 
-    /// The cable of a bridge that must be cut, because a message has come back over it too often, and the note
-    /// that says so. `fuse` is the system's limit for how often a message may come back.
+    /// The cable of a bridge that must be cut, because a message has come back over it too often,
+    /// and the note that says so. `fuse` is the system's limit for how often a message may come
+    /// back.
     pub(super) fn bridge_to_cut(&mut self, fuse: Option<u32>) -> Option<(CableName, Arc<str>)> {
         let most = fuse.unwrap_or(DEFAULT_FUSE);
         let (cable, topic, passes) = self.ledger.take_return()?;

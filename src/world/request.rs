@@ -1,4 +1,6 @@
-//! All that can be asked of a world. The windows send requests over one channel, in real and in simulated time.
+//! All that can be asked of a world, which is the running system of brokers and programs. The
+//! windows send these requests over one channel, in real and in simulated time, and `commands`
+//! carries them out.
 
 use std::path::PathBuf;
 
@@ -11,26 +13,32 @@ use crate::verdict::ledger::SessionKey;
 /// So many requests may wait for a world.
 pub(crate) const MAX_WAITING_REQUESTS: usize = 256;
 
-/// A request can contain a password. So it has no `Debug` outside of tests, and no log can show it.
+/// A request to a world. It can contain a password, so it has no `Debug` outside of tests, and no
+/// log can show it.
 #[derive(Clone, PartialEq)]
 #[cfg_attr(test, derive(Debug))]
 pub(crate) enum Request {
+    /// A command of the public API, such as "kill this broker".
     Command(Command),
+    /// A step of a script for which the public API has no command.
     Step(PrivateStep),
     Live(LiveRequest),
 }
 
-/// What only a person at a window or a test can ask for, and only of a live world. No script can do it.
+/// What only a person at a window or a test can ask for, and only of a live world. No script can do
+/// it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LiveRequest {
     /// Allows this code until the world ends, and starts the nodes that wait for that.
     Allow(Vec<Launch>),
     /// Leaves the nodes that wait for consent stopped.
     Decline,
+    /// Cuts off one client from outside the system, or lets it connect again.
     CutClient {
         session: SessionKey,
         is_cut: bool,
     },
+    /// Lets a board's broker listen on the network, or only on this machine.
     OpenToNetwork {
         board: HostName,
         is_open: bool,
@@ -40,22 +48,19 @@ pub(crate) enum LiveRequest {
     Trial(TrialRequest),
 }
 
-/// The steps that only the trials of `twinboard test` have.
+/// The steps that only `twinboard test` needs. Each of its trials puts the user's program through
+/// one situation, such as a restart of the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TrialRequest {
     /// Sends SIGTERM to a program of the user, and does not wait for its end.
     AskToStop(NodeName),
     /// Counts the program's next attempt to connect to this broker, which is down.
-    WatchClosedPorts {
-        broker: NodeName,
-        program: NodeName,
-    },
-    /// Resets the connections of a cable. Until it is mended, each CONNECT gets the answer "server unavailable".
+    WatchClosedPorts { broker: NodeName, program: NodeName },
+    /// Resets the connections of a cable. Until it is mended, each CONNECT gets the answer "server
+    /// unavailable".
     Refuse(CableName),
-    Publish {
-        broker: NodeName,
-        messages: Vec<Message>,
-    },
+    /// Publishes messages at a broker, with a client of the test.
+    Publish { broker: NodeName, messages: Vec<Message> },
 }
 
 impl TrialRequest {

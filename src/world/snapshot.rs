@@ -1,4 +1,9 @@
-//! The state of a world at one moment, as windows and reports show it.
+//! The state of a world at one moment, as plain values. Windows, scripts and reports read these
+//! snapshots, and never the running brokers and programs.
+//!
+//! A snapshot has hosts (also called boards), each with its nodes: a broker, programs and
+//! balancers. It also has the cables, which carry the connections between nodes and can have
+//! faults, the end of the trace, and the verdict on whether the promises of MQTT were kept.
 //!
 //! Times count from [`Snapshot::epoch`].
 
@@ -330,7 +335,8 @@ impl Snapshot {
         bridge.queued + session.map_or(0, |session| session.queued)
     }
 
-    /// The broker to which a program's cable leads; none for a balancer, or a broker outside the system.
+    /// The broker to which a program's cable leads; none for a balancer, or a broker outside the
+    /// system.
     pub(crate) fn broker_of(&self, program: &ProgramView) -> Option<&HostName> {
         let cable = self.cables.iter().find(|cable| cable.name.as_str() == program.name.as_str());
         cable?.target.as_board()
@@ -356,7 +362,7 @@ impl Snapshot {
 }
 
 impl CableView {
-    /// Whether it holds each packet until that is released.
+    /// Whether the cable holds each packet until a command lets it pass.
     pub(crate) fn is_holding(&self) -> bool {
         self.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)))
     }
@@ -405,6 +411,7 @@ impl HostView {
 }
 
 impl NodeView {
+    /// Whether the node is a `mosquitto_pub` or `mosquitto_sub` client from the lab's console.
     pub(crate) fn is_of_console(&self) -> bool {
         matches!(self, Self::Program(program) if program.setup.line().is_some())
     }

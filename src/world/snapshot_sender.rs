@@ -1,4 +1,6 @@
-//! Passes a world's snapshots to the windows. Only the newest one waits.
+//! Passes snapshots from the thread of a world to the windows. The channel holds one snapshot, and
+//! a newer one replaces it. So a slow window never blocks the world, and never works through old
+//! states.
 
 use std::sync::Arc;
 
@@ -9,7 +11,9 @@ use super::snapshot::Snapshot;
 /// The world's end of the channel.
 pub(crate) struct SnapshotSender {
     sender: Sender<Arc<Snapshot>>,
+    /// A second receiver, with which the sender removes a snapshot that nobody has taken.
     stale: Receiver<Arc<Snapshot>>,
+    /// Wakes the receiver.
     changed: Box<dyn Fn() + Send>,
 }
 

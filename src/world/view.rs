@@ -1,4 +1,9 @@
-//! Makes the views of a snapshot from what a world knows. Both worlds use it.
+//! Builds the views of hosts, nodes and cables that a snapshot contains.
+//!
+//! The live and the simulated world each collect the present state of their nodes in a [`HostInfo`]
+//! for each host. This file joins that state with the configuration in the `System`, so that both
+//! worlds give the same kind of snapshot. Only Twinboard's own (native) broker reports a status.
+//! For other brokers, the views use what the packets on their cables show.
 
 use std::collections::BTreeMap;
 
@@ -32,6 +37,8 @@ pub(super) struct HostInfo {
     pub(super) nodes: Vec<NodeInfo>,
 }
 
+/// What a world knows of a node. `are_well` says for each broker of a balancer whether it is
+/// healthy.
 #[derive(Debug, Clone)]
 pub(super) enum NodeInfo {
     Broker(BrokerInfo),
@@ -39,16 +46,18 @@ pub(super) enum NodeInfo {
     Balancer { run: RunState, port: u16, http: Option<u16>, are_well: Vec<bool> },
 }
 
+/// What a world knows of a broker.
 #[derive(Debug, Clone)]
 pub(super) struct BrokerInfo {
-    /// With its version, if that is known.
+    /// The name of the broker's software, with its version if that is known.
     pub(super) engine: String,
     pub(super) run: RunState,
     /// `None` if the broker does not run or is not native.
     pub(super) status: Option<Status>,
     /// What the packets show of a broker without a status.
     pub(super) observed_topics: TopicTable,
-    /// The bridges that the lab runs for it, by their indexes.
+    /// The bridges from or to a rumqttd, which the lab runs in the broker's place, by their
+    /// indexes.
     pub(super) relays: BTreeMap<usize, BridgeStatus>,
     /// Now, or when it last ran.
     pub(super) counts: BrokerCounts,
@@ -59,8 +68,8 @@ pub(super) struct BrokerInfo {
 /// The packets that wait at a cable, by connection number and direction.
 pub(super) type HeldPackets = Vec<((u64, Direction), Vec<Bytes>)>;
 
-/// Finds the parts of a system that the views name. It is made once for each snapshot, so that the time for
-/// a snapshot does not grow with the square of the system.
+/// Finds the parts of a system that the views name. It is made once for each snapshot, so that the
+/// time for a snapshot does not grow with the square of the system.
 struct Names<'a> {
     nodes: BTreeMap<&'a NodeName, NodeIndex>,
     /// The names of all bridges, by their client ids.
@@ -98,14 +107,14 @@ pub(super) fn hosts(
     let node_view = |host: &Host, node: &Node, info: &NodeInfo| match (&node.role, info) {
         (Role::Broker(broker), NodeInfo::Broker(info)) => {
             let mut bridges: Vec<_> = (0..broker.bridges.len())
-                .map(|at| bridge_view(names, broker, at, info, hosts, &cable, observed))
+                .map(|index| bridge_view(names, broker, index, info, hosts, &cable, observed))
                 .collect();
             // Programs subscribe to the notification of the first bridge that has one.
             if broker.is_remote()
-                && let Some(at) =
+                && let Some(index) =
                     broker.settings.bridges.iter().position(|bridge| bridge.notifications)
             {
-                bridges[at].state = notified_state(system, hosts, &node.name);
+                bridges[index].state = notified_state(system, hosts, &node.name);
             }
             Some(NodeView::Broker(broker_view(names, node, broker, info, bridges, observed)))
         }
@@ -123,12 +132,12 @@ pub(super) fn hosts(
         }
         (Role::Balancer(balancer), NodeInfo::Balancer { run, port, http, are_well }) => {
             let targets = balancer.targets.iter().enumerate();
-            let targets = targets.map(|(at, (target, name))| BalancerTargetView {
+            let targets = targets.map(|(index, (target, name))| BalancerTargetView {
                 host: HostName::new(target.as_str()),
                 cable: name.clone(),
                 state: cable(name),
                 clients: observed.through(name),
-                is_well: are_well.get(at).copied().unwrap_or(true),
+                is_well: are_well.get(index).copied().unwrap_or(true),
             });
             Some(NodeView::Balancer(BalancerView {
                 name: node.name.clone(),
@@ -179,13 +188,13 @@ pub(super) fn cables<'a>(
     cables: impl Iterator<Item = (&'a CableEnds, Cable, HeldPackets)>,
 ) -> Cables {
     let mut unfinished = record.ledger.protocol().unfinished();
-    let mut first = Vec::new();
+    let mut first_held = Vec::new();
     let views = cables.map(|(ends, cable, packets)| {
         let mut unfinished = unfinished.remove(&ends.cable).unwrap_or_default();
         let mut held = Vec::new();
         for ((connection, direction), waiting) in packets {
             let packets = record.trace_builder.waiting_packets(connection, direction, &waiting);
-            first.extend(packets.first().cloned());
+            first_held.extend(packets.first().cloned());
             for packet in packets {
                 // The trace does not have it yet, but its sender waits already.
                 if let Some(message) = UnfinishedMessage::from_publish(&packet)
@@ -206,7 +215,7 @@ pub(super) fn cables<'a>(
             unfinished,
         }
     });
-    (views.collect(), first)
+    (views.collect(), first_held)
 }
 
 /// How much a broker holds, from its own status.
@@ -219,6 +228,7 @@ pub(super) fn broker_counts(broker: &Broker, status: &Status) -> BrokerCounts {
     };
     let queued_for_clients: usize = status.sessions.iter().map(|session| session.queued).sum();
     let queued_for_bridges: usize = status.bridges.iter().map(|bridge| bridge.queued).sum();
+    // A standby has no clients, but a copy of the sessions of its primary.
     let copy = status.topics.copy;
     BrokerCounts {
         retained: status.retained,
@@ -270,6 +280,7 @@ fn broker_view(
     }
 }
 
+/// The view of the bridge with this index among the bridges of `broker`.
 fn bridge_view(
     names: &Names<'_>,
     broker: &Broker,
@@ -326,8 +337,8 @@ fn bridge_view(
     }
 }
 
-/// The state of a remote broker's bridge, as that broker has told a program that is connected to it. `Connecting`
-/// stands for a state that is not known.
+/// The state of a remote broker's bridge, as that broker has told a program that is connected to
+/// it. `Connecting` stands for a state that is not known.
 fn notified_state(system: &System, hosts: &[HostInfo], broker: &NodeName) -> BridgeState {
     let notification = system.programs_of(broker).into_iter().find_map(|index| {
         match &hosts[index.host].nodes[index.node] {

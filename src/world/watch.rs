@@ -1,4 +1,5 @@
-//! Records the trace of brokers that run outside this program, with a cable in front of each.
+//! Records the trace of brokers that run outside this program, for `twinboard watch`. It puts a
+//! cable in front of each broker: a proxy that reports all packets and can have faults.
 //!
 //! ```text
 //! clients ---> port on loopback [ cable ] ---> broker
@@ -138,6 +139,8 @@ impl WatchedBrokers {
     pub fn entries(&mut self, (index, event): IndexedCableEvent) -> Vec<Arc<Entry>> {
         self.waiting.bytes.fetch_sub(size(&event), Ordering::Relaxed);
         let time = event.at;
+        // A broker counts as unreachable if a connection fails before it has ever answered, and no
+        // fault of the cable explains that.
         match &event.kind {
             CableEventKind::Closed { reason }
                 if !self.brokers[index].has_answered

@@ -1,8 +1,9 @@
-//! Whether a request has reached its goal, which decides whether a step of a script is done.
+//! Decides whether a request has reached its goal, and so whether a step of a script is done. For
+//! example, "thaw the broker" is refused if the broker is not frozen, but its goal holds.
 //!
-//! That differs from the result of the request in two cases. A world refuses some requests whose goal already holds, and
-//! it passes some on to a node that then ignores them. Nothing here is recorded, so the checksums of saved runs do not
-//! depend on it.
+//! That differs from the result of the request in two cases. A world refuses some requests whose
+//! goal already holds, and it passes some on to a node that then ignores them. Nothing here is
+//! recorded, so the checksums of saved runs do not depend on it.
 
 use crate::broker::status::Role as PairRole;
 use crate::conf::Engine;
@@ -46,7 +47,8 @@ fn bridge_already_holds<W: WorldBackend>(world: &W, name: &BridgeName, action: A
     }
 }
 
-/// Why a request that the world has passed on to a node has had no effect there.
+/// Why a request that the world has passed on to a node has had no effect there; `None` if nothing
+/// shows that it was ignored.
 pub(super) async fn why_ignored<W: WorldBackend>(world: &W, request: &Request) -> Option<String> {
     match request {
         Request::Command(Command::EndSession { board, client }) => {
@@ -62,6 +64,7 @@ pub(super) async fn why_ignored<W: WorldBackend>(world: &W, request: &Request) -
     }
 }
 
+/// Why the broker has not ended the session of this client; `None` if no reason is known.
 async fn why_session_stays<W: WorldBackend>(
     world: &W,
     board: &HostName,

@@ -1,4 +1,10 @@
-//! Carries out requests, in a live or a simulated world: it knows only [`WorldBackend`].
+//! Carries out the requests to a world: starts, stops and freezes nodes (brokers, programs and
+//! balancers), switches the power of hosts, sets faults on cables and disks, and replaces the
+//! system after an edit.
+//!
+//! This file checks whether a request is possible, records it in the trace, and orders its steps.
+//! It acts only through [`WorldBackend`], so the live and the simulated world follow the same
+//! rules. [`execute`] is the entry point. Each error is a sentence for the user.
 
 mod goal;
 
@@ -47,8 +53,8 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
     recorded.commands_done += 1;
 }
 
-/// Cuts a bridge through which a message has come back too often.
-pub(super) fn watch_fuse<W: WorldBackend>(world: &mut W) {
+/// The loop protection: cuts a bridge through which a message has come back too often.
+pub(super) fn cut_looping_bridge<W: WorldBackend>(world: &mut W) {
     let fuse = world.system().fuse;
     let Some((cable, note)) = world.recorded().bridge_to_cut(fuse) else { return };
     if world.cable_state(&cable) != Some(CableState::Whole) {
@@ -95,7 +101,8 @@ async fn carry_out<W: WorldBackend>(world: &mut W, command: Command) -> Result<(
     }
 }
 
-/// Gives all hosts power except the spare ones, and repairs all cables and disks.
+/// Repairs all cables and disks, and switches on all hosts except the spare ones, which wait for a
+/// command.
 pub(super) async fn start_everything<W: WorldBackend>(world: &mut W) -> Result<(), String> {
     let mut result = Ok(());
     let cluster = cluster_nodes(world);
@@ -162,6 +169,7 @@ fn send_input<W: WorldBackend>(
     world.send_input(node, input).map_err(|error| format!("{program}: {error}"))
 }
 
+/// Lets a counter publish `count` more numbers, or a program with sensors publish them again.
 fn publish_more<W: WorldBackend>(
     world: &mut W,
     program: &NodeName,
@@ -180,6 +188,7 @@ fn publish_more<W: WorldBackend>(
     send_input(world, program, Input::PublishNumbers(count))
 }
 
+/// Publishes a message through the connection of a program.
 fn publish_as<W: WorldBackend>(
     world: &mut W,
     program: &NodeName,
@@ -239,7 +248,8 @@ async fn act_on_node<W: WorldBackend>(
     ended
 }
 
-/// Stops or kills a node. The error says why its stop was not clean; the node has ended all the same.
+/// Stops or kills a node. The error says why its stop was not clean; the node has ended all the
+/// same.
 async fn end<W: WorldBackend>(world: &mut W, node: NodeIndex, cleanly: bool) -> Result<(), String> {
     let was_alive = world.run_state(node).is_alive();
     world.end(node, cleanly).await;
@@ -472,19 +482,22 @@ fn reconnect_stalled<W: WorldBackend>(world: &mut W) {
     }
 }
 
+/// Restarts the whole system with empty brokers.
 async fn fresh_start<W: WorldBackend>(world: &mut W) -> Result<(), String> {
     stop_everything(world).await;
     let moved = world.archive_state();
     restart_everything(world, moved).await
 }
 
+/// Restarts the whole system with the state that is archived in the folder `aside`.
 async fn restore_state<W: WorldBackend>(world: &mut W, aside: &Path) -> Result<(), String> {
     stop_everything(world).await;
     let moved = world.restore_state(aside);
     restart_everything(world, moved).await
 }
 
-/// Starts all nodes with the new state, or with the old one if `moved` is an error.
+/// Starts all nodes after their stored state was exchanged. `moved` is the note that says so, or an
+/// error if they still have the old state.
 async fn restart_everything<W: WorldBackend>(
     world: &mut W,
     moved: Result<String, String>,

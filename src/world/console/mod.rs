@@ -1,4 +1,6 @@
-//! The console of a world: each line adds a client to the system, and the trace says what that client prints.
+//! The console, in which the user types `mosquitto_pub` and `mosquitto_sub` command lines. No
+//! process is started: each line adds a built-in client to the running system, so the console also
+//! works in simulated time. What that client prints is read from its packets in the trace.
 //!
 //! ```text
 //! line ---> run: a program on the board of its broker ---> trace ---> Transcript ---> a Run in each snapshot
@@ -67,6 +69,7 @@ pub(super) async fn remove_ended<W: WorldBackend>(world: &mut W) -> Result<(), S
     world.replace_programs(Arc::new(with_running_clients(world))).await
 }
 
+/// The world's system without those clients of the console that have ended.
 fn with_running_clients<W: WorldBackend>(world: &W) -> System {
     let old = world.system();
     old.without_console().with_console_of(old, |index| world.run_state(index).is_alive())

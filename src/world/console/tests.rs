@@ -1,4 +1,7 @@
-//! Lines of the console in the simulated dual board.
+//! Tests the console: what its `mosquitto_pub` and `mosquitto_sub` lines print, and where their
+//! messages go. Most tests simulate the built-in dual board: two brokers on the ports 1883 and
+//! 1884, joined by a bridge. Lines are numbered from 1, and their clients are called "mosquitto_sub
+//! 1" and so on.
 
 use super::Printed;
 use crate::files::folder::Folder;
@@ -9,6 +12,7 @@ use crate::world::fixtures::SimLab;
 
 const BRIDGE: &str = "bridge_to_broker1";
 
+/// The simulated dual board after these lines.
 fn lab(lines: &[&str]) -> SimLab {
     let mut lab = SimLab::builtin("dual-board");
     for line in lines {
@@ -32,17 +36,20 @@ fn answer(lab: &mut SimLab, number: usize) -> String {
     printed.collect::<Vec<_>>().join("\n")
 }
 
+/// What has become of the message of the line with this number. A journey has a hop for each
+/// receiver.
 fn journey(lab: &mut SimLab, number: usize) -> Journey {
     let snapshot = lab.snapshot();
     snapshot.lab.console[number - 1].journey(&snapshot.follower()).expect("a message")
 }
 
-/// The state of the hop of a line's message to the bridge, the program or the client with this name.
+/// The state of the hop of a line's message to the bridge, the program or the client with this
+/// name.
 fn state(lab: &mut SimLab, number: usize, to: &str) -> Option<HopState> {
-    let is_it = |hop: &Hop| {
+    let leads_to_receiver = |hop: &Hop| {
         hop.to.cable() == Some(to) || hop.to.session().is_some_and(|id| id.as_str() == to)
     };
-    Some(journey(lab, number).hops.into_iter().find(is_it)?.state)
+    Some(journey(lab, number).hops.into_iter().find(leads_to_receiver)?.state)
 }
 
 fn is_running(lab: &mut SimLab, name: &str) -> bool {

@@ -1,4 +1,6 @@
-//! What the lines of the console have printed. It is read from the trace, so it outlasts their clients.
+//! The transcript of the console: the `mosquitto_pub` and `mosquitto_sub` lines that the user has
+//! entered, each with its output. The output is worked out from the client's packets in the trace,
+//! so it outlasts the client. Each snapshot has a copy of the lines.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,14 +14,16 @@ use crate::verdict::journey::{Journey, JourneyKey, text};
 use crate::verdict::ledger::Ledger;
 use crate::world::reading::follower::Follower;
 
-/// So many lines are kept.
+/// How many command lines are kept.
 const MAX_LINES: usize = 50;
-/// So many lines of output are kept for each of them.
+/// How many lines of output are kept for each command line.
 const MAX_OUTPUT: usize = 200;
 
+/// The last command lines of a world, oldest first.
 #[derive(Debug, Clone, Default)]
 pub(in crate::world) struct Transcript {
     lines: VecDeque<Arc<Run>>,
+    /// How many lines were entered, including those that are no longer kept.
     count: u64,
     /// The number of the last trace entry.
     entry: u64,
@@ -41,13 +45,16 @@ pub(crate) struct Run {
     pub dropped: u64,
     /// The number of its last trace entry.
     entry: u64,
+    /// Decides which messages a subscriber prints; `None` for a publisher.
     reader: Option<Reader>,
     is_subscribed: bool,
+    /// Whether the client has ended, was refused, or has lost its connection.
     has_left: bool,
     /// The last message that it has published.
     published: Option<JourneyKey>,
 }
 
+/// A line of output: a received message, a remark of the lab, or an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Printed {
     Message { text: String, is_retained: bool },
@@ -64,6 +71,7 @@ impl Transcript {
         self.count + 1
     }
 
+    /// Adds a command line whose client has this name.
     pub(super) fn begin(&mut self, name: NodeName, line: Arc<Line>) {
         if self.lines.len() == MAX_LINES {
             // A subscriber may still print.
@@ -86,6 +94,7 @@ impl Transcript {
         }));
     }
 
+    /// Prints why the client with this name could not start.
     pub(super) fn fail(&mut self, name: &NodeName, why: &str) {
         if let Some(run) = self.run_mut(name) {
             run.print(Printed::Error(why.to_owned()));
@@ -137,7 +146,8 @@ impl Transcript {
 }
 
 impl Run {
-    /// The journey of the last message that it has published.
+    /// The way of the client's last message to its receivers; `None` if it has published nothing,
+    /// or the message is too old to be known.
     pub(crate) fn journey(&self, follower: &Follower<'_>) -> Option<Journey> {
         follower.journey(self.published?)
     }
@@ -186,6 +196,7 @@ impl Run {
         self.output.push_back((self.entry, printed));
     }
 
+    /// Prints that the user has stopped, killed or restarted the client.
     fn act(&mut self, action: Action) {
         let text = match action {
             Action::Stop => "Stopped, with DISCONNECT.",
@@ -199,6 +210,7 @@ impl Run {
         self.print(Printed::Remark(text.to_owned()));
     }
 
+    /// Prints what the client would print for a packet that it sends or receives.
     fn packet(&mut self, event: &PacketEvent) {
         let is_sent = event.direction == Direction::Out;
         let line = Arc::clone(&self.line);
@@ -251,10 +263,10 @@ impl Run {
                 let topic = event.topic().unwrap_or(&publish.topic);
                 let text = subscriber.print(topic, publish);
                 let printed = Printed::Message { text, is_retained: publish.retain };
-                let is_known = publish.dup
+                let is_resent = publish.dup
                     && publish.qos == QoS::ExactlyOnce
                     && self.output.iter().any(|(_, earlier)| *earlier == printed);
-                if !is_known
+                if !is_resent
                     && self.reader.as_mut().is_some_and(|reader| reader.read(topic, publish.retain))
                 {
                     self.print(printed);

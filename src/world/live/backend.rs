@@ -1,4 +1,9 @@
-//! The live world's actions on its nodes and cables.
+//! Implements [`WorldBackend`] for the live world: the single actions of which `commands` makes a
+//! command, such as starting a broker or cutting a cable.
+//!
+//! Most methods pass the action on to a [`LiveNode`]: a broker, a balancer, a built-in program, or
+//! a program of the user (`Command`). Nodes connect through cables, which are proxies that can have
+//! faults. So when a node starts or ends, the cables that lead to it get a new target.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -142,6 +147,7 @@ impl WorldBackend for World {
             }
         }
         self.note_ports(index);
+        // A broker that the user has opened to the network listens there again after a restart.
         let board = self.system.hosts[index.host].name.clone();
         if was_down
             && self.open_boards.contains(&board)
@@ -282,8 +288,8 @@ impl WorldBackend for World {
             // A program may have counted packets that its cable has not reported yet.
             tokio::time::sleep(CABLE_REPORT_TIME).await;
             self.catch_up(usize::MAX);
-            // The programs go on meanwhile. A message that was acknowledged only now needs its time to arrive, or the
-            // final verdict would call it lost.
+            // The programs go on meanwhile. A message that was acknowledged only now needs its time
+            // to arrive, or the final verdict would call it lost.
             if is_quiet(&self.record.ledger) || Instant::now() >= deadline {
                 let conclusion = self.record.conclusion(&inspection, &snapshot);
                 let at = self.record.ledger.now();
@@ -374,6 +380,7 @@ impl World {
         &mut self.hosts[index.host].nodes[index.node]
     }
 
+    /// The handle of a built-in program that runs; `None` for any other node.
     fn program_handle(&self, index: NodeIndex) -> Option<&driver::Handle> {
         match self.node(index) {
             LiveNode::Program(program) => program.handle.as_ref(),

@@ -1,5 +1,8 @@
-//! A balancer of the live world, with its cables: one to each of its targets, and the one at its
-//! public port.
+//! Starts, freezes and ends a load balancer in the live world. The balancing itself is in
+//! `net::Balancer`.
+//!
+//! This file puts cables around it, the proxies that report packets and can have faults: one at its
+//! public port, and one to each of its brokers (its targets).
 
 use std::io;
 use std::sync::Arc;
@@ -15,6 +18,7 @@ use crate::system::{Balancer, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::world::snapshot::RunState;
 
+/// A balancer with its ports and cables, which outlast its restarts.
 pub(crate) struct BalancerNode {
     /// `None` while it does not run.
     running: Option<net::Balancer>,
@@ -24,6 +28,7 @@ pub(crate) struct BalancerNode {
     pub front: FrontCable,
     pub targets: Vec<TargetCable>,
     settings: Balancer,
+    /// Reports a change in the health of a broker to the trace.
     on_change: net::ChangeHandler,
     observers: ObserverFactory,
     /// Runs the balancer and its cables.
@@ -117,6 +122,7 @@ impl BalancerNode {
         }
     }
 
+    /// Opens the public ports, and starts the balancer behind them. A second port is for HTTP.
     fn open(&mut self) -> Result<net::Balancer, String> {
         let mut public = self.ports.open()?;
         let http = public.split_off(1).pop();
@@ -160,8 +166,9 @@ impl BalancerNode {
         self.running.as_ref().is_some_and(net::Balancer::has_ended)
     }
 
-    /// To be called when one of its tasks has ended by itself.
-    pub(crate) async fn lose(&mut self, why: String) {
+    /// Marks the balancer as failed and closes its port, after one of its tasks has ended by
+    /// itself.
+    pub(crate) async fn mark_failed(&mut self, why: String) {
         self.running = None;
         self.run = RunState::Failed(why);
         self.front.close().await;

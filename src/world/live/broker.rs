@@ -1,5 +1,10 @@
-//! A broker of the live world, of any engine, with its cables: those of its bridges, and the one at
-//! its public ports.
+//! Starts, freezes and ends a broker in the live world. Its engine says what runs: Twinboard's own
+//! (native) broker in this process, a child process (mosquitto, rumqttd or nats-server), or
+//! nothing, for a remote broker.
+//!
+//! The ports of the config file belong to a cable in front of the broker: a proxy that reports
+//! packets and can have faults. Each bridge connects through a cable, too. So every engine can be
+//! traced and disturbed in the same way.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -33,6 +38,7 @@ use crate::trace::fact::Fact;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::{BrokerCounts, RunState};
 
+/// A broker with its ports and cables, which outlast its restarts.
 pub(crate) struct BrokerNode {
     /// `None` while it does not run.
     pub running: Option<RunningBroker>,
@@ -43,12 +49,14 @@ pub(crate) struct BrokerNode {
     pub observed_topics: TopicTable,
     /// The cable at its public ports.
     pub front: FrontCable,
-    /// In the order of the settings.
+    /// The cables of its bridges, in the order of the settings.
     pub bridges: Vec<DialledCable>,
+    /// The pairs of clients that run its bridges from or to a rumqttd.
     pub(super) relays: Relays,
-    /// The cable to the other machine, if this broker has a standby or is one. Both use the same cable.
+    /// The cable between a primary and its standby, if this broker is one of the two. Both use the
+    /// same cable.
     pub link: Option<DialledCable>,
-    /// Whether its conf makes it the standby of the other machine.
+    /// Whether its config file makes it the standby of that pair.
     pub is_standby: bool,
     /// The broker has the same name.
     host: HostName,
@@ -57,7 +65,8 @@ pub(crate) struct BrokerNode {
     pub closed_ports: Option<net::ClosedPorts>,
     /// Where cables connect to it, while it runs.
     target: Target,
-    /// Translates lines of text to MQTT, for the cables of the user's programs. Each start has its own.
+    /// Translates lines of text to MQTT, for the cables of the user's programs. Each start has its
+    /// own.
     pub text: Arc<Translator>,
     /// Holds the lines of text clients while the broker is a standby. Each start has its own.
     pub text_hold: Option<Arc<TextHold>>,
@@ -139,7 +148,8 @@ impl BrokerNode {
         match self.open(broker, disk, context).await {
             Ok(running) => {
                 if let RunningBroker::Native(handle) = &running {
-                    // It answers once it accepts connections. Programs and bridges dial right after this.
+                    // It answers once it accepts connections. Programs and bridges dial right after
+                    // this.
                     handle.status().await;
                     context.reports.follow(handle.changes());
                 }
@@ -154,6 +164,7 @@ impl BrokerNode {
         }
     }
 
+    /// Opens the public ports, starts the engine, and lets the ports lead to it.
     async fn open(
         &mut self,
         broker: &Broker,
@@ -202,7 +213,8 @@ impl BrokerNode {
         Ok(running)
     }
 
-    /// Whether a broker that is another program is known to have no state. What it restores otherwise is not known.
+    /// Whether a broker that is another program is known to have no state. What it restores
+    /// otherwise is not known.
     fn starts_empty(&self, broker: &Broker, context: &WorldContext<'_>) -> bool {
         match broker.engine {
             Engine::Rumqttd => true,
@@ -212,6 +224,7 @@ impl BrokerNode {
         }
     }
 
+    /// A function that tells the trace of a change in the broker's state.
     fn change_reporter(&self, context: &WorldContext<'_>) -> net::StateHandler {
         let board = self.host.clone();
         let reports = context.reports.clone();
@@ -243,6 +256,8 @@ impl BrokerNode {
         mosquitto::start(start).await
     }
 
+    /// Starts Twinboard's own broker on the host's thread, with its stored state if it has
+    /// persistence.
     fn open_native(
         &self,
         broker: &Broker,
@@ -299,8 +314,8 @@ impl BrokerNode {
         broker: &'a Broker,
         system: &'a System,
     ) -> impl Iterator<Item = (&'a BridgeSettings, &'a DialledCable)> {
-        let own = (0..self.bridges.len()).filter(|index| !system.is_relay(broker, *index));
-        own.map(|index| (&broker.settings.bridges[index], &self.bridges[index]))
+        let indexes = (0..self.bridges.len()).filter(|index| !system.is_relay(broker, *index));
+        indexes.map(|index| (&broker.settings.bridges[index], &self.bridges[index]))
     }
 
     /// Lets bridges dial the listeners of their cables instead of the configured addresses.
@@ -366,7 +381,7 @@ impl BrokerNode {
                 let board = name.clone();
                 reports.send(WorldReport::EngineLog { at, board, line });
             }
-            ProcessEvent::Ended => reports.touch(),
+            ProcessEvent::Ended => reports.signal_change(),
         })
     }
 
@@ -409,8 +424,8 @@ impl BrokerNode {
         self.running.as_mut()?.crash()
     }
 
-    /// To be called when the broker has ended by itself.
-    pub(crate) async fn lose(&mut self, why: String) {
+    /// Marks the broker as failed and closes its ports, after it has ended by itself.
+    pub(crate) async fn mark_failed(&mut self, why: String) {
         self.running = None;
         self.relays = Relays::default();
         self.target = Target::Nowhere;

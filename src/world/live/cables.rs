@@ -1,5 +1,10 @@
-//! The cables of the live world: one for each program and each bridge, and one at the public ports
-//! of each broker and balancer. They stay when a node ends: a fault lasts until it is repaired.
+//! The cables of the live world. A cable is a TCP proxy that reports each packet to the trace, and
+//! on which the user can set faults, such as a cut or a delay.
+//!
+//! Each program and each bridge connects to ("dials") a port of its own [`DialledCable`] instead of
+//! its broker. Clients from outside come through the [`FrontCable`] at the public ports of a broker
+//! or balancer. A translator at a port turns another protocol, such as HTTP, into plain MQTT.
+//! Cables stay when a node ends: a fault lasts until it is repaired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -25,6 +30,7 @@ use crate::world::live::reports::{ReportSender, WorldReport};
 /// The method and the path of a request are shortened to so many characters.
 const MAX_REQUEST_LINE: usize = 60;
 
+/// The faults of a cable, with the names that the trace has for it and for its ends.
 pub(crate) struct NamedCable {
     pub cable: SharedCable,
     pub cable_ends: Arc<CableEnds>,
@@ -68,7 +74,8 @@ pub(crate) struct ObserverFactory {
     pub report_sender: ReportSender,
     /// All cables. A node that is replaced finds its cable here, with the faults.
     pub cables: Arc<Mutex<BTreeMap<CableName, SharedCable>>>,
-    /// The switchboards at public ports, which also outlast a node that is replaced.
+    /// The switchboards at public ports, which cut off single clients, or divert them to the cable
+    /// of their program. They also outlast a node that is replaced.
     pub switchboards: Arc<Mutex<BTreeMap<CableName, Switchboard>>>,
 }
 
@@ -139,8 +146,8 @@ impl NamedCable {
 }
 
 impl DialledCable {
-    /// The cable from `dialer` to these targets. To a node of the system, it leads nowhere until that
-    /// node runs. Outside of the system, the connections use TLS if it is given.
+    /// The cable from `dialer` to these targets. To a node of the system, it leads nowhere until
+    /// that node runs. Outside of the system, the connections use TLS if it is given.
     ///
     /// # Errors
     /// If there is no free port on loopback.
@@ -209,7 +216,8 @@ impl DialledCable {
         Ok(())
     }
 
-    /// Gives the listeners ports that no other program gets by chance while [`Self::set_open`] has closed them.
+    /// Gives the listeners ports that no other program gets by chance while [`Self::set_open`] has
+    /// closed them.
     ///
     /// # Errors
     /// If there is no free port on loopback.
@@ -225,6 +233,7 @@ impl DialledCable {
         Ok(())
     }
 
+    /// A new listener at `port` for the target with this index. It leads nowhere yet.
     fn listen_at(
         &self,
         index: usize,
@@ -249,8 +258,9 @@ impl DialledCable {
             .observer(&Arc::new(CableEnds { target, ..CableEnds::clone(&self.named.cable_ends) }))
     }
 
-    /// Closes the port that leads to a node, so that it refuses connections as that of a stopped broker does. With a
-    /// `target`, it opens the port again. With a `translator`, the port then expects lines of text.
+    /// Opens the port for `node` and lets it lead to `target`. Without a `target`, it closes the
+    /// port, which then refuses connections as that of a stopped broker does. With a `translator`,
+    /// the open port expects lines of text.
     ///
     /// # Errors
     /// If another program has taken the port meanwhile.
@@ -266,6 +276,7 @@ impl DialledCable {
             if name != node {
                 continue;
             }
+            // Each start of a broker has a new translator, which needs a new listener.
             let is_outdated =
                 translator.map(Arc::as_ptr) != self.translators.get(&index).map(Arc::as_ptr);
             if (target.is_none() || is_outdated) && self.closed.insert(index) {
@@ -288,8 +299,9 @@ impl DialledCable {
         Ok(())
     }
 
-    /// Lets the connections at the public ports of its targets go through this cable, if they have this client id or
-    /// `owns` says so. `None` ends that.
+    /// Diverts a program into this cable even if it connects to the public port of its broker. A
+    /// connection is the program's if it has this client id, or if `owns` says so. With `None` for
+    /// `owns`, the diversion ends.
     pub(crate) fn route_client(
         &self,
         client: &ClientId,

@@ -1,4 +1,8 @@
-//! A program of the user in the live world: its process, its cable, and what its packets show of it.
+//! Runs one of the user's own programs (`kind = "command"`) as a child process of the live world.
+//!
+//! The program gets the port of its cable, a proxy to its broker that reports each packet. The lab
+//! cannot look into the process, so it infers from these packets whether the program is connected
+//! and what its sensors show. A click on a sensor becomes a line on its standard input.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -22,9 +26,11 @@ use crate::world::printed_error::last_error;
 use crate::world::reading::conduct::{Conduct, Exit, OtherProtocol};
 use crate::world::snapshot::RunState;
 
+/// A program of the user. Its cable and its output outlast its processes.
 pub(crate) struct CommandNode {
     settings: Arc<Settings>,
     client_id: ClientId,
+    /// Whether it sends lines of text instead of MQTT.
     sends_text: bool,
     /// `None` while it does not run.
     process: Option<OwnProgram>,
@@ -33,6 +39,7 @@ pub(crate) struct CommandNode {
     mirror: Mirror,
     /// The accepted connections of the present process.
     connections: BTreeSet<u64>,
+    /// Whether it has crashed, and whether it connects.
     pub conduct: Conduct,
     output: Output,
     /// Where the output of the last process begins.
@@ -87,6 +94,7 @@ impl CommandNode {
         state
     }
 
+    /// Its output and its behaviour, for a snapshot.
     pub(crate) fn view(&self) -> CommandView {
         let has_unread_click = self.run == RunState::Running
             && self.process.as_ref().is_some_and(OwnProgram::has_unread_input);
@@ -139,12 +147,13 @@ impl CommandNode {
             environment.retain(|(name, _)| name != environment::CLIENT_ID);
         }
         environment.extend(environment::contradicting(std::env::vars_os(), board_port));
-        // The route must exist before the process, which may dial at once. Only the process can tell
-        // which sockets are its own, so `owns` waits until `slot` is filled below.
-        let finder = Arc::new(OnceLock::<Box<dyn Fn(u16) -> bool + Send + Sync>>::new());
+        // The route must exist before the process, which may dial at once. Only the process can
+        // tell which sockets are its own, so `owns` waits until `slot` is filled below.
+        let slot = Arc::new(OnceLock::<Box<dyn Fn(u16) -> bool + Send + Sync>>::new());
         let owns_all = context.has_one_client;
-        let slot = Arc::clone(&finder);
-        let owns: Ownership = Arc::new(move |address| owns_all || finder.wait()(address.port()));
+        let shared_slot = Arc::clone(&slot);
+        let owns: Ownership =
+            Arc::new(move |address| owns_all || shared_slot.wait()(address.port()));
         self.cable.route_client(&self.client_id, Some(&owns), &self.observers);
         self.output_start = self.output.position();
         self.is_stopping = false;
@@ -155,7 +164,7 @@ impl CommandNode {
             environment,
             own_executable: context.program_path,
             output: self.output.clone(),
-            on_change: Box::new(move || reports.touch()),
+            on_change: Box::new(move || reports.signal_change()),
         });
         let finder = started.as_ref().ok().map(OwnProgram::socket_finder);
         slot.get_or_init(|| Box::new(move |port| finder.as_ref().is_some_and(|find| find(port))));
@@ -189,6 +198,7 @@ impl CommandNode {
         self.ended(RunState::ended(cleanly));
     }
 
+    /// Sends SIGTERM, and does not wait for the end of the process.
     pub(crate) fn ask_to_stop(&mut self) {
         self.is_stopping = self.process.as_ref().is_some_and(OwnProgram::ask_to_stop);
     }
@@ -223,20 +233,13 @@ impl CommandNode {
             Some(code) => format!("ended with exit status {code}"),
             None => format!("ended ({status})"),
         };
-        let output = self.output.since(self.output_start);
-        let last = if output.is_empty() {
-            None
-        } else {
-            let error = last_error(&output).map(|error| error.to_string());
-            error.or_else(|| self.view().last_lines(1).pop())
-        };
-        let last = last.map(|line| format!(": {line}")).unwrap_or_default();
+        let detail = self.last_error_or_line().map(|line| format!(": {line}")).unwrap_or_default();
         let command = program::command::shown(&self.settings.words);
         self.process = None;
         self.say(&how);
         let is_success = status.success();
         let exit =
-            Exit { at: now, how: if is_success { how.clone() } else { format!("{how}{last}") } };
+            Exit { at: now, how: if is_success { how.clone() } else { format!("{how}{detail}") } };
         if !is_success {
             self.conduct.crash.get_or_insert_with(|| exit.how.clone());
         }
@@ -244,11 +247,24 @@ impl CommandNode {
         self.ended(if is_success {
             RunState::Stopped
         } else {
-            RunState::Failed(format!("`{command}` {how}{last}"))
+            RunState::Failed(format!("`{command}` {how}{detail}"))
         });
         Some(how)
     }
 
+    /// The last error that the process has printed, or else its last line; `None` without output.
+    fn last_error_or_line(&self) -> Option<String> {
+        let output = self.output.since(self.output_start);
+        if output.is_empty() {
+            return None;
+        }
+        match last_error(&output) {
+            Some(error) => Some(error.to_string()),
+            None => self.view().last_lines(1).pop(),
+        }
+    }
+
+    /// Notes that there is no process any more.
     fn ended(&mut self, run: RunState) {
         self.run = run;
         self.connections.clear();

@@ -1,4 +1,8 @@
-//! The folder of a scenario's state, and how a state is archived and restored.
+//! Manages the folder in which the live brokers of a scenario keep their state between runs: locks
+//! it, archives the state for a fresh start, and restores it.
+//!
+//! When the user edits a running scenario without saving it, the state belongs to the edited system
+//! from then on. That system has no folder yet, so it is known by a digest of its files.
 //!
 //! ```text
 //! DATA/<scenario>/state/<board>/broker.db     the state of a native broker
@@ -135,7 +139,8 @@ impl Data {
         crate::store::Store::open(&self.store(board)).expect("the store opens").1
     }
 
-    /// Gives a board an empty state. The old one stays in the folder `erased`, until that of this board is erased again.
+    /// Gives a board an empty state. The old one stays in the folder `erased`, until that of this
+    /// board is erased again.
     ///
     /// # Errors
     /// If it cannot be moved there.
@@ -154,8 +159,10 @@ impl Data {
         std::fs::rename(from, to)
     }
 
-    /// Gives the states of boards their new names, once for each pair of an old and a new name. Boards may swap names.
+    /// Gives the states of boards their new names, once for each pair of an old and a new name.
+    /// Boards may swap names.
     pub(crate) fn rename_boards(&self, names: &[(&str, &str)]) -> Result<(), DataError> {
+        // This file lists the renames that are done. Each goes by a temporary name, to allow swaps.
         let list = self.folder.join("renamed");
         let state = self.state();
         let mut done = fs::read_to_string(&list).unwrap_or_default();
@@ -182,14 +189,16 @@ impl Data {
         names.iter().try_for_each(|(_, new)| move_folder(temporary(new), folder_of(new)))
     }
 
-    /// Notes that the state belongs to these files from now on. They have no folder of their own yet.
+    /// Notes that the state belongs to these files from now on. They have no folder of their own
+    /// yet.
     pub(crate) fn note_edit(&self, files: &Folder) -> Result<(), DataError> {
         let path = self.folder.join(EDITED_BY);
         fs::write(&path, digest(files)).map_err(error("cannot write", &path))
     }
 
-    /// Gives `files` the state that they have made: that of an edited system goes with it to its draft or its new folder, and
-    /// does not stay with the system from which it was edited. Returns whether the state is known to be theirs.
+    /// Finds the right state before `files` are run. A state here that belongs to an edited system
+    /// is put away. If `files` are themselves the result of an edit, their state is fetched from
+    /// the scenario in which they were edited. Returns whether such a state was fetched.
     pub(crate) fn claim_state(
         &self,
         files: &Folder,
@@ -254,7 +263,8 @@ impl Data {
     pub fn archive_state(&self, now: OffsetDateTime) -> Result<Option<PathBuf>, DataError> {
         let of_edited_system = self.states_of_edited_system();
         if of_edited_system.exists() {
-            // The user has asked for another state, so the next start must not call these states lost.
+            // The user has asked for another state, so the next start must not call these states
+            // lost.
             fs::remove_file(&of_edited_system)
                 .map_err(error("cannot remove", &of_edited_system))?;
         }
@@ -335,6 +345,7 @@ fn free_name(folder: &Path, now: OffsetDateTime) -> PathBuf {
     names.find(|path| !path.exists()).expect("one of endlessly many is free")
 }
 
+/// A function for `map_err` that adds what has failed, and the path.
 fn error<'a>(what: &'static str, path: &'a Path) -> impl Fn(io::Error) -> DataError + 'a {
     move |why| DataError { what, path: path.to_owned(), why, advice: "" }
 }

@@ -1,4 +1,6 @@
-//! Notices the nodes of the live world that have ended by themselves.
+//! Notices the nodes of the live world that have ended without a command: a broker that has
+//! crashed, or a task that has panicked. The world polls for these, marks them as failed, and says
+//! so in the trace, so that no dead node is shown as running.
 //!
 //! The end of a user's program is handled in `own_programs`.
 
@@ -29,7 +31,7 @@ impl World {
         let LiveNode::Broker(broker) = self.node_mut(index) else { return };
         let Some(why) = broker.exit_reason() else { return };
         let advice = format!("{why}; start it again");
-        broker.lose(advice.clone()).await;
+        broker.mark_failed(advice.clone()).await;
         self.set_target(index, &Target::Nowhere);
         self.record_stop(index);
         let board = self.system.hosts[index.host].name.clone();
@@ -42,8 +44,10 @@ impl World {
         for index in self.system.indexes() {
             let why = || format!("{} {ENDED_BY_BUG}; start it again", self.system.node(index).name);
             match &mut self.hosts[index.host].nodes[index.node] {
-                LiveNode::Program(program) if program.has_ended() => program.lose(why()),
-                LiveNode::Balancer(balancer) if balancer.has_ended() => balancer.lose(why()).await,
+                LiveNode::Program(program) if program.has_ended() => program.mark_failed(why()),
+                LiveNode::Balancer(balancer) if balancer.has_ended() => {
+                    balancer.mark_failed(why()).await;
+                }
                 _ => continue,
             }
             self.set_target(index, &Target::Nowhere);

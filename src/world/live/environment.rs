@@ -1,4 +1,8 @@
-//! The environment variables of one of the user's programs. A variable without a value is removed.
+//! Makes the environment for one of the user's own programs, so that it connects to the lab and not
+//! to a real broker. The lab sets `MQTT_HOST`, `MQTT_PORT` and others, and removes inherited
+//! variables such as `MQTT_URL=mqtts://example.org`.
+//!
+//! The results are pairs of a name and a value, where `None` means that the variable is removed.
 
 use std::ffi::OsString;
 
@@ -14,8 +18,8 @@ const OTHER_WORDS: [&str; 8] =
 pub(super) const CLIENT_ID: &str = "MQTT_CLIENT_ID";
 const LAB_ADDRESS: [&str; 3] = ["MQTT_HOST", "MQTT_PORT", "MQTT_SECOND_PORT"];
 
-/// What the lab tells a program. `ports` are those of its cable. A program without a login in the scenario keeps that of
-/// the user's shell.
+/// The variables that the lab sets. `ports` lead to the program's brokers, and `link` has its
+/// login. A program without a login in the scenario keeps that of the user's shell.
 pub(super) fn of_lab(
     ports: &[u16],
     client: &ClientId,
@@ -32,7 +36,8 @@ pub(super) fn of_lab(
     variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// The other variables of the user's shell that would lead a program to another broker than that at `board_port`.
+/// The variables of the user's shell that must be removed, because they would lead a program to
+/// another broker than the lab's at `board_port`.
 pub(super) fn contradicting(
     shell: impl Iterator<Item = (OsString, OsString)>,
     board_port: Option<u16>,

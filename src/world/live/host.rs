@@ -1,4 +1,6 @@
-//! A host of the live world: power, a disk, and nodes.
+//! The hosts and nodes of the live world. A host stands for one computer of the system, whose nodes
+//! share its power and its disk. [`LiveNode`] lets the world treat all kinds of nodes alike, above
+//! all their cables: the proxies through which they connect ("dial") and are reached.
 
 use std::io;
 use std::sync::Arc;
@@ -22,7 +24,7 @@ pub(crate) struct Host {
     pub disk: Disk,
     /// In the order of the system.
     pub nodes: Vec<LiveNode>,
-    /// Ends after the nodes.
+    /// Runs the host's tasks. It is the last field, so that it is dropped after the nodes.
     pub thread: Arc<HostThread>,
 }
 

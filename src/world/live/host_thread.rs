@@ -1,4 +1,5 @@
-//! The thread of a host, which runs its broker, its balancer and all cables.
+//! Gives each host of the live world one thread with a tokio runtime. It runs the host's broker,
+//! its balancer, and their cables (the proxies that connections go through).
 //!
 //! A packet on its way through cable and broker then wakes no other thread. That saves more time
 //! than a second thread could, and hosts do not wait for each other.
@@ -12,8 +13,9 @@ use tokio::sync::oneshot;
 /// Dropping this ends the thread and its tasks.
 pub(crate) struct HostThread {
     pub handle: Handle,
+    /// Dropping this sender ends the thread. It and `thread` are `None` only during `drop`.
     end: Option<oneshot::Sender<()>>,
-    joined: Option<JoinHandle<()>>,
+    thread: Option<JoinHandle<()>>,
 }
 
 impl HostThread {
@@ -26,14 +28,14 @@ impl HostThread {
         // Ends when the sender is dropped.
         let work = move || drop(runtime.block_on(ended));
         let thread = thread::Builder::new().name("board".to_owned()).spawn(work)?;
-        Ok(Self { handle, end: Some(end), joined: Some(thread) })
+        Ok(Self { handle, end: Some(end), thread: Some(thread) })
     }
 }
 
 impl Drop for HostThread {
     fn drop(&mut self) {
         drop(self.end.take());
-        if let Some(thread) = self.joined.take()
+        if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
             // A task's panic is passed on where the task is awaited.

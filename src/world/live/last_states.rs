@@ -1,5 +1,6 @@
-//! Notes the states of all sensors in the data folder, so that the next start of the lab can say which of them are lost.
-//! No program reads this file.
+//! Keeps the last states of all sensors in a JSON file in the data folder, so that the next start
+//! of the lab can say which of them are lost (`reading/lost_states.rs`). The programs never read
+//! that file: they must get their states back from their brokers.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -16,12 +17,15 @@ pub(super) struct LastStatesFile {
     path: PathBuf,
     /// What the file had when it was opened.
     pub(super) earlier: Arc<EarlierStates>,
+    /// What the file has now.
     written: LastStates,
     /// A state from before this time belongs to other data: that before a fresh start, for example.
     opened_at: Duration,
 }
 
 impl LastStatesFile {
+    /// Reads the states of the previous start. If the user edited the system then, the file has
+    /// moved away with the brokers' state, and has left a copy that is read only once.
     pub(super) fn open(data: &Data, now: Duration) -> Self {
         let path = data.last_states();
         let of_this_system = read(&path);
@@ -39,7 +43,8 @@ impl LastStatesFile {
         Self { path, earlier: Arc::new(earlier), written, opened_at: now }
     }
 
-    /// Writes the file if a sensor has changed. A default and a measured value are not worth noting.
+    /// Writes the file if a sensor has changed. A default and a measured value are not worth
+    /// noting.
     pub(super) fn update(&mut self, snapshot: &Snapshot) {
         let mut has_changed = false;
         for (_, program) in snapshot.programs() {
@@ -64,6 +69,7 @@ impl LastStatesFile {
         }
     }
 
+    /// Replaces the file by a rename, so that it is never half written.
     fn write(&self) -> io::Result<()> {
         let new = self.path.with_extension("new");
         self.path.parent().map_or(Ok(()), fs::create_dir_all)?;

@@ -1,4 +1,6 @@
-//! Runs a system over real TCP, in real time.
+//! The live world: runs a system (the brokers, programs and balancers of a scenario) over real TCP,
+//! in real time. Its connections go through cables, which are proxies that report each packet and
+//! can have faults. This file starts the world, sets up its nodes, and has its main loop.
 //!
 //! ```text
 //! Request --> thread "world" (a tokio runtime)                         --> Snapshot
@@ -74,16 +76,17 @@ use crate::world::snapshot_sender::SnapshotSender;
 /// The time between two snapshots: windows paint again for each.
 const SNAPSHOT_EVERY: Duration = Duration::from_millis(30);
 
-/// The first snapshot after a command waits so long, so that it has the reaction of a program. Otherwise the windows
-/// would paint a frame without news before they show a click.
+/// The first snapshot after a command waits so long, so that it has the reaction of a program.
+/// Otherwise the windows would paint a frame without news before they show a click.
 const REACTION_TIME: Duration = Duration::from_millis(5);
 
 /// The time between two looks at the reports. To wake the world for each report would cost more
 /// than to carry a packet.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
 
-/// The time between two checks for nodes that have ended by themselves. Nothing reliably reports such an end: a process
-/// closes its output before it can be waited for, and a task that panics says nothing.
+/// The time between two checks for nodes that have ended by themselves. Nothing reliably reports
+/// such an end: a process closes its output before it can be waited for, and a task that panics
+/// says nothing.
 const CHECK_ENDS_EVERY: Duration = Duration::from_millis(200);
 
 /// So many reports are recorded before commands and snapshots have their turn.
@@ -133,8 +136,9 @@ impl Default for LabOptions {
     }
 }
 
-/// Starts a live world with all nodes of the system. If a node cannot start, the snapshots say why. A program of the kind
-/// `command`, and a mosquitto with a plugin, stay stopped until a user allows them in a window.
+/// Starts a live world with all nodes of the system. If a node cannot start, the snapshots say why.
+/// A program of the kind `command`, and a mosquitto with a plugin, stay stopped until a user allows
+/// them in a window.
 ///
 /// # Errors
 /// If the operating system gives no thread or no port on loopback.
@@ -142,7 +146,7 @@ pub fn start(system: System, options: Options) -> std::io::Result<RunningWorld> 
     start_with(LabOptions::default(), system, options)
 }
 
-/// As [`start`].
+/// As [`start`], with the options that are private to this crate.
 pub(crate) fn start_with(
     lab: LabOptions,
     system: System,
@@ -228,6 +232,7 @@ struct WorldContext<'a> {
     has_one_client: bool,
 }
 
+/// All state of the live world. The other files of this folder add methods to it.
 struct World {
     system: Arc<System>,
     data: Data,
@@ -238,7 +243,8 @@ struct World {
     /// cable: nats-server has its own protocol for them.
     nats_nodes: BTreeMap<HostName, broker::NatsNode>,
     observers: ObserverFactory,
-    /// The sessions of bridges and programs that were removed from the system, until they are ended.
+    /// The sessions of bridges and programs that were removed from the system, until they are
+    /// ended.
     left_sessions: BTreeSet<(NodeName, ClientId)>,
     ports: PortChoice,
     /// The user's own programs.
@@ -248,6 +254,7 @@ struct World {
     has_one_client: bool,
     /// What the user has allowed to be executed.
     allowed: BTreeSet<Launch>,
+    /// The nodes that start when the user allows what they execute.
     awaiting_consent: BTreeMap<NodeName, Launch>,
     /// The boards that the user has opened to the network.
     open_boards: BTreeSet<HostName>,
@@ -436,6 +443,8 @@ impl World {
         }
     }
 
+    /// The main loop: carries out requests, records reports and sends snapshots. At `Quit`, it
+    /// stops all nodes.
     async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         // Whether anything has changed since the last snapshot.
         let mut dirty = true;
@@ -481,6 +490,8 @@ impl World {
         self.snapshot_sender.close();
     }
 
+    /// Carries out a request. For an edited system, it first notes the folder of its files, or, if
+    /// they are not saved, that the brokers' state belongs to them now.
     async fn carry_out(&mut self, request: Request) {
         if let Request::Command(Command::ChangeSystem(_, files)) = &request {
             if let Some(folder) = files.path() {

@@ -1,5 +1,8 @@
-//! What the live world does for the user's own programs: it follows their processes and their connections, and lets their
-//! ports behave as those of their brokers.
+//! Looks after all of the user's own programs in the live world: passes their packets on to their
+//! nodes (`command.rs`), and notices when their processes end.
+//!
+//! Such a program connects to the port of its cable, a proxy in front of its broker. That port is
+//! closed while the broker is down, so that the program is refused as it would be without the lab.
 
 use std::sync::Arc;
 
@@ -12,7 +15,8 @@ use crate::world::console;
 use crate::world::snapshot::RunState;
 
 impl World {
-    /// Lets a program of the user follow its own connections.
+    /// If a trace entry is about a connection of a user's program, updates what that program shows,
+    /// and records the changes.
     pub(super) fn observe(&mut self, entry: &Entry) {
         let connection = match &entry.event {
             Event::Packet(packet) => &packet.connection,
@@ -54,10 +58,12 @@ impl World {
         nodes.collect()
     }
 
-    /// Closes the ports of programs while their brokers are down, and notes which programs could be connected.
+    /// Closes the ports of programs while their brokers are down, and notes which programs could be
+    /// connected.
     pub(super) async fn follow_brokers(&mut self) {
         for (name, index) in self.commands.clone() {
             let targets = self.targets_of(index);
+            // A broker outside the system is assumed to run.
             let has_broker = targets.is_empty()
                 || targets.iter().any(|target| *self.node(*target).run() == RunState::Running);
             for target in targets {
@@ -82,7 +88,8 @@ impl World {
         }
     }
 
-    /// Fails if this is the cable of a program that runs, and may be connected without it.
+    /// Fails if a fault on this cable may miss its program: the program runs and has never used the
+    /// cable, while an unknown client (a stranger) is connected to its broker.
     pub(super) fn check_program_is_on(&mut self, cable: &CableName) -> Result<(), String> {
         let Some(&index) = self.commands.get(&NodeName::new(cable.as_str())) else { return Ok(()) };
         let boards = self

@@ -1,4 +1,7 @@
-//! The public ports of a broker or balancer of the live world.
+//! Chooses and opens the public ports of a broker or balancer in the live world: those at which
+//! clients from outside connect. They come from the config file, but 1883 is often taken by an
+//! installed mosquitto, so [`PortChoice`] says when another port may be used. A text port is a
+//! listener that takes lines of text instead of MQTT.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,24 +11,28 @@ use crate::broker::AccessRules;
 use crate::engine::free_ports;
 use crate::net;
 
-/// Instead of a port that is in use, the one that is so much higher is tried first: 11883 for 1883. So clients find the
-/// broker at the same port after each start.
+/// Instead of a port that is in use, the one that is so much higher is tried first: 11883 for 1883.
+/// So clients find the broker at the same port after each start.
 const SPARE_PORT_OFFSET: u16 = 10_000;
 
 /// Which ports brokers and balancers listen on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PortChoice {
-    /// Those of the conf files. A node whose port is in use does not start, unless that is an additional port for text.
+    /// Those of the conf files. A node whose port is in use does not start, unless that is an
+    /// additional port for text.
     Conf,
     /// Those of the conf files, and a free one for each that is in use.
     ConfOrFree,
+    /// Free ports, whatever the config files say.
     Free,
 }
 
+/// The ports of one node, in the order of its listeners.
 pub(crate) struct PublicPorts {
     choice: PortChoice,
     /// As in the conf file.
     configured: Vec<SocketAddr>,
+    /// The addresses that are really used.
     listen: Vec<SocketAddr>,
     /// The indexes of the ports for lines of text.
     text: BTreeSet<usize>,
@@ -57,6 +64,7 @@ impl PublicPorts {
         Ok(Self { choice, configured, listen, text: BTreeSet::new(), reserved, notes: Vec::new() })
     }
 
+    /// Marks the listeners with these indexes as text ports.
     pub(crate) fn with_text(self, text: &BTreeSet<usize>) -> Self {
         Self { text: text.clone(), ..self }
     }
@@ -115,13 +123,19 @@ impl PublicPorts {
         })
     }
 
+    /// Opens the port of one listener. If that is not available and may be replaced, opens another
+    /// port and leaves a note for the user.
     fn bind(&mut self, index: usize) -> Result<TcpListener, net::BindError> {
         let address = self.listen[index];
         let ip = address.ip();
         let port = address.port();
-        // Text often has port 8080, as many other programs do. The rest of the system does not depend on that port.
-        let may_move = self.choice == PortChoice::ConfOrFree
-            || self.choice == PortChoice::Conf && index > 0 && self.text.contains(&index);
+        // Text often has port 8080, as many other programs do. The rest of the system does not
+        // depend on that port.
+        let may_move = match self.choice {
+            PortChoice::Conf => index > 0 && self.text.contains(&index),
+            PortChoice::ConfOrFree => true,
+            PortChoice::Free => false,
+        };
         if !may_move {
             return net::bind(address);
         }

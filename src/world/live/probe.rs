@@ -1,4 +1,6 @@
-//! Reads the retained messages of a broker of any engine, with a client that subscribes to `#`.
+//! Reads the retained messages of a broker with a client that subscribes to `#`. The final verdict
+//! checks what each broker retains, and this is the only way to ask a broker that is not
+//! Twinboard's own, such as mosquitto.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,7 +26,8 @@ const SILENCE: Duration = Duration::from_millis(100);
 /// # Errors
 /// If it does not answer as a broker, or not in time.
 pub(crate) async fn retained(address: impl ToSocketAddrs) -> io::Result<BTreeMap<Topic, Bytes>> {
-    // The nodes of a cluster share their sessions, so queries with one client id would disconnect each other.
+    // The nodes of a cluster share their sessions, so queries with one client id would disconnect
+    // each other.
     static QUERIES: AtomicU16 = AtomicU16::new(0);
     let client_id =
         format!("twinboard-{}-{}", std::process::id(), QUERIES.fetch_add(1, Ordering::Relaxed));

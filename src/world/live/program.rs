@@ -1,4 +1,7 @@
-//! A built-in program or a client of the console in the live world, and its cable.
+//! Starts, freezes and ends a built-in program in the live world, such as a sensor board or a
+//! client of the console. `program::driver` runs it as a task with a real MQTT client. It connects
+//! through its own cable, a proxy that reports packets and can have faults. The user's own programs
+//! are in `command.rs`.
 
 use std::io;
 
@@ -17,6 +20,7 @@ use crate::trace::Endpoint;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::RunState;
 
+/// A built-in program with its cable, which outlasts its restarts.
 pub(crate) struct ProgramNode {
     /// `None` while it does not run.
     pub handle: Option<driver::Handle>,
@@ -59,12 +63,14 @@ impl ProgramNode {
         if let ConnectionState::Offline { reason, .. } = &mut state.connection
             && !self.remote.is_empty()
         {
+            // The program sees only its cable. The cable knows why the broker cannot be reached.
             let failure = self.cable.named.cable.dial_failure();
             *reason = format!("{}: {}", self.remote, failure.as_ref().unwrap_or(reason));
         }
         state
     }
 
+    /// Starts the program with an empty memory, unless it runs already.
     pub(crate) fn start(&mut self, name: &NodeName, program: &Program, context: &WorldContext<'_>) {
         if self.handle.is_some() {
             return;
@@ -74,12 +80,13 @@ impl ProgramNode {
         let reports = context.reports.clone();
         let clock = context.clock;
         let report = move |report| match report {
-            driver::Report::State(_) => reports.touch(),
+            driver::Report::State(_) => reports.signal_change(),
             driver::Report::Event { at, event } => {
                 reports.send(WorldReport::Program { at, program: name.clone(), event });
             }
         };
         let session = program.setup.session(link.clone());
+        // Programs use rumqttc. MQTT 5 and the console use Twinboard's own client.
         let kind = if session.options.level == ProtocolLevel::V5 || !program.setup.is_built_in() {
             ClientKind::Session
         } else if !program.setup.facts.sensors.is_empty()
@@ -110,9 +117,9 @@ impl ProgramNode {
             let state = handle.watch_state();
             self.run = RunState::ended(cleanly);
             if cleanly {
-                handle.stop().await
+                handle.stop().await;
             } else {
-                handle.kill().await
+                handle.kill().await;
             }
             // Messages and acknowledgements may still have arrived while it stopped.
             self.state = ProgramState::clone(&state.borrow());
@@ -125,8 +132,8 @@ impl ProgramNode {
         self.handle.as_ref().is_some_and(driver::Handle::has_ended)
     }
 
-    /// To be called when its task has ended by itself.
-    pub(crate) fn lose(&mut self, why: String) {
+    /// Marks the program as failed, after its task has ended by itself.
+    pub(crate) fn mark_failed(&mut self, why: String) {
         self.state = ProgramState { connection: ConnectionState::default(), ..self.state() };
         self.handle = None;
         self.run = RunState::Failed(why);

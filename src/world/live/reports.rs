@@ -1,5 +1,9 @@
-//! What brokers, programs and cables report to the live world: events for the trace, and a signal
-//! that something has changed.
+//! The channel on which brokers, programs and cables (the proxies that see all packets) report to
+//! the live world from their own threads. It carries events for the trace, and a signal that a new
+//! snapshot is needed.
+//!
+//! A sender never waits, so that tracing cannot slow the system down. When the world falls behind,
+//! reports are dropped and counted.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,9 +30,10 @@ const MAX_WAITING_BYTES: usize = 12 << 20;
 /// The time between two signals from one source. Snapshots are made less often.
 const FOLLOW_EVERY: Duration = Duration::from_millis(15);
 
-/// `EngineLog` is a line in the log of a broker that is another program.
+/// Something that the world should record, with the time at which it happened.
 #[derive(Debug)]
 pub(crate) enum WorldReport {
+    /// Something that no packet shows, such as the state that a broker has restored.
     Fact {
         at: Duration,
         fact: Box<Fact>,
@@ -43,6 +48,7 @@ pub(crate) enum WorldReport {
         program: NodeName,
         event: program::Event,
     },
+    /// A log line, such as one of a broker that is another program.
     EngineLog {
         at: Duration,
         board: HostName,
@@ -117,13 +123,14 @@ impl ReportSender {
         self.lost.fetch_add(frame::count(bytes), Ordering::Relaxed);
     }
 
-    /// To be called when these packets are recorded.
+    /// Frees the share of [`MAX_WAITING_BYTES`] that these packets had. The world calls it when it
+    /// records them.
     pub(crate) fn release(&self, bytes: &Bytes) {
         self.waiting_bytes.fetch_sub(bytes.len(), Ordering::Relaxed);
     }
 
-    /// Signals that something has changed.
-    pub(crate) fn touch(&self) {
+    /// Tells the world that something has changed, so that it makes a new snapshot.
+    pub(crate) fn signal_change(&self) {
         self.changed.notify_one();
     }
 
@@ -143,7 +150,7 @@ impl ReportSender {
         let sender = self.clone();
         tokio::spawn(async move {
             while source.changed().await.is_ok() {
-                sender.touch();
+                sender.signal_change();
                 sleep(FOLLOW_EVERY).await;
             }
         });

@@ -1,5 +1,6 @@
-//! Carries out what only a person at a window can ask for: to execute commands, to cut one client from outside, to
-//! open a board to the network, and to send an HTTP request.
+//! Carries out the requests that only the live world has (`LiveRequest`). A person at a window can
+//! allow or decline the programs that a scenario wants to execute, cut off one client from outside,
+//! open a board's broker to the network, and send an HTTP request to it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
 use crate::world::request::{HttpCall, Launch, LiveRequest};
 
-/// A listener answers each request sooner, unless a cable is silent.
+/// The timeout of an HTTP request. A listener answers sooner, unless a fault swallows its packets.
 const HTTP_LIMIT: Duration = Duration::from_secs(35);
 
 impl World {
@@ -50,8 +51,8 @@ impl World {
         Ok(())
     }
 
-    /// The request goes to the public port of one of this world's brokers, like that of any other client. Its answer comes
-    /// with a later snapshot.
+    /// Sends an HTTP request to the public port of a board's broker, like any other client. The
+    /// answer comes with a later snapshot.
     fn send_http(&mut self, board: &HostName, call: HttpCall) -> Result<(), String> {
         let index = self.system.node_index(&NodeName::new(board.as_str()))?;
         let settings = self.system.node(index).as_broker();
@@ -77,7 +78,7 @@ impl World {
                 Some(answer.map(|(status, body)| {
                     (status.as_u16(), String::from_utf8_lossy(&body).into())
                 }));
-            reports.touch();
+            reports.signal_change();
         });
         Ok(())
     }
@@ -97,6 +98,8 @@ impl World {
         self.system.indexes().filter(|index| self.awaits_consent(*index)).collect()
     }
 
+    /// Cuts off a client from outside, or lets it connect again. The switchboard at the public
+    /// ports blocks it by its client id. A client without an id can only have its connection reset.
     fn cut_client(&mut self, session: &SessionKey, is_cut: bool) {
         let known = self.record.ledger.clients.iter().find(|client| client.session == *session);
         let port = known.map_or(session.broker.name(), |client| client.cable.as_str());

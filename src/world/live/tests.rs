@@ -1,4 +1,8 @@
-//! A live world whose ports are in use.
+//! Tests the live world with real sockets and files: ports that are in use, states that survive or
+//! are lost between two starts, and nodes that end.
+//!
+//! Most tests run the built-in dual board: two bridged brokers, and three programs that all show
+//! sensor 2, which belongs to `card1_monitor`.
 
 use std::net::{TcpListener, TcpStream};
 
@@ -11,7 +15,8 @@ use crate::system::{Action, CableName, HostName, NodeName};
 use crate::world::reading::lost_states::{LossReason, lost_states};
 use crate::world::snapshot::{ProgramView, RunState};
 
-/// Starts the dual board with this port in the conf file of board 1, and another one that is in use for board 2.
+/// Starts the dual board with this port in the conf file of board 1, and another one that is in use
+/// for board 2.
 fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpListener) {
     let (second, second_port) = occupy();
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
@@ -36,6 +41,7 @@ fn start(folder: &Folder, ports: PortChoice, data: &Path) -> RunningWorld {
     start_with(lab, system.expect("a system"), options).expect("threads")
 }
 
+/// Takes a free port, which is in use until the listener is dropped.
 fn occupy() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = listener.local_addr().expect("bound").port();
@@ -157,7 +163,8 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     world.end();
 }
 
-/// Starts a world with these files. The programs of the user are started through the shell script `supervise`.
+/// Starts a world with these files. The programs of the user are started through the shell script
+/// `supervise`.
 #[cfg(unix)]
 fn start_files(files: &[(&str, &str)], folder: &Path) -> RunningWorld {
     let files = files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));

@@ -1,4 +1,6 @@
-//! Carries out the steps that only the trials of `twinboard test` have.
+//! Carries out the special steps of `twinboard test` in the live world. That command runs trials:
+//! each puts the user's program through one situation, such as a broker that is down or refuses it,
+//! and watches how it reacts. [`TrialRequest`] describes the steps.
 
 use tokio::sync::watch;
 
@@ -22,6 +24,7 @@ impl World {
         match request {
             TrialRequest::AskToStop(program) => self.command_named(&program)?.ask_to_stop(),
             TrialRequest::WatchClosedPorts { broker, program } => {
+                // The program may connect to the broker's ports, or to its own proxy (its cable).
                 let program_cable = &self.command_named(&program)?.cable;
                 let address = program_cable.addresses().next();
                 let cable = program_cable.named.cable.clone();
@@ -39,7 +42,8 @@ impl World {
         Ok(())
     }
 
-    /// The messages are in the trace, but they pass no fault and need no password.
+    /// Publishes messages directly at a broker. They are in the trace, but they pass no fault and
+    /// need no password.
     async fn publish(&mut self, broker: &NodeName, messages: Vec<Message>) -> Result<(), String> {
         let observers = self.observers.clone();
         let broker = self.broker_named(broker)?;
@@ -59,6 +63,7 @@ impl World {
             .map_err(|error| error.to_string())
     }
 
+    /// The user's program with this name.
     fn command_named(&mut self, name: &NodeName) -> Result<&mut CommandNode, String> {
         match self.node_mut(self.system.node_index(name)?) {
             LiveNode::Command(command) => Ok(command),

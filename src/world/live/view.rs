@@ -1,4 +1,8 @@
-//! Records what is reported to the live world, and makes its snapshots.
+//! Records what brokers, programs and cables report to the live world in its trace, and makes the
+//! world's snapshots for the windows and the command line.
+//!
+//! For a snapshot, it asks each node for its state, renews the verdict if that is due, and adds
+//! what only a live world has, such as real ports and the output of the user's programs.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -18,7 +22,7 @@ use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Event};
 use crate::world::backend::WorldBackend;
-use crate::world::commands::watch_fuse;
+use crate::world::commands::cut_looping_bridge;
 use crate::world::lab_view::{LiveView, NetworkView};
 use crate::world::live::reports::WorldReport;
 use crate::world::reading::conduct::Attempts;
@@ -66,6 +70,9 @@ impl World {
         }
     }
 
+    /// Adds an event to the trace, and tells all that follow it: the topic tables of brokers
+    /// without a status, the caller's handler, the loop protection, and the nodes of the user's
+    /// programs.
     pub(super) fn add(&mut self, at: Duration, event: Event) {
         if let Event::Packet(packet) = &event
             && packet.message().is_some()
@@ -82,10 +89,11 @@ impl World {
         if let Some(entries) = &mut self.entries {
             entries(&entry);
         }
-        watch_fuse(self);
+        cut_looping_bridge(self);
         self.observe(&entry);
     }
 
+    /// The part of a snapshot that a simulated world does not have.
     fn live_view(&self) -> LiveView {
         let programs = self.commands.iter().filter_map(|(name, index)| {
             let LiveNode::Command(command) = self.node(*index) else { return None };
@@ -151,7 +159,8 @@ impl World {
         self.add(self.clock.now(), event);
     }
 
-    /// Records what can happen too often for an entry each time.
+    /// Records the counts of what can happen too often for an entry each time: attempts to connect,
+    /// and dropped lines of text clients.
     pub(super) fn record_totals(&mut self) {
         let mut facts = Vec::new();
         for named in self.hosts.iter().flat_map(Host::cables) {
@@ -236,6 +245,8 @@ impl World {
         HostInfo { power: host.power, disk, nodes }
     }
 
+    /// The state of a broker. On the way, it notices a crash, and ends sessions that nobody will
+    /// use.
     async fn broker_info(&mut self, index: NodeIndex) -> BrokerInfo {
         self.check_broker(index).await;
         let (Role::Broker(settings), LiveNode::Broker(broker)) =
@@ -271,7 +282,8 @@ impl World {
         info
     }
 
-    /// Ends the sessions that removed bridges and programs have left at a broker. Messages would wait there for ever.
+    /// Ends the sessions that removed bridges and programs have left at a broker. Messages would
+    /// wait there for ever.
     fn end_left_sessions(&mut self, broker: NodeIndex, status: &Status) {
         for session in status.sessions.iter().filter(|session| !session.connected) {
             let key = (self.system.node(broker).name.clone(), session.client.clone());

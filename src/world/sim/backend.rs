@@ -1,4 +1,8 @@
-//! The simulated world's actions on its nodes and cables.
+//! Implements [`WorldBackend`] for the simulated world: the single actions of which `commands`
+//! makes a command, such as starting a broker or cutting a cable.
+//!
+//! Most methods look up the number that [`Sim`] has for a node of the system (a broker, a program
+//! or a balancer), and pass the action on. The `async` ones never wait.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -67,6 +71,7 @@ impl WorldBackend for World {
         let runs = self.run_state(index).is_alive();
         match (&self.node(index).kind, &self.system.node(index).role) {
             (NodeKind::Program { .. }, Role::Program(_)) if runs => return,
+            // A program of the user is a real process, which cannot run in simulated time.
             (_, Role::Program(program)) if program.setup.command().is_some() => {
                 let why = command::left_out([self.system.node(index).name.as_str()].into_iter());
                 self.node_mut(index).run = RunState::Failed(why.unwrap_or_default());
@@ -227,6 +232,7 @@ impl World {
         &mut self.hosts[index.host].nodes[index.node]
     }
 
+    /// The simulated client of a program; `None` for a broker or a balancer.
     pub(super) fn client(&self, index: NodeIndex) -> Option<ClientNumber> {
         match self.node(index).kind {
             NodeKind::Program { client, .. } => Some(client),
@@ -241,6 +247,7 @@ impl World {
         running.filter_map(|index| self.client(index)).collect()
     }
 
+    /// Stops or kills a broker. Without persistence, it loses all that it holds.
     fn end_broker(&mut self, index: NodeIndex, number: NodeNumber, cleanly: bool) {
         if cleanly {
             self.sim.shut_down(number);

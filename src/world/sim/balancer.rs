@@ -1,5 +1,6 @@
-//! Simulated balancers. Each forwards a new connection to a broker, packet by packet, and ends both
-//! connections together. Its checks cause no packets: the simulation knows their results.
+//! Simulates load balancers in front of brokers. A balancer pairs each connection of a client with
+//! a new one to a broker, forwards packets between the two, and ends them together. Its health
+//! checks cause no packets: the simulation knows their results.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::trace::Event;
 
 #[derive(Debug, Clone)]
 pub(super) struct Balancer {
-    /// In the order in which it tries them, with its cables to them.
+    /// Its brokers in the order in which it tries them, each with the cable that leads there.
     targets: Vec<(CableName, NodeNumber)>,
     round_robin: bool,
     check_every: Duration,
@@ -53,6 +54,8 @@ impl Sim {
         });
     }
 
+    /// Starts a balancer and its health checks. `start` numbers this start of the node, so that the
+    /// timers of an earlier one are ignored.
     pub(super) fn start_balancer(&mut self, node: NodeNumber, start: u64) {
         if let Some(balancer) = &mut self.nodes[node.0].balancer
             && !balancer.is_running
@@ -69,7 +72,7 @@ impl Sim {
         balancer.flat_map(|balancer| balancer.selection.health()).map(Health::is_well).collect()
     }
 
-    /// Checks all brokers of a balancer.
+    /// Checks the health of all brokers of a balancer, and schedules the next check.
     pub(super) fn check_targets(&mut self, node: NodeNumber, start: u64) {
         let Some(balancer) =
             self.nodes[node.0].balancer.clone().filter(|balancer| balancer.is_running)
@@ -145,15 +148,15 @@ impl Sim {
         let Some((cable, target)) = targets.into_iter().find(accepts) else {
             return self.close(ConnectionEnd::Node(node, client));
         };
-        let near = self.new_conn(node);
-        let far = self.new_conn(target);
+        let at_balancer = self.new_conn(node);
+        let at_broker = self.new_conn(target);
         if let Some(balancer) = &mut self.nodes[node.0].balancer {
-            balancer.pairs.extend([(client, near), (near, client)]);
+            balancer.pairs.extend([(client, at_balancer), (at_balancer, client)]);
         }
         self.add_connection(
             &cable,
-            ConnectionEnd::Node(node, near),
-            ConnectionEnd::Node(target, far),
+            ConnectionEnd::Node(node, at_balancer),
+            ConnectionEnd::Node(target, at_broker),
         );
     }
 }

@@ -1,4 +1,6 @@
-//! The possible next events of a simulated world, so that they can be tried in any order.
+//! Lists the events that could happen next in a simulated world: a packet arrives, a connection
+//! ends, or a write to a disk (a commit) completes. `run::explore` copies the world and tries them
+//! in every order, to find failures that depend on a race.
 //!
 //! Time stands still meanwhile. So the way to a state does not matter: the same state has the same
 //! [`fingerprint`](World::fingerprint).
@@ -17,6 +19,7 @@ use crate::world::sim::connections::ConnectionEnd;
 /// A possible next event.
 #[derive(Debug, Clone)]
 pub struct Choice {
+    /// The event's key in the event queue.
     key: (Duration, u64),
     fault: Option<PacketFault>,
     /// The event as text.
@@ -99,7 +102,7 @@ impl World {
         let verdict = verdict::judge(self.ledger(), false);
         let states: Vec<_> = self.sim.programs.values().map(|program| program.state()).collect();
         let parts = (&self.sim.nodes, &self.sim.clients, &self.sim.connections, states);
-        // What was kept makes no difference any more.
+        // Messages that were delivered as promised make no difference to what can happen next.
         let counts = Counts { published: 0, bridged: 0, delivered: 0, ..verdict.counts };
         let owed = (counts, verdict.breaches.len());
         write!(hasher, "{parts:?}{owed:?}{:?}", self.sim.under_way())

@@ -1,4 +1,8 @@
-//! A simulated client: the session that the live programs have, too, and where it connects.
+//! The data of one simulated MQTT client, and how to build one. A client is a `Session`, the
+//! protocol state machine that live programs have too, and the brokers that it connects to.
+//!
+//! A test drives a client directly, or the client belongs to a program of the system. `clients.rs`
+//! has what happens to clients while the simulation runs.
 
 use std::collections::VecDeque;
 
@@ -12,7 +16,7 @@ use crate::system::name::CableName;
 use crate::trace::Endpoint;
 use crate::world::sim::reconnect::ReconnectPolicy;
 
-/// A client.
+/// A simulated MQTT client.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub session: Session,
@@ -20,8 +24,10 @@ pub struct Client {
     nodes: VecDeque<NodeNumber>,
     /// Its name in the trace.
     pub(super) endpoint: Endpoint,
+    /// The cable that its connections go through, on which faults can be set.
     pub(super) cable: CableName,
-    /// Only clients of programs have one.
+    /// The timers of a program's client. Other clients have none: they send no pings, and reconnect
+    /// after a fixed pause.
     pub(super) reconnect_policy: Option<ReconnectPolicy>,
 }
 
@@ -36,7 +42,7 @@ impl Client {
         Self::with_session(node, session)
     }
 
-    /// A client of that broker.
+    /// A client of that broker, with a session that the caller has set up.
     pub(super) fn with_session(node: NodeNumber, session: Session) -> Self {
         let id = session.options.client_id.clone();
         Self {
@@ -48,8 +54,8 @@ impl Client {
         }
     }
 
-    /// Makes it the client of a program, with a cable of that name. HTTP requests come one after the other, and share
-    /// a connection here.
+    /// Makes it the client of a program, with a cable of that name. HTTP requests come one after
+    /// the other, and share a connection here.
     pub(super) fn of_program(mut self, endpoint: Endpoint, cable: CableName) -> Self {
         let mut policy = ReconnectPolicy::new();
         policy.answer_limit = self.session.link.limits().answer;
@@ -112,11 +118,12 @@ impl Client {
         self.nodes.rotate_left(1);
     }
 
+    /// The broker that it is connected to, or tries next.
     pub(super) fn node(&self) -> NodeNumber {
         self.nodes[0]
     }
 
-    /// It has a new connection: its CONNECT.
+    /// Tells the session of a new connection, and returns the CONNECT to send.
     pub(super) fn connect(&mut self) -> Packet {
         let mut connect = self.session.connect();
         if self.session.link.http {

@@ -1,5 +1,6 @@
-//! The live and the simulated client of a program agree: the same packets from a broker, with the same cuts
-//! and resumed sessions, tell the program the same.
+//! Tests that a program cannot tell the simulated MQTT client from the live one. Each test plays
+//! the broker's side of an exchange, with cuts and resumed sessions: once against the simulated
+//! client, and once over TCP against the live client. Both must give the program the same inputs.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{Read, Write};
@@ -70,6 +71,7 @@ trait Peer {
     fn cut(&mut self);
 }
 
+/// The broker's end for the simulated client, which it calls directly.
 struct SimPeer {
     session: Session,
     program: Recorder,
@@ -109,6 +111,7 @@ impl Peer for SimPeer {
     }
 }
 
+/// The broker's end for the live client, on a real socket.
 struct LivePeer {
     level: ProtocolLevel,
     listener: TcpListener,
@@ -171,8 +174,8 @@ impl dyn Peer + '_ {
         self.send(&Packet::ConnAck(ConnAck { session_present, reason, properties }));
     }
 
-    /// The next packet of this kind. A new process of the live client completes the handshakes of an
-    /// earlier one first: such PUBRELs are answered.
+    /// The next packet of this kind. A new process of the live client completes the handshakes of
+    /// an earlier one first: such PUBRELs are answered.
     fn expect(&mut self, kind: PacketKind) -> Packet {
         loop {
             match self.receive() {
@@ -197,8 +200,8 @@ impl dyn Peer + '_ {
     }
 }
 
-/// What the program is told by the clients of both worlds while their broker behaves like this. It is the same
-/// with MQTT 3.1.1 and 5.
+/// The inputs that the program gets while its broker behaves like `broker`. Asserts that they are
+/// the same with both clients, and with MQTT 3.1.1 and 5.
 fn told(publishes: bool, broker: fn(&mut dyn Peer)) -> Vec<String> {
     let [old, new] = [ProtocolLevel::V311, ProtocolLevel::V5].map(|level| {
         let options = ConnectOptions {

@@ -1,5 +1,9 @@
-//! What happens to simulated clients: dials, packets, disconnects, pings and timeouts. While a
-//! client is frozen, all of this waits.
+//! Handles the events of simulated clients: they connect ("dial"), send and receive packets, ping,
+//! give up on a silent broker, and reconnect. The MQTT protocol itself is in each client's
+//! `Session`. A frozen client is like a suspended process: its events wait until it is thawed.
+//!
+//! Timers cannot be cancelled. So each carries `dials`, the number of the connection that it was
+//! set for, and is ignored if the client has connected again since.
 
 use std::time::Duration;
 
@@ -36,6 +40,7 @@ impl Sim {
         self.schedule(latency, SimEvent::ClientDials(client));
     }
 
+    /// Opens a connection and sends CONNECT, or tries again later if the broker cannot be reached.
     pub(super) fn client_dials(&mut self, client: ClientNumber) {
         if self.defer(client, SimEvent::ClientDials(client))
             || !self.clients[client.0].session.wants_to_connect()
@@ -58,6 +63,7 @@ impl Sim {
         self.send_from_client(client, vec![connect]);
     }
 
+    /// Schedules the next attempt to connect, at the client's next broker if it has several.
     fn dial_again(&mut self, client: ClientNumber) {
         let now = self.now;
         self.clients[client.0].choose_next_broker();

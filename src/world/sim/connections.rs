@@ -1,4 +1,8 @@
-//! Simulated connections: packets as bytes, through the same cables and faults as live ones.
+//! Simulates TCP connections, with their latency, their order and their backpressure.
+//!
+//! Each connection goes from a dialer to a target through a cable, whose faults can delay, hold or
+//! drop packets. The code for these faults is that of the live world. A silent cable passes
+//! nothing, but neither end is told. Connections are known by their numbers.
 //!
 //! ```text
 //! send ---> latency ---> arrive at the cable ---> PacketQueue::poll ---> deliver
@@ -26,6 +30,12 @@ use crate::world::view::HeldPackets;
 /// It is far less than with TCP, so that short runs reach it.
 const CAPACITY_BYTES: usize = 4 * 1024;
 
+/// A broker that has reached the capacity may send again when only this many bytes are under way.
+const DRAINED_BYTES: usize = CAPACITY_BYTES / 4;
+
+/// How long a broker stays without power after [`PacketFault::PowerOff`].
+const POWER_OFF_TIME: Duration = Duration::from_millis(40);
+
 /// Most packets fit into this, so their buffer need not grow.
 const USUAL_PACKET_BYTES: usize = 64;
 
@@ -51,16 +61,18 @@ pub enum PacketFault {
     PowerOff(NodeNumber),
 }
 
+/// A connection. Its arrays are indexed by `Direction`: `Out` is from the dialer to the target.
 #[derive(Debug, Clone)]
 pub(super) struct SimConnection {
     pub(super) dialer: ConnectionEnd,
     pub(super) target: ConnectionEnd,
     pub(super) cable: CableName,
-    /// From the first CONNECT.
+    /// The MQTT version; `None` until the first CONNECT.
     level: Option<ProtocolLevel>,
     /// Whether a CONNECT has had the bridge flag.
     is_of_bridge: bool,
     tracker: ConnectionTracker,
+    /// The packets that wait at the cable because of a fault.
     queues: [PacketQueue; 2],
     /// When the last packet in each direction reaches the cable. Later packets do not overtake it.
     last: [Duration; 2],
@@ -121,7 +133,8 @@ impl SimConnections {
     pub(super) fn of_node(&self, node: NodeNumber) -> Vec<u64> {
         let is_here = |end| matches!(end, ConnectionEnd::Node(other, _) if other == node);
         let all = self.all.iter();
-        let all = all.filter(|(_, known)| is_here(known.dialer) || is_here(known.target));
+        let all =
+            all.filter(|(_, connection)| is_here(connection.dialer) || is_here(connection.target));
         all.map(|(number, _)| *number).collect()
     }
 
@@ -161,7 +174,7 @@ impl SimConnections {
         by_cable
     }
 
-    /// A cable without faults, if no command has changed it.
+    /// A copy of the cable with this name. It has no faults if no command has changed it.
     pub(super) fn cable(&self, name: &CableName) -> Cable {
         self.cables.get(name).cloned().unwrap_or_default()
     }
@@ -252,7 +265,7 @@ impl Sim {
             Some(PacketFault::CutAfter) => self.cut_connection(number),
             Some(PacketFault::PowerOff(node)) => {
                 self.power_off(node);
-                self.power_on_after(node, Duration::from_millis(40));
+                self.power_on_after(node, POWER_OFF_TIME);
             }
             Some(PacketFault::CutBefore) | None => {}
         }
@@ -284,6 +297,8 @@ impl Sim {
         }
     }
 
+    /// Records and carries out what a cable's faults have decided for a packet: it is delivered,
+    /// repeated or dropped, and its connection may be cut.
     fn apply_decision(
         &mut self,
         number: u64,
@@ -357,9 +372,9 @@ impl Sim {
             match to {
                 ConnectionEnd::Node(node, conn) => {
                     // As the reader of a real socket does.
-                    let more = if is_from_broker { codec::LARGER_FROM_BROKER } else { 0 };
+                    let allowance = if is_from_broker { codec::LARGER_FROM_BROKER } else { 0 };
                     let size = bytes.len();
-                    let limit = self.nodes[node.0].max_packet_size().saturating_add(more);
+                    let limit = self.nodes[node.0].max_packet_size().saturating_add(allowance);
                     if size > limit && !self.nodes[node.0].is_balancing() {
                         let error = codec::DecodeError::TooLarge { size, limit };
                         self.input(node, Input::Malformed { conn, error });
@@ -381,7 +396,7 @@ impl Sim {
         let stream = &mut connection.streams[direction as usize];
         let before = stream.bytes;
         stream.bytes = before.saturating_sub(count);
-        let drained = stream.bytes <= CAPACITY_BYTES / 4;
+        let drained = stream.bytes <= DRAINED_BYTES;
         match from {
             ConnectionEnd::Node(node, conn) if stream.stalled => {
                 stream.stalled = !drained;
@@ -467,6 +482,7 @@ impl Sim {
         }
     }
 
+    /// Tells the broker or client at this end that its connection is gone.
     pub(super) fn end_disconnected(&mut self, end: ConnectionEnd) {
         match end {
             ConnectionEnd::Node(node, conn) => {
@@ -532,6 +548,7 @@ impl Sim {
         }
     }
 
+    /// The number of an end's connection, and the opposite end; `None` if the end is not connected.
     pub(super) fn other_end(&self, from: ConnectionEnd) -> Option<(u64, ConnectionEnd)> {
         let number = *self.connections.by_end.get(&from)?;
         Some((number, self.connections.all.get(&number)?.other(from)))

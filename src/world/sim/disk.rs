@@ -1,4 +1,6 @@
-//! A simulated disk that keeps what was committed, and loses the rest.
+//! The disk of a simulated broker. The broker saves its state in commits, which are batches of
+//! records and take time to write. A power failure keeps the finished commits, and may lose the one
+//! that is being written.
 //!
 //! A commit is stored as a whole or not at all, like a transaction of the live world's store: a
 //! write that breaks off has a wrong checksum and does not count.
@@ -49,8 +51,9 @@ impl Disk {
     pub(super) fn finish(&mut self) -> Option<u64> {
         let commit = self.writing.take()?;
         for record in &commit.records {
-            let stage = matches!(record, Record::Advance { .. });
-            if stage && defect::is_planted(Defect::DiskLosesDeliveryState) {
+            // A test can plant this bug on purpose, to check that the verdict finds it.
+            let is_delivery_state = matches!(record, Record::Advance { .. });
+            if is_delivery_state && defect::is_planted(Defect::DiskLosesDeliveryState) {
                 continue;
             }
             self.stored_state.apply(record);

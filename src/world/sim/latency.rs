@@ -1,4 +1,6 @@
-//! How long packets and commits take in simulated time: always the same, or random from a seed.
+//! Decides how long a packet travels and how long a commit (a broker's write to its disk) takes in
+//! simulated time. The times are fixed, or random from a seed: another seed then gives another
+//! order of events, and the same seed repeats a run exactly.
 
 use std::time::Duration;
 
@@ -9,6 +11,7 @@ const LATENCY: Duration = Duration::from_micros(500);
 /// The duration of a commit, if it is fixed.
 const COMMIT: Duration = Duration::from_micros(800);
 
+/// The simulation's source of durations and of random seeds.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LatencyModel {
     random: Random,
@@ -52,6 +55,9 @@ impl LatencyModel {
             return time;
         }
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        Duration::from_micros(micros / 4 + self.random.next_u64() % (micros * 7 / 4))
+        let shortest = micros / 4;
+        // From one quarter to eight quarters.
+        let spread = micros * 7 / 4;
+        Duration::from_micros(shortest + self.random.next_u64() % spread)
     }
 }

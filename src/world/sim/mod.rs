@@ -1,4 +1,5 @@
-//! Runs brokers, bridges, clients, connections and disks in virtual time, in one thread.
+//! Runs brokers, bridges, clients, connections and disks in virtual time, in one thread. [`Sim`] is
+//! the event loop, which tests also use directly. [`World`] runs a whole scenario on it.
 //!
 //! ```text
 //! event queue (time, order) --> SimEvent --> a broker or a client --> outputs --> event queue
@@ -111,6 +112,7 @@ pub struct Sim {
     connections: SimConnections,
     /// Packets that have reached a cable.
     crossed: u64,
+    /// The faults that single packets will meet, by the value of `crossed` at their arrival.
     faults: BTreeMap<u64, PacketFault>,
     /// The trace, if it is recorded.
     record: Option<watch::Recorded>,
@@ -121,25 +123,32 @@ pub struct Sim {
     events_at_once: u32,
 }
 
+/// Something that is due at a virtual time. `start` numbers the starts of a node, so that an event
+/// from before a restart is ignored.
 #[derive(Debug, Clone)]
 enum SimEvent {
+    /// A packet reaches the cable of its connection, where faults act on it.
     Arrive {
         connection: u64,
         to: ConnectionEnd,
         bytes: BytesMut,
     },
+    /// The close of a connection reaches its cable.
     Close {
         connection: u64,
         to: ConnectionEnd,
     },
+    /// A packet that a cable has delayed may go on.
     QueueDue {
         connection: u64,
         direction: Direction,
     },
+    /// A broker's disk has finished a write.
     Committed {
         node: NodeNumber,
         start: u64,
     },
+    /// A broker's timer.
     Wake {
         node: NodeNumber,
         start: u64,
@@ -149,6 +158,7 @@ enum SimEvent {
         connection: u64,
         to: ConnectionEnd,
     },
+    /// A bridge's attempt to connect reaches its address.
     Dialled {
         node: NodeNumber,
         start: u64,

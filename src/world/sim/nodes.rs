@@ -1,4 +1,8 @@
-//! Simulated brokers: their power and disks, and how their outputs are carried out.
+//! Runs the brokers of a simulation, each on a [`Machine`] that has power and a disk.
+//!
+//! A broker does no I/O: it takes an `Input` and returns `Output`s. This file gives it its inputs,
+//! turns its outputs into simulated packets and connections, and schedules its timers and its
+//! commits (writes to the disk). It also starts, stops and freezes brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,12 +38,15 @@ pub(super) struct Directory {
 pub(super) struct Machine {
     pub(super) name: HostName,
     settings: Settings,
+    /// The broker, which may be a standby; `None` while it does not run, and for a balancer.
     pub(super) broker: Option<Replica>,
+    /// Finds the changes of the broker's state that the trace must have.
     observer: StateObserver,
     /// Only nodes that are balancers have one.
     pub(super) balancer: Option<Balancer>,
     pub(super) disk: Disk,
-    /// Whether its machine is off. Then nothing refuses a connection.
+    /// Whether the host has no power. Then an attempt to connect gets no answer, not even a
+    /// refusal.
     pub(super) is_dark: bool,
     /// Counts the starts: events of an earlier start are ignored.
     start: u64,
@@ -101,8 +108,8 @@ impl Machine {
 }
 
 impl Sim {
-    /// Adds a broker without power that listens on these ports of loopback, or opens the ports and changes the
-    /// settings of the one with that name, from its next start on.
+    /// Adds a broker without power that listens on these ports of loopback, or opens the ports and
+    /// changes the settings of the one with that name, from its next start on.
     pub(super) fn set_board(
         &mut self,
         name: HostName,
@@ -129,8 +136,8 @@ impl Sim {
 
     /// The number of a broker or balancer of the system.
     pub(super) fn node_number(&self, name: &NodeName) -> NodeNumber {
-        let known = self.directory.names.get(&HostName::new(name.as_str()));
-        *known.expect("brokers and balancers are added before what refers to them")
+        let number = self.directory.names.get(&HostName::new(name.as_str()));
+        *number.expect("brokers and balancers are added before what refers to them")
     }
 
     /// The broker that listens at an address.
@@ -143,23 +150,23 @@ impl Sim {
 
     /// Cuts a broker's power. It closes no connection and saves nothing.
     pub fn power_off(&mut self, node: NodeNumber) {
-        let reached = self.latency_model.reaches_disk();
+        let commit_reached_disk = self.latency_model.reaches_disk();
         if self.nodes[node.0].broker.is_some() {
             self.record_change(node, StateChange::Stopped);
         }
-        let state = &mut self.nodes[node.0];
-        state.broker = None;
-        state.frozen = None;
-        state.wake = None;
-        if let Some(balancer) = &mut state.balancer {
+        let machine = &mut self.nodes[node.0];
+        machine.broker = None;
+        machine.frozen = None;
+        machine.wake = None;
+        if let Some(balancer) = &mut machine.balancer {
             balancer.end();
         }
-        state.disk.lose_power(reached);
+        machine.disk.lose_power(commit_reached_disk);
         for number in self.connections.of_node(node) {
             let Some(connection) = self.connections.get(number) else { continue };
-            let dials =
+            let is_dialer =
                 matches!(connection.dialer, ConnectionEnd::Node(dialer, _) if dialer == node);
-            let end = if dials { connection.dialer } else { connection.target };
+            let end = if is_dialer { connection.dialer } else { connection.target };
             // What was sent before a connection was closed still arrives.
             if connection.closed_end != Some(end) {
                 self.drop_end(number, end);
@@ -178,12 +185,12 @@ impl Sim {
 
     /// Freezes or thaws a broker.
     pub(super) fn freeze_node(&mut self, node: NodeNumber, frozen: bool) {
-        let state = &mut self.nodes[node.0];
+        let machine = &mut self.nodes[node.0];
         if frozen {
-            state.frozen.get_or_insert_default();
+            machine.frozen.get_or_insert_default();
             return;
         }
-        for input in state.frozen.take().unwrap_or_default() {
+        for input in machine.frozen.take().unwrap_or_default() {
             self.input(node, input);
         }
         self.input(node, Input::DeadlineReached);
@@ -212,27 +219,30 @@ impl Sim {
         self.schedule(after, SimEvent::PowerOn(node));
     }
 
+    /// Starts a balancer, or a broker with the state on its disk, unless it runs already.
     pub(super) fn power_on(&mut self, node: NodeNumber) {
         let now = self.now;
-        let state = &mut self.nodes[node.0];
-        if state.is_running() {
+        let machine = &mut self.nodes[node.0];
+        if machine.is_running() {
             return;
         }
-        state.start += 1;
-        if state.balancer.is_some() {
-            let start = state.start;
+        machine.start += 1;
+        if machine.balancer.is_some() {
+            let start = machine.start;
             return self.start_balancer(node, start);
         }
-        let seed = state.start ^ self.latency_model.seed();
-        let stored_state = state.disk.open();
-        state.observer = StateObserver::default();
-        state.broker = Some(Replica::new(now, state.settings.clone(), stored_state, seed));
+        let seed = machine.start ^ self.latency_model.seed();
+        let stored_state = machine.disk.open();
+        machine.observer = StateObserver::default();
+        machine.broker = Some(Replica::new(now, machine.settings.clone(), stored_state, seed));
         self.apply_outputs(node, Vec::new());
         if self.nodes[node.0].disk.full().is_some() {
             self.send_store_full(node);
         }
     }
 
+    /// Connects a bridge of this broker to `address`, or tells the broker that this has failed. The
+    /// number `LINK` stands for the connection between a primary and its standby.
     pub(super) fn dial(&mut self, node: NodeNumber, bridge: BridgeNumber, address: &Address) {
         let remote = self.listener(address);
         let settings = &self.nodes[node.0].settings;
@@ -263,12 +273,13 @@ impl Sim {
         self.input(node, Input::Dialled { bridge, conn });
     }
 
+    /// Finishes a write to the disk and tells the broker, unless that has restarted since `start`.
     pub(super) fn committed(&mut self, node: NodeNumber, start: u64) {
-        let state = &mut self.nodes[node.0];
-        if state.start != start {
+        let machine = &mut self.nodes[node.0];
+        if machine.start != start {
             return;
         }
-        if let Some(number) = state.disk.finish() {
+        if let Some(number) = machine.disk.finish() {
             self.input(node, Input::Committed { number });
         }
     }
@@ -278,14 +289,14 @@ impl Sim {
         #[cfg(test)]
         self.witness_input(node, &input);
         let now = self.now;
-        let state = &mut self.nodes[node.0];
-        if let Some(waiting) = &mut state.frozen {
+        let machine = &mut self.nodes[node.0];
+        if let Some(waiting) = &mut machine.frozen {
             waiting.push(input);
-        } else if let Some(broker) = &mut state.broker {
+        } else if let Some(broker) = &mut machine.broker {
             let mut outputs = Vec::new();
             broker.handle(now, input, &mut outputs);
             self.apply_outputs(node, outputs);
-        } else if state.is_running() {
+        } else if machine.is_running() {
             self.balance(node, input);
         }
     }
@@ -331,24 +342,26 @@ impl Sim {
     /// Begins to write a broker's next commit if its disk is idle, and sets its timer.
     fn schedule_commit_and_timer(&mut self, node: NodeNumber, start: u64) {
         let now = self.now;
-        let state = &mut self.nodes[node.0];
-        let Some(broker) = &mut state.broker else { return };
-        let commit = if state.disk.is_busy() { None } else { broker.take_commit() };
+        let machine = &mut self.nodes[node.0];
+        let Some(broker) = &mut machine.broker else { return };
+        let commit = if machine.disk.is_busy() { None } else { broker.take_commit() };
         let deadline = broker.deadline();
         if let Some(commit) = commit {
-            state.disk.begin(commit);
+            machine.disk.begin(commit);
             let duration = self.latency_model.commit() + self.nodes[node.0].disk.extra_delay();
             self.schedule(duration, SimEvent::Committed { node, start });
         }
-        let state = &mut self.nodes[node.0];
+        let machine = &mut self.nodes[node.0];
         if let Some(at) = deadline
-            && state.wake.is_none_or(|wake| at < wake)
+            && machine.wake.is_none_or(|wake| at < wake)
         {
-            state.wake = Some(at);
+            machine.wake = Some(at);
             self.schedule(at.saturating_sub(now), SimEvent::Wake { node, start });
         }
     }
 
+    /// Adds a change of a broker's state to the trace, unless the trace may lack some of its
+    /// clients.
     fn record_change(&mut self, node: NodeNumber, change: StateChange) {
         if self.record.as_ref().is_some_and(|recorded| !recorded.has_raw_clients) {
             let board = self.nodes[node.0].name.clone();
@@ -357,8 +370,8 @@ impl Sim {
     }
 
     pub(super) fn new_conn(&mut self, node: NodeNumber) -> ConnId {
-        let state = &mut self.nodes[node.0];
-        state.next_conn += 1;
-        ConnId(state.next_conn)
+        let machine = &mut self.nodes[node.0];
+        machine.next_conn += 1;
+        ConnId(machine.next_conn)
     }
 }

@@ -1,5 +1,8 @@
-//! Programs in simulated time: the same state machines as in the live world, with simulated
-//! clients.
+//! Runs the built-in programs, such as sensor boards and counters, in simulated time.
+//!
+//! A program is the same state machine as in the live world. Here it has a simulated MQTT client,
+//! by whose number it is known. This file starts and ends programs, passes events and outputs
+//! between each program and its client, and keeps its timer (its alarm).
 
 use super::client::Client;
 use super::{ClientNumber, Sim, SimEvent};

@@ -1,5 +1,5 @@
-//! Raw clients connect to a simulated broker and send any bytes, valid MQTT or not. The bytes are
-//! decoded as in the live world.
+//! Raw clients let tests send any bytes to a simulated broker, valid MQTT or not, and read its
+//! answers. They have no session and no protocol logic. The bytes are decoded as in the live world.
 
 use bytes::BytesMut;
 

@@ -1,5 +1,6 @@
-//! How a program's client keeps its connection: pings, timeouts, and the pause before it dials
-//! again. The live world's driver does the same with rumqttc.
+//! The timers of a program's simulated MQTT client: whether a ping is unanswered, when it gives up
+//! on a silent broker, and how long it pauses before it connects ("dials") again. `clients.rs` acts
+//! on them. The live world's driver does the same with rumqttc.
 
 use std::time::Duration;
 
@@ -56,7 +57,8 @@ impl ReconnectPolicy {
         wait
     }
 
-    /// `owed`: the broker owes an answer now. `answered`: it has just given one.
+    /// Starts, restarts or ends the wait for an answer. `owed` says that the broker owes an answer
+    /// now, and `answered` that it has just given one.
     pub(super) fn track_answer(&mut self, now: Duration, owed: bool, answered: bool) {
         if !owed || answered {
             self.waiting_since = None;
@@ -66,7 +68,7 @@ impl ReconnectPolicy {
         }
     }
 
-    /// When the wait for an answer is too long.
+    /// When the wait for an answer becomes too long; `None` if the broker owes no answer.
     pub(super) fn gives_up_at(&self) -> Option<Duration> {
         self.waiting_since.map(|at| at + self.answer_limit)
     }

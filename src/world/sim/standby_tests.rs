@@ -1,4 +1,10 @@
-//! A broker with a standby: one failure at each step of an exchange, and what the options promise.
+//! Tests failover in simulated time. Two machines form one broker: the primary (machine 0) serves
+//! the clients, and copies its state over a link to the standby (machine 1), which takes over when
+//! the primary fails. The tests break machines and the link, and check the roles and that each
+//! QoS 2 message arrives exactly once.
+//!
+//! With `refuse_alone`, a primary that has lost its standby refuses clients instead of going on. A
+//! primary that must give way to the other machine "sets aside" the messages that only it has.
 
 use std::time::Duration;
 
@@ -20,6 +26,7 @@ const PRIMARY: u16 = 1883;
 const STANDBY: u16 = 1884;
 const LINK: &str = "link";
 
+/// The two machines, a client that publishes on `news`, and one that subscribes to it.
 #[derive(Clone)]
 struct PairTest {
     sim: Sim,
@@ -29,6 +36,7 @@ struct PairTest {
     published: Vec<String>,
 }
 
+/// The settings of one machine. `other` is the port of its partner.
 fn settings(other: u16, is_standby: bool, refuse_alone: bool) -> Settings {
     let other = Address { host: "localhost".to_owned(), port: other };
     let cable = LINK.to_owned();
@@ -122,8 +130,9 @@ enum Failure {
     LinkIsSilent,
 }
 
-/// Lets one failure happen after each event of an exchange of three messages. Returns in how many runs a
-/// message was lost or came twice.
+/// Makes one run for each event in an exchange of three messages, with the failure after that
+/// event. Returns the steps at which the failure made the reader receive something else than was
+/// published.
 fn try_every_step(refuse_alone: bool, failure: Failure) -> Vec<usize> {
     let mut before = PairTest::new(refuse_alone);
     // The standby gets a commit later than the primary's own disk.
@@ -173,7 +182,8 @@ fn with_refuse_a_cut_of_the_link_loses_nothing() {
     }
 }
 
-/// This and the next tests are the rows of the table in `assets/manual/redundancy.md` that are not tested above.
+/// This and the next tests are the rows of the table in `assets/manual/redundancy.md` that are not
+/// tested above.
 #[test]
 fn a_primary_whose_standby_dies_goes_on_or_refuses_clients() {
     for refuse_alone in [false, true] {
@@ -276,7 +286,8 @@ fn a_primary_without_its_newest_state_follows_its_standby() {
     }
 }
 
-/// The machine that has taken over comes back with an empty disk, so its config file makes it a standby again.
+/// The machine that has taken over comes back with an empty disk, so its config file makes it a
+/// standby again.
 #[test]
 fn of_two_standbys_the_one_with_a_copy_takes_over() {
     for refuse_alone in [false, true] {
@@ -332,8 +343,8 @@ fn two_failures_at_random_times_lose_nothing_with_refuse() {
     }
 }
 
-/// Each of five events ends a machine that runs, or starts one that does not. It is followed by a short or a long pause,
-/// in which the writer publishes a message for a reader that is away.
+/// Each of five events ends a machine that runs, or starts one that does not. It is followed by a
+/// short or a long pause, in which the writer publishes a message for a reader that is away.
 #[test]
 fn a_machine_that_returns_follows_its_serving_partner_in_every_order_of_failures() {
     const EVENTS: usize = 5;
@@ -344,6 +355,7 @@ fn a_machine_that_returns_follows_its_serving_partner_in_every_order_of_failures
             let mut test = start.clone();
             let mut is_alive = [true; 2];
             for event in 0..EVENTS {
+                // Each event has two bits of `order`: the machine, and the length of the pause.
                 let machine = order >> (2 * event) & 1;
                 let is_long = order >> (2 * event + 1) & 1 == 1;
                 if is_alive[machine] {
@@ -366,7 +378,8 @@ fn a_machine_that_returns_follows_its_serving_partner_in_every_order_of_failures
 }
 
 impl PairTest {
-    /// Starts a machine. If its partner is serving clients, it must become the standby, and the partner must keep its state.
+    /// Starts a machine. If its partner is serving clients, it must become the standby, and the
+    /// partner must keep its state.
     fn check_return(mut self, machine: usize) {
         let partner = 1 - machine;
         // After ten seconds, a machine no longer returns to the role in its config file.
@@ -462,8 +475,8 @@ fn clients_can_come_back_before_their_wills_are_published() {
     assert_eq!(test.sim.client(watcher).payloads("gone"), ["stays away"]);
 }
 
-/// A bridge of another broker to the pair, and a bridge of the pair to that broker. Both machines have the same
-/// `connection` section.
+/// A bridge of another broker to the pair, and a bridge of the pair to that broker. Both machines
+/// have the same `connection` section.
 #[test]
 fn bridges_continue_after_a_takeover() {
     let far: u16 = 1890;
@@ -560,7 +573,8 @@ fn machines_that_start_together_have_the_roles_of_their_conf_files() {
     }
 }
 
-/// A stop can last as long as a slow disk takes. A deadline that stays due would halt the simulated clock.
+/// A stop can last as long as a slow disk takes. A deadline that stays due would halt the simulated
+/// clock.
 #[test]
 fn a_machine_that_stops_leaves_no_deadline_due() {
     for is_standby in [true, false] {

@@ -1,5 +1,8 @@
-//! Small scenarios with many faults. Tests with planted defects use them: a defect shows in the
-//! verdict.
+//! Small simulated runs with many faults, with which other tests check the verdict itself.
+//!
+//! Such a test plants a defect, which is a bug that `crate::defect` switches on, and runs one of
+//! these scenes. The scene returns the breaches (violations) in its final verdict. There must be
+//! none without a defect, and some with it.
 
 use std::time::Duration;
 
@@ -52,7 +55,8 @@ fn bridge(rules: &[(&str, Direction)], level: ProtocolLevel) -> BridgeSettings {
     bridge.addresses = vec![Address { host: "localhost".to_owned(), port: 1883 }];
     bridge.restart.base = Duration::from_millis(30);
     bridge.restart.cap = Duration::from_millis(60);
-    (bridge.level, bridge.session_expiry_s) = (level, u32::MAX);
+    bridge.level = level;
+    bridge.session_expiry_s = u32::MAX;
     let rule = |(pattern, direction): &(&str, Direction)| {
         BridgeRule::new(pattern, *direction, QoS::ExactlyOnce, "", "").expect("a rule")
     };
@@ -60,8 +64,8 @@ fn bridge(rules: &[(&str, Direction)], level: ProtocolLevel) -> BridgeSettings {
     bridge
 }
 
-/// The final verdict, without the kinds of breaches that the scenario causes itself (`own`).
-fn judged(sim: &Sim, own: &[BreachKind]) -> Vec<Breach> {
+/// The breaches in the final verdict, without the `expected` kinds, which the scene causes itself.
+fn judged(sim: &Sim, expected: &[BreachKind]) -> Vec<Breach> {
     let ledger = sim.ledger().expect("watch was called");
     let mut verdict = judge(ledger, true);
     let mut inspection = RetainedTopics::new();
@@ -72,10 +76,11 @@ fn judged(sim: &Sim, own: &[BreachKind]) -> Vec<Breach> {
         }
     }
     verdict.add(disagreements(ledger, &inspection).0);
-    let durable =
-        |endpoint: &Endpoint| !own.contains(&BreachKind::Forgot) || *endpoint != board_one(sim);
+    let durable = |endpoint: &Endpoint| {
+        !expected.contains(&BreachKind::Forgot) || *endpoint != board_one(sim)
+    };
     verdict.add(stale_retained(ledger, &inspection, durable));
-    verdict.breaches.retain(|breach| !own.contains(&breach.kind));
+    verdict.breaches.retain(|breach| !expected.contains(&breach.kind));
     verdict.breaches
 }
 
@@ -109,9 +114,9 @@ pub(crate) fn storm(seed: u64) -> Vec<Breach> {
     let mut clients = StormClients::new(&mut sim, &mut random);
     clients.delete = !seed.is_multiple_of(3);
     sim.run_for(Duration::from_millis(200));
-    let mut cable = true;
+    let mut is_bridge_whole = true;
     for round in 0..ROUNDS {
-        add_faults(&mut sim, &mut random, &mut cable);
+        add_faults(&mut sim, &mut random, &mut is_bridge_whole);
         clients.publish(&mut sim, &mut random, round);
         if round == ROUNDS / 2 {
             clients.change(&mut sim);
@@ -128,10 +133,11 @@ pub(crate) fn storm(seed: u64) -> Vec<Breach> {
     judged(&sim, &[])
 }
 
-fn add_faults(sim: &mut Sim, random: &mut Random, cable: &mut bool) {
+/// May cut or mend the bridge's cable, and may set a fault for one of the next packets.
+fn add_faults(sim: &mut Sim, random: &mut Random, is_bridge_whole: &mut bool) {
     if below(random, 6) == 0 {
-        *cable = !*cable;
-        if *cable {
+        *is_bridge_whole = !*is_bridge_whole;
+        if *is_bridge_whole {
             sim.apply("bridge_to_broker1", CableCommand::Mend);
         } else {
             sim.apply("bridge_to_broker1", CableCommand::cut());
@@ -205,8 +211,8 @@ impl StormClients {
                     1 => QoS::AtLeastOnce,
                     _ => QoS::ExactlyOnce,
                 };
-                let (retain, name) =
-                    (below(random, 2) == 0, format!("{name}/{at}/{}", qos.level()));
+                let retain = below(random, 2) == 0;
+                let name = format!("{name}/{at}/{}", qos.level());
                 let deletes = self.delete && retain && round > ROUNDS / 2 && below(random, 3) == 0;
                 let payload = if deletes { String::new() } else { round.to_string() };
                 sim.client(*publisher).publish(message(&name, &payload, qos, retain));
@@ -215,6 +221,7 @@ impl StormClients {
         }
     }
 
+    /// Lets the special clients do what their fields describe, halfway through the storm.
     fn change(&self, sim: &mut Sim) {
         sim.client(self.leaver).unsubscribe("here/#");
         sim.send_pending(self.leaver);
@@ -226,7 +233,8 @@ impl StormClients {
     }
 }
 
-/// A remote broker gets an empty disk while a bridge and a program are connected to it.
+/// A remote broker gets an empty disk while a bridge and a program are connected to it. The higher
+/// `step` is, the later in the exchange of three messages that happens.
 pub(crate) fn forgetful(step: u64) -> Vec<Breach> {
     let level = if step.is_multiple_of(2) { ProtocolLevel::V311 } else { ProtocolLevel::V5 };
     let settings = Settings { persistence: true, trace: true, ..Settings::default() };

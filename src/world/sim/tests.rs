@@ -1,4 +1,5 @@
-//! Tests of the simulated world: the same seed gives the same run, and clients have limits.
+//! Tests the basics of the simulation: the same seed gives the same run, a copy of a world is
+//! independent, and simulated clients keep the rules of flow control and of the QoS 2 handshake.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,27 +47,27 @@ fn same_seed_gives_same_run_and_a_copy_is_independent() {
         world.run_until(Duration::from_secs(4));
         world
     };
-    let mut one = begin(1);
-    let mut same = begin(1);
-    let mut other = begin(2);
-    let first = trace_lines(&mut one);
-    assert_eq!(first, trace_lines(&mut same));
-    assert_ne!(first, trace_lines(&mut other));
+    let mut original = begin(1);
+    let mut same_seed = begin(1);
+    let mut other_seed = begin(2);
+    let first = trace_lines(&mut original);
+    assert_eq!(first, trace_lines(&mut same_seed));
+    assert_ne!(first, trace_lines(&mut other_seed));
 
-    let mut copy = one.clone();
+    let mut copy = original.clone();
     copy.execute(toggle("card2_monitor", 5));
     let until = Duration::from_secs(6);
-    for world in [&mut one, &mut same, &mut copy] {
+    for world in [&mut original, &mut same_seed, &mut copy] {
         world.run_until(until);
     }
     assert_eq!(
-        trace_lines(&mut one),
-        trace_lines(&mut same),
+        trace_lines(&mut original),
+        trace_lines(&mut same_seed),
         "the copy's click changes only the copy"
     );
-    let one = shown(&one.snapshot());
+    let original = shown(&original.snapshot());
     let copy = shown(&copy.snapshot());
-    assert_ne!(one, copy);
+    assert_ne!(original, copy);
 }
 
 /// Two clients flood each other, and read nothing while they cannot write. Acknowledgements that
@@ -129,6 +130,7 @@ fn a_program_has_a_limit_of_messages_in_flight() {
     assert!(matches!(more[..], [Packet::Publish(_)]), "{more:?}");
 }
 
+/// No PUBREL follows a PUBREC with an error.
 #[test]
 fn a_message_that_is_refused_is_not_released() {
     let client = Client::new(NodeNumber(0), "writer", true).with_level(ProtocolLevel::V5);

@@ -1,4 +1,5 @@
-//! Makes the views of a simulated world's snapshot.
+//! Collects the present state of the simulated hosts and cables for a snapshot. `world/view.rs`,
+//! which the live world uses too, turns it into the views that windows and scripts read.
 
 use super::world::{NodeKind, NodeState, World};
 use crate::broker::status::TopicTable;
@@ -7,6 +8,8 @@ use crate::world::snapshot::BrokerCounts;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 
 impl World {
+    /// The state of a host and of its nodes. It also notes how much a broker holds, so that later
+    /// snapshots can show that while the broker is stopped.
     pub(super) fn host_info(&mut self, host: usize) -> HostInfo {
         let Self { system, sim, hosts, .. } = self;
         let mut disk = None;
@@ -43,12 +46,14 @@ impl World {
                     are_well: sim.are_well(*number),
                 })
             }
+            // Impossible: a node has the role that the system gives it.
             (Role::Broker(_) | Role::Program(_) | Role::Balancer(_), _) => None,
         });
         let nodes = nodes.collect();
         HostInfo { power: hosts[host].power, disk, nodes }
     }
 
+    /// The views of all cables, with their faults and the packets that wait in them.
     pub(super) fn cable_views(&self) -> view::Cables {
         let connections = &self.sim.connections;
         let mut held = connections.held();

@@ -1,4 +1,8 @@
-//! Records the trace and the ledger of a simulation.
+//! Records what happens in a simulation. Connections, packets and the events of programs become
+//! entries of the trace, from which the ledger works out which message is owed to whom.
+//!
+//! A `World` always records. A bare [`Sim`] records only after [`Sim::watch`]; before that, the
+//! `record_*` methods do nothing.
 
 use std::sync::Arc;
 
@@ -19,7 +23,8 @@ use crate::world::sim::connections::ConnectionEnd;
 pub(super) struct Recorded {
     pub(super) record: WorldRecord,
     pub(super) entries: Vec<Arc<Entry>>,
-    /// Whether raw clients may connect. The trace does not have their packets, so it must not have their sessions either.
+    /// Whether raw clients, with which tests send any bytes, may connect. The trace does not have
+    /// their packets, so it must not have their sessions either.
     pub(super) has_raw_clients: bool,
 }
 
@@ -64,6 +69,7 @@ impl Sim {
         }
     }
 
+    /// Notes who is at the two ends of a new connection, so that its packets get their names.
     pub(super) fn record_opened(
         &mut self,
         connection: u64,
@@ -100,18 +106,20 @@ impl Sim {
         self.record_observed(connection, ObservedPacket { outcome, ..packet });
     }
 
+    /// Records a packet, and what its cable has done with it.
     pub(super) fn record_observed(&mut self, connection: u64, packet: ObservedPacket) {
         let Some(recorded) = &mut self.record else { return };
-        let is_unread = self
+        let is_receiver_closed = self
             .connections
             .get(connection)
             .is_some_and(|open| open.is_closed_towards(packet.direction));
         let Some(event) = recorded.record.trace_builder.packet(connection, packet) else { return };
-        if is_unread && event.is_arrived_publish() {
+        if is_receiver_closed && event.is_arrived_publish() {
             self.record_event(Fact::ReceiverClosed.into());
         }
-        // The only fact about a packet says that a balancer's client has got it.
-        if !(is_unread && event.is_fact()) {
+        // If the event is a fact, it says that a balancer's client has got the packet. That is not
+        // true of a client that has closed its connection.
+        if !(is_receiver_closed && event.is_fact()) {
             self.record_event(event);
         }
     }
@@ -137,6 +145,7 @@ impl Sim {
         }
     }
 
+    /// What the trace calls a broker or a balancer.
     fn endpoint(&self, node: NodeNumber) -> Endpoint {
         let node = &self.nodes[node.0];
         match node.balancer {

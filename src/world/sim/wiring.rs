@@ -1,5 +1,7 @@
-//! What is connected to what in a simulated system. It is worked out once, so that the start of a node does not
-//! search all others, and copies of a world share it.
+//! An index of what is connected to what in a simulated system: the programs of each broker, and
+//! the two ends of each cable (a named link between nodes, on which faults can be set). It is
+//! worked out once, so that the start of a node does not search all others, and copies of a world
+//! share it.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +14,7 @@ pub(super) struct Wiring {
     /// The cables of each host, in the order of the live world.
     pub(super) cables: Vec<Vec<CableEnds>>,
     nodes: BTreeMap<NodeName, NodeIndex>,
+    /// The programs that connect to each broker or balancer.
     programs: BTreeMap<NodeName, Vec<NodeIndex>>,
 }
 
@@ -26,7 +29,7 @@ impl Wiring {
         wiring
     }
 
-    /// The broker or balancer to which a program connects.
+    /// The broker or balancer to which a program connects; `None` if it is outside the system.
     pub(super) fn node<'a>(&self, system: &'a System, target: &Target) -> Option<&'a Node> {
         let Target::Node(name) = target else { return None };
         Some(system.node(*self.nodes.get(name)?))
@@ -37,6 +40,9 @@ impl Wiring {
         self.programs.get(node).map_or(&[], Vec::as_slice)
     }
 
+    /// The cables of each host, in this order: those of its bridges, that of a standby to its
+    /// primary, those of its programs and balancers, and those at its public ports, where any
+    /// client can connect.
     fn cable_ends(&self, system: &System) -> Vec<Vec<CableEnds>> {
         let mut bridges: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for BridgeFacts { cable, local, remote, .. } in BridgeFacts::of(system) {
@@ -44,7 +50,7 @@ impl Wiring {
             bridges.entry(local).or_default().push(ends);
         }
         let mut primaries: BTreeMap<_, _> = system.standbys().into_iter().collect();
-        let mut all = Vec::new();
+        let mut by_host = Vec::new();
         for host in &system.hosts {
             let board = Endpoint::Board(host.name.clone());
             let mut cables = bridges.remove(&board).unwrap_or_default();
@@ -56,7 +62,7 @@ impl Wiring {
                 let target = Endpoint::Board(primary);
                 cables.push(CableEnds { cable, dialer: Some(board), target });
             }
-            let mut fronts = Vec::new();
+            let mut at_public_ports = Vec::new();
             for node in &host.nodes {
                 let end = Endpoint::of(node);
                 let own_cable = CableName::new(node.name.as_str());
@@ -79,11 +85,11 @@ impl Wiring {
                     }
                     Role::Broker(_) => {}
                 }
-                fronts.push(CableEnds { cable: own_cable, dialer: None, target: end });
+                at_public_ports.push(CableEnds { cable: own_cable, dialer: None, target: end });
             }
-            cables.extend(fronts);
-            all.push(cables);
+            cables.extend(at_public_ports);
+            by_host.push(cables);
         }
-        all
+        by_host
     }
 }

@@ -1,5 +1,9 @@
-//! For tests: what the simulated brokers really hold, and which packets each end was really handed. It must not read the
-//! trace or the ledger, because it is there to check them.
+//! Lets tests look inside a simulation: what the brokers really hold, and which packets each end of
+//! a connection was really handed.
+//!
+//! Twinboard infers what has become of each message from its trace of packets, in the ledger.
+//! `gui/tests/judge` checks these inferences against the facts from here. So this file must not
+//! read the trace or the ledger.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +25,7 @@ use crate::world::commands::stop_everything;
 /// No built-in system has this many events at one instant, unless it loops.
 const MAX_EVENTS_AT_ONCE: u32 = 100_000;
 
+/// Something that has really happened in the simulation.
 #[derive(Debug, Clone)]
 pub(crate) enum Sighting {
     /// A packet has reached an end of a connection that is still open there.
@@ -47,6 +52,7 @@ impl Sim {
         assert!(self.events_at_once < MAX_EVENTS_AT_ONCE, "the time stands still: {event:?}");
     }
 
+    /// Notes that a packet is handed to one end of the connection with this number.
     pub(super) fn witness_packet(&mut self, number: u64, to: ConnectionEnd, bytes: &Bytes) {
         let level = self.level(number);
         let (Some(sightings), Some(connection)) =
@@ -68,6 +74,7 @@ impl Sim {
         });
     }
 
+    /// Notes the sessions of a broker at the moment when it reads a PUBLISH.
     pub(super) fn witness_input(&mut self, node: NodeNumber, input: &Input) {
         let node = &self.nodes[node.0];
         if let (Some(sightings), Some(replica)) = (&mut self.sightings, &node.broker)
@@ -154,7 +161,8 @@ impl World {
         })
     }
 
-    /// Closes the lab (`cleanly`) or kills it, and starts it again on its old disks, with a new trace.
+    /// Closes the lab (`cleanly`) or kills it, and starts it again on its old disks, with a new
+    /// trace.
     pub(crate) fn restarted(&mut self, cleanly: bool, seed: u64) -> Self {
         if cleanly {
             ready(stop_everything(self));
@@ -165,6 +173,7 @@ impl World {
         for (old, new) in self.sim.nodes.iter().zip(&mut next.sim.nodes) {
             if old.settings().persistence {
                 new.disk = old.disk.clone();
+                // The seed decides whether an unfinished write has reached the disk.
                 new.disk.lose_power(seed.is_multiple_of(2));
             }
         }

@@ -1,5 +1,6 @@
-//! Runs a system in simulated time, as [`live`](crate::world::live) does in real
-//! time.
+//! Runs a system (the brokers, programs and balancers of a scenario) in simulated time, as
+//! [`live`](crate::world::live) does in real time. [`World`] gives each node of the system a place
+//! in the event loop [`Sim`], takes commands, and makes snapshots.
 //!
 //! ```text
 //! Command ---> carry_out ---+
@@ -28,7 +29,7 @@ use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
 use crate::verdict::Verdict;
 use crate::verdict::ledger::Ledger;
 use crate::world::backend::WorldBackend;
-use crate::world::commands::{execute, start_everything, watch_fuse};
+use crate::world::commands::{cut_looping_bridge, execute, start_everything};
 use crate::world::console;
 use crate::world::record::WorldRecord;
 use crate::world::snapshot::{BrokerCounts, RunState, Snapshot};
@@ -90,6 +91,7 @@ impl World {
         Self::switched_off(system, LatencyModel::fixed(seed)).map(Self::switched_on)
     }
 
+    /// A world in which no node runs yet.
     pub(super) fn switched_off(
         system: Arc<System>,
         latency_model: LatencyModel,
@@ -105,6 +107,7 @@ impl World {
         Ok(world)
     }
 
+    /// Starts the nodes. An error goes to the snapshots.
     pub(super) fn switched_on(mut self) -> Self {
         self.recorded().last_error = ready(start_everything(&mut self)).err();
         self
@@ -140,11 +143,11 @@ impl World {
     /// The part of [`Self::place`] that is enough if only programs differ.
     pub(super) fn place_nodes(&mut self, system: &Arc<System>) {
         let old_system = std::mem::replace(&mut self.system, Arc::clone(system));
-        let mut power = BTreeSet::new();
+        let mut powered_hosts = BTreeSet::new();
         let mut old_nodes = BTreeMap::new();
         for (host, old) in old_system.hosts.iter().zip(std::mem::take(&mut self.hosts)) {
             if old.power {
-                power.insert(&host.name);
+                powered_hosts.insert(&host.name);
             }
             old_nodes.extend(host.nodes.iter().zip(old.nodes).map(|(node, old)| (&node.name, old)));
         }
@@ -156,7 +159,7 @@ impl World {
                     _ => self.new_node(node),
                 });
             }
-            self.hosts.push(Host { power: power.contains(&host.name), nodes });
+            self.hosts.push(Host { power: powered_hosts.contains(&host.name), nodes });
         }
         self.wiring = Arc::new(Wiring::of(system));
     }
@@ -217,7 +220,7 @@ impl World {
     /// Processes the next event if it is due by `until`. If none is, the clock advances to `until`.
     pub fn step_until(&mut self, until: Duration) -> bool {
         let stepped = self.sim.step_until(until);
-        watch_fuse(self);
+        cut_looping_bridge(self);
         // The end of a client takes time, so it must follow from an event, and not from a pause.
         if stepped {
             ready(console::end_finished(self));
@@ -262,7 +265,8 @@ impl World {
         self.world_record().found_loop.as_deref()
     }
 
-    /// Whether a message goes round in a loop, and the scenario has no fuse: then the loop is the result of a run.
+    /// Whether a message has gone round in a loop of bridges, and the scenario does not expect that
+    /// by setting a limit (`fuse`). Then the loop is the result of a run.
     pub fn has_endless_loop(&self) -> bool {
         self.system.fuse.is_none() && self.found_loop().is_some()
     }
@@ -288,13 +292,15 @@ impl World {
         self.world_record().snapshot(&self.system, self.now(), &hosts, self.cable_views())
     }
 
-    /// Adds to a snapshot of this world what a final verdict would find in it. Only the windows need that.
+    /// Adds to a snapshot of this world what a final verdict would find in it. Only the windows
+    /// need that.
     pub(crate) fn inspect(&self, snapshot: &mut Snapshot) {
         snapshot.lab.breaches = self.world_record().inspect(snapshot);
     }
 }
 
-/// The system with Twinboard's broker in the place of each mosquitto. The user's own programs do not start.
+/// The system with Twinboard's broker in the place of each mosquitto. The user's own programs do
+/// not start.
 fn simulated(mut system: Arc<System>) -> Arc<System> {
     if system.commands().next().is_some() {
         for node in Arc::make_mut(&mut system).hosts.iter_mut().flat_map(|host| &mut host.nodes) {

@@ -1,5 +1,7 @@
-//! One end of a relay: the MQTT client that connects to the local or to the remote broker. It makes
-//! the CONNECT and the SUBSCRIBE from the bridge's settings, and remembers what the broker answered.
+//! One end of a relay. The broker rumqttd cannot run or accept mosquitto's bridges, so the lab
+//! replaces such a bridge by a relay: two MQTT clients, one at the local and one at the remote
+//! broker. An [`End`] makes the CONNECT and the SUBSCRIBE of one client from the bridge's settings,
+//! and remembers across connections what its broker has answered.
 
 use std::net::SocketAddr;
 
@@ -12,6 +14,7 @@ use crate::net::{QueryClient, RetainedQuery};
 use crate::program::driver::{describe_io, describe_refusal};
 use crate::system::Broker;
 
+/// What a relay knows of one of its two brokers.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct End {
@@ -21,7 +24,8 @@ pub(super) struct End {
     pub is_rumqttd: bool,
     /// Its `max_inflight_messages`.
     pub max_inflight: u16,
-    /// Whether the other broker has begun a new session, and has not got this one's retained messages since.
+    /// Whether the other broker has begun a new session, and has not got this one's retained
+    /// messages since.
     pub owes_retained: bool,
     /// Whether this broker's present session has had its SUBACK.
     pub is_subscribed: bool,
@@ -34,7 +38,7 @@ pub(super) struct End {
 }
 
 impl End {
-    /// `broker` is none if it is outside the system.
+    /// An end that has not connected yet. `broker` is `None` if it is outside the system.
     pub(super) fn new(way: Direction, address: SocketAddr, broker: Option<&Broker>) -> Self {
         Self {
             way,
@@ -56,7 +60,8 @@ impl End {
         if self.way == Direction::Out { &bridge.local_clientid } else { &bridge.remote_clientid }
     }
 
-    /// Returns the connection after its CONNACK, and whether the session is new.
+    /// Connects, and returns the connection and whether its session is new. If the broker refuses
+    /// the bridge flag (`try_private`), it tries again without that flag.
     pub(super) async fn connect(
         &mut self,
         bridge: &BridgeSettings,
@@ -113,7 +118,8 @@ impl End {
         self.request(self.filters(bridge).collect())
     }
 
-    /// The SUBSCRIBE for the filters that the broker has refused; none if there are none, or a SUBACK is still missing.
+    /// The SUBSCRIBE for the filters that the broker has refused; none if there are none, or a
+    /// SUBACK is still missing.
     pub(super) fn subscribe_again(&mut self) -> Option<Packet> {
         if !self.requested.is_empty() {
             return None;
@@ -135,7 +141,8 @@ impl End {
         !self.refused.is_empty()
     }
 
-    /// Follows a SUBACK. Returns a sentence for each filter that is refused for the first time, or granted at last.
+    /// Follows a SUBACK. Returns a sentence for each filter that is refused for the first time, or
+    /// granted at last.
     pub(super) fn subscribed(&mut self, answers: &FilterAck) -> Vec<String> {
         self.is_subscribed = true;
         let broker = if self.way == Direction::Out { "local" } else { "remote" };
@@ -159,7 +166,8 @@ impl End {
         news
     }
 
-    /// Reads the retained messages of all rules on a second connection. Also returns the filters that may have more.
+    /// Reads the retained messages of all rules on a second connection. Also returns the filters
+    /// that may have more.
     pub(super) async fn retained(
         &self,
         bridge: &BridgeSettings,
@@ -184,6 +192,8 @@ impl End {
         }
     }
 
+    /// The retained "1" or "0" that tells whether the bridge is up; `None` if this broker gets
+    /// none.
     fn state_message(&self, bridge: &BridgeSettings, is_up: bool) -> Option<Message> {
         let is_wanted = bridge.notifications
             && (self.way == Direction::Out || !bridge.notifications_local_only);

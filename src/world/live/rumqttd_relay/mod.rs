@@ -5,8 +5,9 @@
 //! local broker <--- client ---[ splice ]--- client ---> the bridge's cable ---> remote broker
 //! ```
 //!
-//! Only the connection to the remote broker has a cable, so the trace shows a relay as it shows a bridge. A relay runs as long as
-//! its local broker, and stores nothing: while it is not connected, the messages wait in its sessions at the two brokers.
+//! Only the connection to the remote broker has a cable, so the trace shows a relay as it shows a
+//! bridge. A relay runs as long as its local broker, and stores nothing: while it is not connected,
+//! the messages wait in its sessions at the two brokers.
 
 mod end;
 mod retained;
@@ -35,6 +36,7 @@ use crate::trace::fact::{Fact, RelayGap};
 /// How long the start of a broker waits for the session of a relay.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The handle of the task that runs one relay.
 struct Relay {
     commands: mpsc::UnboundedSender<BridgeCommand>,
     status: watch::Receiver<BridgeStatus>,
@@ -55,7 +57,8 @@ pub(super) struct LocalBroker<'a> {
 }
 
 impl Relays {
-    /// `cables` are those of all bridges of the broker.
+    /// Starts a relay for each bridge of the broker that needs one. `cables` has the cable (the
+    /// proxy to the remote broker) of every bridge, also of those that need none.
     pub(super) async fn start(
         local: LocalBroker<'_>,
         cables: &[DialledCable],
@@ -94,7 +97,9 @@ impl Relays {
         Self(relays)
     }
 
-    /// Carries out an input for a relay. Returns any other, with the bridge numbers of a broker that does not know the relays.
+    /// Takes an input that is meant for the broker. A command for a relayed bridge goes to its
+    /// relay, and the result is `None`. Any other input is returned, with its bridge renumbered,
+    /// because the broker does not know the relayed bridges.
     pub(super) fn intercept(&self, input: Input) -> Option<Input> {
         let Input::Bridge { bridge: BridgeNumber(index), command } = input else {
             return Some(input);
@@ -107,17 +112,17 @@ impl Relays {
         Some(Input::Bridge { bridge: BridgeNumber(index - self.0.range(..index).count()), command })
     }
 
-    /// Whether the task of one of them has ended by itself, which only happens after a defect.
+    /// Whether the task of a relay has ended by itself, which only happens after a bug.
     pub(super) fn has_ended(&self) -> bool {
         self.0.values().any(|relay| relay.task.is_finished())
     }
 
-    /// Their states, by the indexes of their bridges.
+    /// The states of the relays, by the indexes of their bridges.
     pub(super) fn statuses(&self) -> BTreeMap<usize, BridgeStatus> {
         self.0.iter().map(|(index, relay)| (*index, relay.status.borrow().clone())).collect()
     }
 
-    /// Shows them as bridges, and not as clients, in the status of Twinboard's broker.
+    /// Shows the relays as bridges, and not as clients, in the status of Twinboard's broker.
     pub(super) fn add_to(&self, status: &mut Status, broker: &Broker) {
         for (index, mut bridge) in self.statuses() {
             let client = &broker.settings.bridges[index].local_clientid;
@@ -129,7 +134,7 @@ impl Relays {
         }
     }
 
-    /// When this returns, their connections are closed.
+    /// Stops or kills all relays. When this returns, their connections are closed.
     pub(super) async fn end(self, cleanly: bool) {
         for Relay { commands, task, .. } in self.0.into_values() {
             let _ = commands.send(if cleanly { BridgeCommand::Stop } else { BridgeCommand::Kill });

@@ -1,23 +1,28 @@
-//! Finds out whether the SUBSCRIBE of a relay brings all retained messages of a rumqttd. It has no socket and no clock.
+//! Finds out whether a SUBSCRIBE has brought all retained messages of a rumqttd broker. A relay,
+//! the pair of clients that replaces a bridge at rumqttd, must pass them all on, but rumqttd may
+//! send only some. This is a state machine without I/O, which `task.rs` drives.
 //!
-//! A subscription that the session already has gets none. A new one gets those that fit into one burst, which ends before the answer to a PINGREQ that
-//! follows SUBACK. Only a burst that has filled rumqttd's window for unacknowledged messages can have been cut short.
+//! rumqttd sends no retained messages for a subscription that the session already has. A new
+//! subscription gets those that fit into one burst, which ends before the answer to a PINGREQ that
+//! follows SUBACK. Only a burst that has filled rumqttd's window for unacknowledged messages can
+//! have been cut short.
 
 use crate::conf::rumqttd::MAX_INFLIGHT;
 use crate::mqtt::Packet;
 
-/// What is known of the retained messages that a relay must bring from a rumqttd, on one connection.
+/// What is known of the retained messages that a relay must bring from a rumqttd, on one
+/// connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RetainedSync {
     /// Nothing is to be done.
     Idle,
-    /// The relay has sent a SUBSCRIBE that may bring some.
+    /// The relay has sent a SUBSCRIBE that may bring retained messages.
     AwaitsSubAck,
     /// So many messages have come since SUBACK.
     Counting(usize),
-    /// The subscription has brought them all.
+    /// The subscription has brought all retained messages.
     Complete,
-    /// They must be read on a second connection.
+    /// Some retained messages may be missing, so all must be read on a second connection.
     NeedsQuery,
 }
 

@@ -1,7 +1,11 @@
-//! Joins the two connections of a relay. It has no socket and no clock.
+//! Decides which packets pass between the two connections of a relay: the pair of clients that
+//! replaces a bridge from or to a rumqttd broker. It has no socket and no clock; `task.rs` drives
+//! it. A parameter `way` names a broker by the direction in which it sends: `Out` is the local
+//! broker, and `In` the remote one.
 //!
-//! Each PUBLISH goes on with its packet id, and the other broker's answers come back. So a handshake reaches from one broker to
-//! the other, and the relay never acknowledges a message that only it has.
+//! Each PUBLISH goes on with its packet id, and the other broker's answers come back. So a
+//! handshake reaches from one broker to the other, and the relay never acknowledges a message that
+//! only it has.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -11,7 +15,7 @@ use crate::engine::rumqttd::AckOrder;
 use crate::mqtt::packet::{Packet, Publish};
 use crate::mqtt::{Direction, PacketId, QoS, Topic};
 
-/// What one broker sends.
+/// The unfinished messages that one of the two brokers has sent.
 #[derive(Debug, Default)]
 struct Sender {
     /// Its PUBLISH packets without PUBACK or PUBREC.
@@ -20,13 +24,15 @@ struct Sender {
     released: AckOrder<Packet>,
     /// Its QoS 2 messages that were passed on in this connection, until their PUBREL.
     unreleased: BTreeSet<PacketId>,
-    /// Its messages for which the other broker has no room yet. They are not acknowledged, so the sender limits them.
+    /// Its messages for which the other broker has no room yet. They are not acknowledged, so the
+    /// sender limits them.
     waiting: VecDeque<Publish>,
-    /// Set while the other broker lacks its retained messages. It has the topics that have crossed since.
+    /// Set while the other broker lacks its retained messages. It has the topics that have crossed
+    /// since.
     synced: Option<BTreeSet<Topic>>,
 }
 
-/// Arrays are indexed by the direction in which a broker sends: `Out` is the local one.
+/// The state of one pair of connections. Its arrays are indexed by `way`.
 #[derive(Debug)]
 pub(super) struct Splice<'a> {
     bridge: &'a BridgeSettings,
@@ -46,7 +52,8 @@ impl<'a> Splice<'a> {
         Self { bridge, is_rumqttd, max_inflight, senders: Default::default(), refusals: Vec::new() }
     }
 
-    /// A packet of one broker, as the other one gets it. It may make room for [`Self::next_waiting`].
+    /// Turns a packet of one broker into the packet for the other one; `None` if nothing is to be
+    /// sent now. It may make room for [`Self::next_waiting`].
     pub(super) fn pass(&mut self, way: Direction, packet: Packet) -> Option<Packet> {
         let from = way as usize;
         let to = way.opposite() as usize;
@@ -62,7 +69,8 @@ impl<'a> Splice<'a> {
             Packet::PubComp(ack) => self.senders[to].released.answered(ack.id.get()),
             Packet::PubRel(ack) => {
                 let sender = &mut self.senders[from];
-                // rumqttd has lost that message with the last connection, and would close each new one at this PUBREL.
+                // rumqttd has lost that message with the last connection, and would close each new
+                // one at this PUBREL.
                 if !sender.unreleased.remove(&ack.id) && self.is_rumqttd[to] {
                     sender.released.answer_instead(ack.id.get(), Packet::PubComp(ack.id.into()));
                     return None;
@@ -74,14 +82,17 @@ impl<'a> Splice<'a> {
         Some(packet)
     }
 
-    /// Mosquitto acknowledges and drops a message while it has `max_inflight_messages` unreleased ones of that client.
+    /// Whether the receiving broker can take another message. Mosquitto acknowledges and drops a
+    /// message while `max_inflight_messages` of that client still await their PUBREL.
     fn has_room(&self, way: Direction) -> bool {
         let to = way.opposite() as usize;
-        let most = usize::from(self.max_inflight[to]);
-        self.is_rumqttd[to] || most == 0 || self.senders[way as usize].unreleased.len() < most
+        let limit = usize::from(self.max_inflight[to]);
+        let is_unlimited = self.is_rumqttd[to] || limit == 0;
+        is_unlimited || self.senders[way as usize].unreleased.len() < limit
     }
 
-    /// The next message of this broker that has waited for room. Take them all before the next [`Self::pass`].
+    /// The next message of this broker that has waited for room. Take them all before the next
+    /// [`Self::pass`].
     pub(super) fn next_waiting(&mut self, way: Direction) -> Option<Packet> {
         while self.has_room(way) {
             let publish = self.senders[way as usize].waiting.pop_front()?;
@@ -92,6 +103,8 @@ impl<'a> Splice<'a> {
         None
     }
 
+    /// Applies the bridge's rules to a PUBLISH. Returns `None` if it must not cross: then the relay
+    /// acknowledges it itself, through [`Self::next_answer`].
     fn publish(&mut self, way: Direction, publish: &Publish) -> Option<Publish> {
         let from = way as usize;
         let to = way.opposite() as usize;

@@ -1,4 +1,9 @@
-//! The task of a relay: connects both clients, passes their packets on, and connects again after a failure.
+//! The task that runs a relay: the two MQTT clients that replace a bridge from or to a rumqttd
+//! broker. It connects to both brokers, passes their packets on, obeys the commands to the bridge,
+//! and reconnects with a growing pause after a failure.
+//!
+//! [`End`] knows how to connect and subscribe at one broker, [`Splice`] decides what each packet
+//! becomes, and [`RetainedSync`] whether retained messages must be fetched separately.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -20,12 +25,14 @@ use crate::trace::fact::RelayGap;
 const LOCAL: usize = Direction::Out as usize;
 const REMOTE: usize = Direction::In as usize;
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-/// Messages with QoS 0 are dropped while so much waits for a slow broker. The senders limit the others themselves.
+/// Messages with QoS 0 are dropped while so much waits for a slow broker. The senders limit the
+/// others themselves.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
 /// The time between two attempts to get a subscription that a broker has refused.
 const SUBSCRIBE_AGAIN_EVERY: Duration = Duration::from_secs(1);
 const NO_ANSWER: &str = "the broker does not answer";
 
+/// One relay. All arrays of two in this file are indexed by [`LOCAL`] and [`REMOTE`].
 pub(super) struct Task {
     pub bridge: BridgeSettings,
     pub ends: [End; 2],
@@ -38,7 +45,8 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// Subscribes at the local broker, so that it queues messages even if the remote one cannot be reached.
+    /// Subscribes at the local broker, so that it queues messages even if the remote one cannot be
+    /// reached.
     pub(super) async fn open_local_session(&mut self) -> Result<(), String> {
         let (mut socket, is_new) = self.ends[LOCAL].connect(&self.bridge).await?;
         self.ends[REMOTE].owes_retained = is_new;
@@ -93,9 +101,11 @@ impl Task {
         }
     }
 
-    /// Connects and forwards, until that fails or a command ends it. `retry_at_once` is set if a
-    /// `Start` or `Retry` arrives while it connects: that attempt may have begun before the broker
-    /// ran, so no pause must follow its failure.
+    /// Connects and forwards, until that fails or a command ends it. Returns that command, or
+    /// `None` if the channel is closed.
+    ///
+    /// `retry_at_once` is set if a `Start` or `Retry` arrives while it connects: that attempt may
+    /// have begun before the broker ran, so no pause must follow its failure.
     async fn connection(
         &mut self,
         commands: &mut mpsc::UnboundedReceiver<BridgeCommand>,
@@ -227,7 +237,8 @@ fn ticks(period: Duration) -> Interval {
     ticks
 }
 
-/// Sends the first packets of a new connection to one of the brokers. Returns what remains to be done for its retained messages.
+/// Sends the first packets of a new connection to one of the brokers. Returns what remains to be
+/// done for its retained messages.
 fn begin(
     bridge: &BridgeSettings,
     end: &mut End,
@@ -298,13 +309,15 @@ mod tests {
     use crate::mqtt::codec::{MAX_PACKET_SIZE, Reader};
     use crate::mqtt::packet::ProtocolLevel;
 
-    /// A broker that refuses the second filter of its first SUBSCRIBE. It reports the filters of each SUBSCRIBE.
+    /// A broker that refuses the second filter of its first SUBSCRIBE. It reports the filters of
+    /// each SUBSCRIBE.
     async fn serve(listener: TcpListener, seen: mpsc::UnboundedSender<String>) {
         let (mut stream, _) = listener.accept().await.expect("a connection");
         let mut reader = Reader::new(ProtocolLevel::V311, MAX_PACKET_SIZE);
         let mut bytes = BytesMut::new();
         while stream.read_buf(&mut bytes).await.is_ok_and(|count| count > 0) {
             while let Some(packet) = reader.read(&mut bytes).expect("MQTT") {
+                // The bytes are a CONNACK (0x20) and two SUBACKs (0x90), in which 0x80 refuses.
                 let answer: &[u8] = match packet {
                     Packet::Connect(_) => &[0x20, 2, 0, 0],
                     Packet::Subscribe(request) => {
