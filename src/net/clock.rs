@@ -1,4 +1,5 @@
-//! The clock of a live world: the time since 1970, the same for all its parts.
+//! The clock that the brokers and cables of a real-time run share. Their cores take the time as a
+//! `Duration` since 1970, and timers need an `Instant`: this clock converts between the two.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 

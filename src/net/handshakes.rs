@@ -1,6 +1,12 @@
-//! Lets clients use TLS, WebSocket, HTTP and lines of text at a listener, and bridges TLS. Cables and brokers get
-//! plain MQTT through a pipe. A slow or hostile handshake delays no other client, because each connection
-//! has its own task.
+//! Does the handshakes of connections that are not plain MQTT over TCP: clients may use TLS,
+//! WebSocket, HTTP or lines of text, and bridges may use TLS.
+//!
+//! Brokers and cables (the proxies that inject faults) understand only plain MQTT. So a handshake
+//! returns a [`Pipe`], an in-process connection with plain MQTT, and a [`Translation`], which the
+//! caller must run to move the data between that pipe and the socket.
+//!
+//! Callers give each connection its own task, so a slow or hostile handshake delays no other
+//! client.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +32,7 @@ use super::text::hold::TextHold;
 use super::text::{self, waiting};
 use super::transport::pipe::{ClientInfo, Pipe};
 use super::transport::tls;
-use super::transport::tls_websocket::Relay;
+use super::transport::tls_websocket::Translation;
 use crate::broker::transport::{BridgeTls, ListenerTls, Protocol};
 use crate::broker::{Settings, Transport};
 
@@ -55,8 +61,8 @@ struct Tls {
 }
 
 impl Translator {
-    /// For each listener of a broker, given with its port, what it needs; none for plain TCP. Reads
-    /// the files that the settings name.
+    /// Makes a translator for each listener of a broker, which is given with its port. A listener
+    /// with plain MQTT over TCP gets `None`. Reads the TLS files that the settings name.
     ///
     /// # Errors
     /// With the port, the file, what is wrong with it, and what to do.
@@ -67,24 +73,30 @@ impl Translator {
         Self::with_text_listeners(listeners, (&BTreeSet::new(), None), settings)
     }
 
-    /// As [`Self::for_listeners`]. `text` has the indexes of the listeners with `protocol text`, and `hold` is
-    /// for their clients.
+    /// Makes translators as [`Self::for_listeners`] does. `text_indexes` says which listeners have
+    /// `protocol text`. Their clients wait in `hold` while the broker is a standby.
     pub(crate) fn with_text_listeners(
         listeners: &[(u16, &Transport)],
-        (text, hold): (&BTreeSet<usize>, Option<&Arc<TextHold>>),
+        (text_indexes, hold): (&BTreeSet<usize>, Option<&Arc<TextHold>>),
         settings: &Settings,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
-        let translators = listeners.iter().enumerate().map(|(index, (port, transport))| {
-            let is_http = transport.protocol == Protocol::Http;
-            let api = is_http.then(|| Api::new(listeners, text, settings)).transpose();
-            api.map_err(|error| error.to_string())
-                .and_then(|api| Self::new(transport, text.contains(&index), hold, api))
-                .map_err(|error| format!("the listener at port {port} cannot start: {error}"))
-        });
-        translators.collect()
+        let mut translators = Vec::new();
+        for (index, (port, transport)) in listeners.iter().enumerate() {
+            let cannot_start =
+                |reason: String| format!("the listener at port {port} cannot start: {reason}");
+            let api = if transport.protocol == Protocol::Http {
+                let api = Api::new(listeners, text_indexes, settings);
+                Some(api.map_err(|error| cannot_start(error.to_string()))?)
+            } else {
+                None
+            };
+            let is_text = text_indexes.contains(&index);
+            translators.push(Self::new(transport, is_text, hold, api).map_err(cannot_start)?);
+        }
+        Ok(translators)
     }
 
-    /// For lines of text over plain TCP.
+    /// A translator for lines of text over plain TCP.
     pub(crate) fn for_text(hold: Option<Arc<TextHold>>) -> Arc<Self> {
         Arc::new(Self { protocol: Protocol::Mqtt, is_text: true, hold, api: None, tls: None })
     }
@@ -98,20 +110,18 @@ impl Translator {
         if *transport == Transport::default() && !is_text {
             return Ok(None);
         }
-        let tls = transport.tls.as_ref().map(|settings| {
-            let acceptor = Mutex::new(acceptor(settings)?);
-            Ok::<_, String>(Tls { settings: settings.clone(), acceptor })
-        });
-        Ok(Some(Arc::new(Self {
-            protocol: transport.protocol,
-            is_text,
-            hold: hold.filter(|_| is_text).cloned(),
-            api,
-            tls: tls.transpose()?,
-        })))
+        let tls = match &transport.tls {
+            Some(settings) => {
+                let acceptor = Mutex::new(acceptor(settings)?);
+                Some(Tls { settings: settings.clone(), acceptor })
+            }
+            None => None,
+        };
+        let hold = if is_text { hold.cloned() } else { None };
+        Ok(Some(Arc::new(Self { protocol: transport.protocol, is_text, hold, api, tls })))
     }
 
-    /// Reads the files again, for new connections. After an error, the old content is used.
+    /// Reads the TLS files again, for new connections. After an error, the old content is used.
     ///
     /// # Errors
     /// As [`Self::for_listeners`].
@@ -139,12 +149,12 @@ impl Translator {
         self.hold.is_some()
     }
 
-    /// Does the handshakes with a client. Returns the end for plain MQTT, and the work that passes
-    /// bytes. For a text client that a standby holds, it returns only after the takeover.
+    /// Does the handshakes with a client. Returns the pipe with its plain MQTT, and the translation
+    /// that feeds the pipe. A text client of a standby waits here until the takeover.
     ///
     /// # Errors
     /// With the reason, if the client cannot be accepted.
-    pub(super) async fn accept(&self, client: TcpStream) -> Result<(Pipe, Relay), String> {
+    pub(super) async fn accept(&self, client: TcpStream) -> Result<(Pipe, Translation), String> {
         self.accept_within(HANDSHAKE_LIMIT, client).await
     }
 
@@ -153,7 +163,7 @@ impl Translator {
         &self,
         limit: Duration,
         client: TcpStream,
-    ) -> Result<(Pipe, Relay), String> {
+    ) -> Result<(Pipe, Translation), String> {
         // On the heap: otherwise each connection would have room for a handshake in its task.
         Box::pin(self.handshake(limit, client)).await
     }
@@ -186,8 +196,13 @@ impl Translator {
         Ok(())
     }
 
-    async fn handshake(&self, limit: Duration, client: TcpStream) -> Result<(Pipe, Relay), String> {
-        let (info, deadline) = (ClientInfo::of(&client), Deadline::after(limit));
+    async fn handshake(
+        &self,
+        limit: Duration,
+        client: TcpStream,
+    ) -> Result<(Pipe, Translation), String> {
+        let info = ClientInfo::of(&client);
+        let deadline = Deadline::after(limit);
         let Some(tls) = &self.tls else { return self.translate(client, info, deadline).await };
         let (stream, info) = deadline.limit(tls.accept(client, info)).await?;
         Box::pin(self.translate(stream, info, deadline)).await
@@ -199,7 +214,7 @@ impl Translator {
         mut stream: S,
         info: ClientInfo,
         deadline: Deadline,
-    ) -> Result<(Pipe, Relay), String>
+    ) -> Result<(Pipe, Translation), String>
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -214,7 +229,7 @@ impl Translator {
             return deadline.limit(accept_websocket(stream, info)).await;
         }
         let (outer, inner) = Pipe::pair_for(info);
-        Ok((inner, Relay::of_bytes(stream, outer)))
+        Ok((inner, Translation::of_bytes(stream, outer)))
     }
 }
 
@@ -240,6 +255,8 @@ impl Deadline {
 }
 
 impl Tls {
+    /// Does the TLS handshake. Adds the user that the client's certificate names to `info`, if the
+    /// listener takes user names from certificates.
     async fn accept(
         &self,
         client: TcpStream,
@@ -248,7 +265,8 @@ impl Tls {
         let acceptor = self.acceptor.lock().clone();
         let stream = acceptor.accept(client).await.map_err(|error| tls::explain(&error))?;
         if let Some(part) = self.settings.clients.as_ref().and_then(|clients| clients.user) {
-            let certificates = stream.get_ref().1.peer_certificates();
+            let (_, session) = stream.get_ref();
+            let certificates = session.peer_certificates();
             let name = certificates.and_then(|chain| tls::user_name(chain.first()?, part));
             info.user =
                 Some(name.ok_or("the certificate names no user, and the listener needs one")?);
@@ -261,7 +279,7 @@ fn acceptor(settings: &ListenerTls) -> Result<TlsAcceptor, String> {
     Ok(TlsAcceptor::from(Arc::new(tls::server_config(settings)?)))
 }
 
-async fn accept_websocket<S>(stream: S, info: ClientInfo) -> Result<(Pipe, Relay), String>
+async fn accept_websocket<S>(stream: S, info: ClientInfo) -> Result<(Pipe, Translation), String>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -273,7 +291,7 @@ where
         error => format!("no WebSocket connection: {error}"),
     })?;
     let (outer, inner) = Pipe::pair_for(info);
-    Ok((inner, Relay::of_messages(socket, outer)))
+    Ok((inner, Translation::of_messages(socket, outer)))
 }
 
 #[expect(clippy::result_large_err, reason = "the library sets the type")]
@@ -296,8 +314,8 @@ fn choose_subprotocol(
     Ok(response)
 }
 
-/// Starts TLS on a connection that was dialled to `host`. Returns the end for plain MQTT, and the
-/// work that passes bytes. The files are read each time, so a new certificate needs no restart.
+/// Starts TLS on a connection to `host`. Returns the pipe for plain MQTT, and the translation that
+/// feeds it. The files are read each time, so a new certificate needs no restart.
 ///
 /// # Errors
 /// With the reason.
@@ -305,7 +323,7 @@ pub(super) async fn dial_tls(
     stream: TcpStream,
     host: &str,
     settings: Arc<BridgeTls>,
-) -> Result<(Pipe, Relay), String> {
+) -> Result<(Pipe, Translation), String> {
     let config = run_blocking(move || tls::client_config(&settings)).await?;
     let name = ServerName::try_from(host.to_owned())
         .map_err(|_| format!("{host} is not a valid name for a certificate"))?;
@@ -315,5 +333,5 @@ pub(super) async fn dial_tls(
         .map_err(|_| format!("{host} does not answer the TLS handshake"))?
         .map_err(|error| tls::explain(&error))?;
     let (outer, inner) = Pipe::pair();
-    Ok((inner, Relay::of_bytes(stream, outer)))
+    Ok((inner, Translation::of_bytes(stream, outer)))
 }

@@ -1,4 +1,5 @@
-//! Waits for other tasks and threads, and passes their panics on.
+//! Waits for other tasks and threads, and passes their panics on. tokio catches the panic of a
+//! task, so a broker would otherwise run on with a part of it missing.
 
 use tokio::task::{JoinError, spawn_blocking};
 

@@ -1,4 +1,8 @@
-//! Live brokers and cables on tokio: sockets, time and tasks around the pure cores.
+//! Runs brokers, cables and balancers in real time ("live"). Their logic is in pure cores without
+//! I/O; this module gives them tokio's sockets, timers and tasks.
+//!
+//! A cable is a proxy in front of a broker that reports each packet and can inject faults. A pipe
+//! replaces TCP between two tasks of this process. To dial is to open an outgoing connection.
 //!
 //! ```text
 //! listeners, LocalConnector --> connections (task, outbox) <--> owner task <--> store's thread
@@ -7,9 +11,11 @@
 //!      +------- cable (ProxiedConnection, Forwarder) <----- dial -------+
 //! ```
 //!
-//! Outside of the cables, clients and bridges can use TLS, WebSocket and lines of text: see `handshakes`.
+//! Outside of the cables, clients and bridges can use TLS, WebSocket and lines of text: see
+//! `handshakes`.
 //!
-//! Each part may use those after it: `balancer`, `cable`, `broker`, `handshakes`, `http`, `text`, `transport`, `clock`, `join`.
+//! Each part may use those after it: `balancer`, `cable`, `broker`, `handshakes`, `http`, `text`,
+//! `transport`, `clock`, `join`.
 //!
 //! This module encodes and transports packets; `broker` decides what they mean. A handle ends all
 //! tasks that it started.

@@ -1,4 +1,6 @@
-//! What a balancer says over HTTP: `/health`, `/status` and `/metrics`.
+//! Serves the HTTP pages of a load balancer, for monitoring: `/health` says whether any of its
+//! brokers is healthy, `/status` gives the last health check of each broker as JSON, and `/metrics`
+//! is for Prometheus.
 
 use std::fmt::Write as _;
 use std::io;
@@ -52,62 +54,67 @@ async fn health(State(state): State<Arc<BalancerState>>) -> (StatusCode, &'stati
 async fn status(State(state): State<Arc<BalancerState>>) -> impl IntoResponse {
     let selection = state.selection.lock().clone();
     let health = selection.health();
-    let brokers = state.brokers.iter().zip(health).map(|(broker, health)| {
-        let (last_check, response_time, error) = match &health.last {
-            Some((at, Check::Passed { took })) => (Some(*at), Some(took.as_secs_f64()), None),
-            Some((at, Check::NoAnswer(why) | Check::Unreachable(why))) => {
-                (Some(*at), None, Some(why.clone()))
-            }
-            None => (None, None, None),
-        };
-        let last_check = last_check.map(date);
-        let entry = json!({
-            "healthy": health.is_well(),
-            "last_check": last_check,
-            "response_time": response_time,
-            "error": error,
-        });
-        (broker.own.name.clone(), entry)
-    });
-    let brokers: Map<String, Value> = brokers.collect();
+    let brokers: Map<String, Value> = state
+        .brokers
+        .iter()
+        .zip(health)
+        .map(|(broker, health)| (broker.options.name.clone(), broker_status(health)))
+        .collect();
+    let now_nanos = OffsetDateTime::now_utc().unix_timestamp_nanos().unsigned_abs();
     axum::Json(json!({
-        "timestamp": date(Duration::from_nanos_u128(
-            OffsetDateTime::now_utc().unix_timestamp_nanos().unsigned_abs(),
-        )),
-        "primary_broker": selection.first().map(|broker| &state.brokers[broker].own.name),
+        "timestamp": date(Duration::from_nanos_u128(now_nanos)),
+        "primary_broker": selection.first().map(|broker| &state.brokers[broker].options.name),
         "brokers": brokers,
         "overall_healthy": health.iter().any(Health::is_well),
     }))
 }
 
-/// In the text format of Prometheus.
+/// The entry of one broker in `/status`.
+fn broker_status(health: &Health) -> Value {
+    let last_check = health.last.as_ref().and_then(|(at, _)| date(*at));
+    let (response_time, error) = match &health.last {
+        Some((_, Check::Passed { took })) => (Some(took.as_secs_f64()), None),
+        Some((_, Check::NoAnswer(reason) | Check::Unreachable(reason))) => (None, Some(reason)),
+        None => (None, None),
+    };
+    json!({
+        "healthy": health.is_well(),
+        "last_check": last_check,
+        "response_time": response_time,
+        "error": error,
+    })
+}
+
+/// The health, the clients and the check time of each broker, in the text format of Prometheus.
 async fn metrics(State(state): State<Arc<BalancerState>>) -> impl IntoResponse {
     let mut text = String::new();
     let selection = state.selection.lock().clone();
-    let mut add = |name: &str, help: &str, value: &dyn Fn(usize) -> Option<String>| {
+    let mut add_gauge = |name: &str, help: &str, value: &dyn Fn(usize) -> Option<String>| {
         // Writing to a string cannot fail.
         let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} gauge");
         for (index, broker) in state.brokers.iter().enumerate() {
             if let Some(value) = value(index) {
-                let _ = writeln!(text, "{name}{{broker=\"{}\"}} {value}", broker.own.name);
+                let _ = writeln!(text, "{name}{{broker=\"{}\"}} {value}", broker.options.name);
             }
         }
     };
     let health = selection.health();
-    add("twinboard_balancer_broker_healthy", "Whether the broker gets new clients.", &|index| {
-        Some(u8::from(health[index].is_well()).to_string())
-    });
-    add("twinboard_balancer_clients", "Clients that are connected with the broker.", &|index| {
-        Some(state.brokers[index].clients.load(Ordering::Relaxed).to_string())
-    });
-    add(
-        "twinboard_balancer_check_seconds",
-        "How long the last check took.",
-        &|index| match &health[index].last {
+    add_gauge(
+        "twinboard_balancer_broker_healthy",
+        "Whether the broker gets new clients.",
+        &|index| Some(u8::from(health[index].is_well()).to_string()),
+    );
+    add_gauge(
+        "twinboard_balancer_clients",
+        "Clients that are connected with the broker.",
+        &|index| Some(state.brokers[index].clients.load(Ordering::Relaxed).to_string()),
+    );
+    add_gauge("twinboard_balancer_check_seconds", "How long the last check took.", &|index| {
+        match &health[index].last {
             Some((_, Check::Passed { took })) => Some(took.as_secs_f64().to_string()),
             _ => None,
-        },
-    );
+        }
+    });
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text)
 }
 

@@ -1,5 +1,8 @@
-//! A balancer: forwards each new connection to a broker, and checks its brokers. It does not read
-//! the packets that it forwards. [`crate::balancer`] has its decisions.
+//! Runs a load balancer on real sockets: it forwards each new connection to one of its brokers, and
+//! checks their health. [`crate::balancer`] decides which broker is healthy and which is next.
+//!
+//! The balancer does not read the packets that it forwards. It reaches each broker through a cable,
+//! a proxy on which the user can set faults.
 //!
 //! ```text
 //! client ---> listener ---> SharedCable ---> broker 1 <---+
@@ -36,7 +39,7 @@ use crate::mqtt::packet::{Notice, Publish, Subscribe};
 use crate::mqtt::{Filter, Message, Packet, PacketId, QoS, Reason, Topic};
 use crate::os::freeze::FreezeGate;
 
-/// Called when a broker is well again, or not any more, with a sentence about it.
+/// Gets a sentence for the log when a broker becomes healthy or unhealthy, or a client is refused.
 pub type ChangeHandler = Arc<dyn Fn(String) + Send + Sync>;
 
 pub struct BalancerOptions {
@@ -83,7 +86,7 @@ pub(crate) struct BalancerState {
 }
 
 pub(super) struct Broker {
-    pub(super) own: BalancedBroker,
+    pub(super) options: BalancedBroker,
     /// How many clients are connected with it.
     pub(super) clients: AtomicUsize,
 }
@@ -105,23 +108,26 @@ impl Balancer {
         let BalancerOptions { brokers, translator, round_robin, check_every, http, on_change } =
             options;
         let selection = Mutex::new(Selection::new(brokers.len(), round_robin));
-        let brokers = brokers.into_iter().map(|own| Broker { own, clients: AtomicUsize::new(0) });
+        let brokers =
+            brokers.into_iter().map(|options| Broker { options, clients: AtomicUsize::new(0) });
         let brokers = brokers.collect();
         let last_refusal = Mutex::default();
         let state =
             BalancerState { brokers, selection, translator, check_every, on_change, last_refusal };
         let state = Arc::new(state);
-        let (freeze_gate, mut tasks) = (FreezeGate::default(), JoinSet::new());
+        let freeze_gate = FreezeGate::default();
+        let mut tasks = JoinSet::new();
         let mut handles = Vec::new();
         for broker in 0..state.brokers.len() {
-            let checks = Arc::clone(&state).check_again_and_again(broker);
+            let checks = Arc::clone(&state).check_periodically(broker);
             handles.push(tasks.spawn(freeze_gate.clone().run(checks)));
         }
         if let Some(listener) = http {
             let answers = http::serve(listener, Arc::clone(&state))?;
             handles.push(tasks.spawn(freeze_gate.clone().run(answers)));
         }
-        let (gate, shared) = (freeze_gate.clone(), Arc::clone(&state));
+        let gate = freeze_gate.clone();
+        let shared = Arc::clone(&state);
         let handle = move |client| gate.clone().run(Arc::clone(&shared).forward(client));
         let server = Server::start(listener, "balancer", handle)?;
         Ok(Self { server, freeze_gate, state, tasks, handles })
@@ -142,7 +148,7 @@ impl Balancer {
         !self.server.is_running() || self.handles.iter().any(AbortHandle::is_finished)
     }
 
-    /// Lets it do nothing, without closing a connection, or lets it continue.
+    /// Suspends all tasks of the balancer without closing a connection, or resumes them.
     pub fn freeze(&self, frozen: bool) {
         self.freeze_gate.freeze(frozen);
     }
@@ -164,9 +170,9 @@ impl BalancerState {
         let (client, ends_tls) = match &self.translator {
             None => (Stream::Tcp(client), false),
             Some(translator) => match translator.accept(client).await {
-                Ok((pipe, relay)) => {
-                    // It ends soon after the pipe.
-                    tokio::spawn(relay.run());
+                Ok((pipe, translation)) => {
+                    // The task ends soon after the pipe.
+                    tokio::spawn(translation.run());
                     (Stream::Pipe(pipe), true)
                 }
                 Err(reason) => return self.report_refusal(&reason),
@@ -174,7 +180,7 @@ impl BalancerState {
         };
         let order = self.selection.lock().order();
         for broker in order.into_iter().map(|broker| &self.brokers[broker]) {
-            let connector = &broker.own.connector;
+            let connector = &broker.options.connector;
             let status = connector.cable.watch();
             let current = *status.borrow();
             if current.state != CableState::Whole {
@@ -198,7 +204,8 @@ impl BalancerState {
         reset(client);
     }
 
-    /// A client that is refused tries again and again, so a reason is reported only if it differs from the last one.
+    /// A client that is refused tries again and again, so a reason is reported only if it differs
+    /// from the last one.
     fn report_refusal(&self, reason: &str) {
         let last = std::mem::replace(&mut *self.last_refusal.lock(), reason.to_owned());
         if last != reason {
@@ -206,9 +213,11 @@ impl BalancerState {
         }
     }
 
-    async fn check_again_and_again(self: Arc<Self>, index: usize) {
+    /// Checks the health of the broker with this index for ever, and reports each change.
+    async fn check_periodically(self: Arc<Self>, index: usize) {
         let broker = &self.brokers[index];
-        let mut may_want_tls = broker.own.tls.is_none();
+        // A broker that has never passed a check in plain MQTT may be waiting for a TLS handshake.
+        let mut may_want_tls = broker.options.tls.is_none();
         loop {
             let started = Instant::now();
             let check = check(broker, self.check_every / 2).await;
@@ -221,9 +230,9 @@ impl BalancerState {
             };
             let change = self.selection.lock().checked(index, now, check);
             if let Some(change) = change {
-                (self.on_change)(format!("{} {}{help}", broker.own.name, change.text));
+                (self.on_change)(format!("{} {}{help}", broker.options.name, change.text));
                 if change.ends_connections {
-                    broker.own.connector.cable.apply(CableCommand::Reset);
+                    broker.options.connector.cable.apply(CableCommand::Reset);
                 }
             }
             sleep(self.check_every.saturating_sub(started.elapsed())).await;
@@ -232,20 +241,21 @@ impl BalancerState {
 }
 
 impl Broker {
-    /// Where plain MQTT goes.
+    /// Where to send plain MQTT for this broker: the target of its cable, with TLS if it wants
+    /// that.
     fn target(&self) -> Target {
-        match (self.own.connector.target.borrow().clone(), &self.own.tls) {
+        match (self.options.connector.target.borrow().clone(), &self.options.tls) {
             (Target::Host(address), Some(tls)) => Target::Tls(address, Arc::clone(tls)),
             (target, _) => target,
         }
     }
 }
 
-/// Connects to a broker, subscribes, publishes and waits for the message. Faults that act on
-/// packets of the cable do not concern this connection.
+/// Checks the health of a broker within `limit`. A cable that is cut or silent fails the check, but
+/// faults that act on single packets do not affect it.
 async fn check(broker: &Broker, limit: Duration) -> Check {
     let started = Instant::now();
-    let connector = &broker.own.connector;
+    let connector = &broker.options.connector;
     if connector.cable.watch().borrow().state != CableState::Whole {
         return Check::Unreachable("the cable is cut".to_owned());
     }
@@ -254,33 +264,35 @@ async fn check(broker: &Broker, limit: Duration) -> Check {
         Ok(Err(why)) => return Check::Unreachable(why),
         Err(_) => return Check::Unreachable("no answer".to_owned()),
     };
-    let round_trip = async {
-        let name = &broker.own.name;
-        let mut client =
-            QueryClient::new(stream, query::connect(&format!("{CHECK_CLIENT}{name}"))).await?;
-        if let Packet::ConnAck(answer) = client.receive().await? {
-            match answer.reason {
-                // It works, and has passwords, which the balancer does not know.
-                Reason::NotAuthorized | Reason::BadUserNameOrPassword => return Ok(()),
-                reason if reason.is_error() => return Err(query::refusal(reason)),
-                _ => {}
-            }
-        }
-        // Clients that subscribe to `#` do not get topics with a `$`.
-        let topic = format!("$health/{name}/ping");
-        let filter = Filter::parse(&topic).map_err(io::Error::other)?;
-        let topic = Topic::parse(&topic).map_err(io::Error::other)?;
-        let subscribe = Subscribe::new(PacketId::MIN, vec![(filter, QoS::AtMostOnce.into())]);
-        client.send(&Packet::Subscribe(subscribe)).await?;
-        while !matches!(client.next().await?, Packet::SubAck(_)) {}
-        let ping = Message::new(topic, "ping", QoS::AtMostOnce, false);
-        client.send(&Packet::Publish(Publish::of(&ping, None))).await?;
-        while !matches!(client.next().await?, Packet::Publish(_)) {}
-        client.send(&Packet::Disconnect(Notice::default())).await
-    };
-    match timeout(limit.saturating_sub(started.elapsed()), round_trip).await {
+    let time_left = limit.saturating_sub(started.elapsed());
+    match timeout(time_left, round_trip(stream, &broker.options.name)).await {
         Ok(Ok(())) => Check::Passed { took: started.elapsed() },
         Ok(Err(error)) => Check::NoAnswer(error.to_string()),
         Err(_) => Check::NoAnswer("the message did not come back".to_owned()),
     }
+}
+
+/// Connects to the broker called `name`, subscribes, publishes, and waits for the message.
+async fn round_trip(stream: Stream, name: &str) -> io::Result<()> {
+    let mut client =
+        QueryClient::new(stream, query::connect(&format!("{CHECK_CLIENT}{name}"))).await?;
+    if let Packet::ConnAck(answer) = client.receive().await? {
+        match answer.reason {
+            // The broker works, and has passwords, which the balancer does not know.
+            Reason::NotAuthorized | Reason::BadUserNameOrPassword => return Ok(()),
+            reason if reason.is_error() => return Err(query::refusal(reason)),
+            _ => {}
+        }
+    }
+    // Clients that subscribe to `#` do not get topics with a `$`.
+    let topic = format!("$health/{name}/ping");
+    let filter = Filter::parse(&topic).map_err(io::Error::other)?;
+    let topic = Topic::parse(&topic).map_err(io::Error::other)?;
+    let subscribe = Subscribe::new(PacketId::MIN, vec![(filter, QoS::AtMostOnce.into())]);
+    client.send(&Packet::Subscribe(subscribe)).await?;
+    while !matches!(client.next().await?, Packet::SubAck(_)) {}
+    let ping = Message::new(topic, "ping", QoS::AtMostOnce, false);
+    client.send(&Packet::Publish(Publish::of(&ping, None))).await?;
+    while !matches!(client.next().await?, Packet::Publish(_)) {}
+    client.send(&Packet::Disconnect(Notice::default())).await
 }

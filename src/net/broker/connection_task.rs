@@ -1,4 +1,6 @@
-//! The task of one connection to a broker: decodes packets, writes bytes, and closes properly.
+//! Each connection of a broker has a task that decodes its packets, writes its bytes, and closes it
+//! properly. The task sends packets to the owner, the one task that has the broker's state. The
+//! owner leaves what it cannot write at once in the connection's [`Outbox`].
 //!
 //! ```text
 //! socket ---> read buffer ---> codec ---> batch ---> owner
@@ -32,8 +34,11 @@ const FLUSH_LIMIT: Duration = Duration::from_secs(1);
 /// How long to wait then until the other side closes the connection too.
 const LINGER_LIMIT: Duration = Duration::from_millis(250);
 
-/// The smallest and the largest size of one read, in bytes.
-const READ_BYTES: (usize, usize) = (4 * 1024, 64 * 1024);
+/// The smallest size of one read, in bytes.
+const MIN_READ_BYTES: usize = 4 * 1024;
+
+/// The largest size of one read, in bytes.
+const MAX_READ_BYTES: usize = 64 * 1024;
 
 /// The largest size of one write, in bytes. Bytes count as written only when the write has
 /// returned. With longer writes a connection would seem stalled although the other side reads.
@@ -54,7 +59,7 @@ pub(super) struct ConnectionTask {
     pub(super) outbox: Arc<Outbox>,
     pub(in crate::net) inbox: Inbox,
     pub(super) internal_sender: InternalSender,
-    /// None for a connection that this broker dialled.
+    /// `None` if no password is needed: this broker dialled, or a certificate names the user.
     pub(super) passwords: Option<Arc<PasswordChecker>>,
     /// The port on this side.
     pub(in crate::net) port: Option<u16>,
@@ -90,17 +95,16 @@ impl ConnectionTask {
         pending().await
     }
 
-    /// Returns the last event of the connection.
+    /// Sends packets to the owner until the connection ends. Returns the event that says why.
     async fn read(&self, stream: &Stream) -> NetworkEvent {
         let conn = self.conn;
         let closed = |reason| NetworkEvent::Closed { conn, reason };
-        let (least, most) = READ_BYTES;
-        let mut size = least;
+        let mut size = MIN_READ_BYTES;
         let mut buffer = BytesMut::new();
         let mut reader = Reader::new(self.level, self.max_packet_size);
         loop {
             self.outbox.wait_for_resume().await;
-            if buffer.is_empty() && size == least {
+            if buffer.is_empty() && size == MIN_READ_BYTES {
                 // An idle connection with little traffic keeps no buffer.
                 buffer = BytesMut::new();
             }
@@ -112,8 +116,8 @@ impl ConnectionTask {
                 Ok(0) => return closed("the other side closed the connection".to_owned()),
                 // A stored payload keeps its whole buffer in memory, so connections with little
                 // traffic get small buffers. Connections with much traffic get large ones.
-                Ok(count) if count >= size => size = (size * 2).min(most),
-                Ok(count) if count < size / 4 => size = (size / 2).max(least),
+                Ok(count) if count >= size => size = (size * 2).min(MAX_READ_BYTES),
+                Ok(count) if count < size / 4 => size = (size / 2).max(MIN_READ_BYTES),
                 Ok(_) => {}
                 Err(error) => return closed(error_text(&error)),
             }
@@ -146,7 +150,8 @@ impl ConnectionTask {
 
     /// Tells the owner whether the password in a CONNECT is right, if it has to know that.
     async fn check_password(&self, first: &Packet) {
-        if let (Packet::Connect(connect), Some(passwords)) = (first, &self.passwords)
+        if let Packet::Connect(connect) = first
+            && let Some(passwords) = &self.passwords
             && let Some(is_correct) = passwords.check(connect, self.port, self.is_request).await
         {
             let conn = self.conn;

@@ -1,4 +1,8 @@
-//! The owner task's open connections: encodes packets for them.
+//! Keeps the table of a broker's open connections, and encodes the packets that it sends to them.
+//!
+//! Only the owner, the task that has the broker's state, uses the table. It handles events in
+//! rounds. The packets of a round are collected here and go to each connection's [`Outbox`]
+//! together, which saves system calls. A connection is stalled while its outbox is too full.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -40,6 +44,7 @@ struct OpenConnection {
 }
 
 impl Connections {
+    /// Adds a connection. `level` is known only if this broker has dialled it, for a bridge.
     pub(in crate::net) fn open(
         &mut self,
         level: Option<ProtocolLevel>,
@@ -116,7 +121,7 @@ impl Connections {
         open.outbox.close();
     }
 
-    /// Closes all connections in the same way.
+    /// Calls [`Self::close`] for each connection.
     pub(super) fn close_all(&mut self) {
         let conns: Vec<ConnId> = self.open.keys().copied().collect();
         for conn in conns {

@@ -1,5 +1,6 @@
-//! A disk with faults: it can be full, or slow. It exists longer than a run of its broker, and a
-//! fault lasts until it is cleared.
+//! Imitates a full or slow disk, so that users can see how a running broker copes with it.
+//! [`on_disk`] puts a wrapper between the broker's task (the owner) and its real store. A [`Disk`]
+//! outlives the restarts of its broker, and its fault lasts until it is cleared.
 //!
 //! ```text
 //! owner --- submit ---> StoreOnDisk --- at once, or later ---> store
@@ -106,7 +107,8 @@ impl DurableStore for StoreOnDisk {
             return state.submit_waiting();
         }
         drop(state);
-        let (disk_state, state) = (self.disk.0.subscribe(), Arc::clone(&self.state));
+        let disk_state = self.disk.0.subscribe();
+        let state = Arc::clone(&self.state);
         self.delayed_submit = Some(tokio::spawn(async move {
             wait_while_slow(disk_state).await;
             state.lock().submit_waiting();
@@ -135,7 +137,8 @@ async fn report_full(mut disk_state: watch::Receiver<DiskState>, reporter: Store
     loop {
         let full = *disk_state.borrow_and_update() == DiskState::Full;
         if full != was_full {
-            reporter.report(WriterEvent::Full { reason: full.then(|| DISK_FULL.to_owned()) });
+            let reason = if full { Some(DISK_FULL.to_owned()) } else { None };
+            reporter.report(WriterEvent::Full { reason });
             was_full = full;
         }
         if disk_state.changed().await.is_err() {

@@ -1,5 +1,8 @@
-//! The interface between a live broker and its store, in both directions, and how the SQLite store
-//! implements it.
+//! Connects a running broker with the store that keeps its sessions and messages on disk.
+//!
+//! The broker submits a commit, a batch of changes, through [`DurableStore`]. It learns through
+//! [`StoreReporter`] when the commit is durable, and only then sends the acknowledgements. The
+//! trait lets tests and `disk.rs` replace or wrap the SQLite store.
 
 use std::io;
 
@@ -43,8 +46,9 @@ impl StoreReporter {
     }
 }
 
-/// To be called before a broker starts. If it has no standby, and its store has the copy of one,
-/// that is its own state from now on.
+/// Completes a takeover by hand; call it before a broker starts. If the store was written by a
+/// standby, and the settings have no `standby` any more, the copy of the primary's state becomes
+/// this broker's own state.
 ///
 /// # Errors
 /// If the store cannot save that.
@@ -53,10 +57,12 @@ pub fn adopt_copy(
     store: &mut Store,
     state: &mut StoredState,
 ) -> Result<(), TableError> {
-    match settings.standby {
-        None => take_over_by_hand(state).map_or(Ok(()), |role| store.commit(&[role])),
-        Some(_) => Ok(()),
+    if settings.standby.is_none()
+        && let Some(new_role) = take_over_by_hand(state)
+    {
+        store.commit(&[new_role])?;
     }
+    Ok(())
 }
 
 /// Saves a broker's state in `store`, on a thread that is named after the broker.

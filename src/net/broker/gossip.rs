@@ -1,4 +1,6 @@
-//! The nodes of a cluster find each other by gossip over UDP, and name each other to their brokers.
+//! Lets the brokers (nodes) of a cluster find each other, by gossip over UDP with the crate
+//! chitchat. A node begins with its seeds, the addresses in its config file. Each node that it
+//! finds is announced to the local broker, which then connects to it over MQTT.
 //!
 //! ```text
 //! seeds --- addresses ---> chitchat <--- signed datagrams ---> the other nodes
@@ -6,7 +8,7 @@
 //!                             +--- Input::Node (name, MQTT address) ---> the broker of this node
 //! ```
 //!
-//! Each datagram ends with a code that is made from `cluster_secret`. Others are ignored.
+//! Each datagram is signed with an HMAC of `cluster_secret`. Without it, a datagram is ignored.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -33,18 +35,19 @@ use crate::broker::{Address, Cluster, Input};
 
 /// How often a node speaks with some of the others.
 const GOSSIP_EVERY: Duration = Duration::from_millis(500);
-/// How often all nodes are named again, for connections that were given up.
+/// How often all nodes are announced again, so that the broker retries those it has given up.
 const REPEAT_EVERY: Duration = Duration::from_secs(10);
-/// How often a node that is alone looks up the names of its seeds. chitchat does that only once a minute.
+/// How often a node that is alone looks up the names of its seeds. chitchat does that only once a
+/// minute.
 const LOOK_UP_EVERY: Duration = Duration::from_secs(2);
 /// How long a failed node is remembered. Its sessions are kept as long.
 const KEEP_FAILED: Duration = Duration::from_hours(1);
 /// The largest datagram.
 const MAX_DATAGRAM: usize = 65_507;
-/// The length of the code at the end of each datagram.
-const CODE_BYTES: usize = 32;
+/// The length of the signature at the end of each datagram.
+const SIGNATURE_BYTES: usize = 32;
 /// The key under which each node publishes the address of its MQTT listener.
-const MQTT: &str = "mqtt";
+const MQTT_ADDRESS_KEY: &str = "mqtt";
 /// An address of no machine [RFC 5737]. It shows which address this machine uses for others.
 const ELSEWHERE: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
 
@@ -55,20 +58,20 @@ pub type NodeLog = Arc<dyn Fn(&str) + Send + Sync>;
 pub struct Membership {
     gossip: Arc<ChitchatHandle>,
     seeking: JoinHandle<()>,
-    naming: JoinHandle<()>,
+    announcing: JoinHandle<()>,
 }
 
 impl Drop for Membership {
     fn drop(&mut self) {
         self.gossip.abort();
         self.seeking.abort();
-        self.naming.abort();
+        self.announcing.abort();
     }
 }
 
-/// Looks for the other nodes, and names them to the broker while it runs. `listen` is a UDP
-/// address. The others connect to the first listener of the broker. `known` are nodes of an earlier run. `log` gets a
-/// line when nodes come and go, and when something is wrong.
+/// Looks for the other nodes, and announces them to the broker while it runs. `listen` is the UDP
+/// address for gossip; for MQTT, the others connect to the broker's first listener. `known` has the
+/// nodes of earlier runs. `log` gets a line when nodes come and go, and when something is wrong.
 ///
 /// # Errors
 /// When `listen` cannot be bound.
@@ -91,17 +94,34 @@ pub async fn join_cluster(
     // A node that was started again is a new one.
     let generation = OffsetDateTime::now_utc().unix_timestamp_nanos() / 1000;
     let generation = u64::try_from(generation).unwrap_or_default();
-    let own = ChitchatId::new(cluster.node.as_str(), generation, (ip, listen.port()).into());
-    let config = ChitchatConfig {
-        chitchat_id: own.clone(),
+    let own_id = ChitchatId::new(cluster.node.as_str(), generation, (ip, listen.port()).into());
+    let config = gossip_config(own_id.clone(), listen, seeds, &known);
+    let transport = SignedTransport { signer: signer(&cluster.secret), log: Arc::clone(&log) };
+    let published = vec![(MQTT_ADDRESS_KEY.to_owned(), mqtt.to_string())];
+    let gossip = spawn_chitchat(config, published, &transport).await;
+    let gossip = gossip.map_err(|error| io::Error::other(format!("{error:#}")))?;
+    let live = gossip.with_chitchat(|chitchat| chitchat.live_nodes_watcher()).await;
+    let gossip = Arc::new(gossip);
+    let seeking = tokio::spawn(seek_seeds(Arc::clone(&gossip), seeds.to_vec()));
+    let seeds = seeds.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let broker = broker.internal_sender.clone();
+    let announcing = tokio::spawn(announce_nodes(own_id, live, broker, seeds, known, log));
+    Ok(Membership { gossip, seeking, announcing })
+}
+
+fn gossip_config(
+    own_id: ChitchatId,
+    listen: SocketAddr,
+    seeds: &[Address],
+    known_nodes: &KnownNodes,
+) -> ChitchatConfig {
+    let seeds = seeds.iter().map(ToString::to_string);
+    ChitchatConfig {
+        chitchat_id: own_id,
         cluster_id: "twinboard".to_owned(),
         gossip_interval: GOSSIP_EVERY,
         listen_addr: listen,
-        seed_nodes: seeds
-            .iter()
-            .map(ToString::to_string)
-            .chain(known.addresses().iter().cloned())
-            .collect(),
+        seed_nodes: seeds.chain(known_nodes.addresses().iter().cloned()).collect(),
         failure_detector_config: FailureDetectorConfig {
             initial_interval: GOSSIP_EVERY,
             dead_node_grace_period: KEEP_FAILED,
@@ -110,39 +130,31 @@ pub async fn join_cluster(
         marked_for_deletion_grace_period: KEEP_FAILED,
         catchup_callback: None,
         extra_liveness_predicate: None,
-    };
-    let transport = SignedTransport { code: code(&cluster.secret), log: Arc::clone(&log) };
-    let published = vec![(MQTT.to_owned(), mqtt.to_string())];
-    let gossip = spawn_chitchat(config, published, &transport).await;
-    let gossip = gossip.map_err(|error| io::Error::other(format!("{error:#}")))?;
-    let live = gossip.with_chitchat(|chitchat| chitchat.live_nodes_watcher()).await;
-    let gossip = Arc::new(gossip);
-    let seeking = tokio::spawn(seek_seeds(Arc::clone(&gossip), seeds.to_vec()));
-    let seeds = seeds.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    let broker = broker.internal_sender.clone();
-    let naming = tokio::spawn(name_nodes(own, live, broker, seeds, known, log));
-    Ok(Membership { gossip, seeking, naming })
+    }
 }
 
 /// The addresses that the seeds have now.
 async fn look_up(seeds: &[Address]) -> Vec<SocketAddr> {
     let mut addresses = Vec::new();
     for Address { host, port } in seeds {
-        addresses.extend(lookup_host((host.as_str(), *port)).await.into_iter().flatten());
+        if let Ok(resolved) = lookup_host((host.as_str(), *port)).await {
+            addresses.extend(resolved);
+        }
     }
     addresses
 }
 
-/// The name of a seed may get its addresses late, as that of a headless service of Kubernetes does.
+/// Looks up the seeds and contacts them while this node is alone. The name of a seed may get its
+/// addresses late, as that of a headless service of Kubernetes does.
 async fn seek_seeds(gossip: Arc<ChitchatHandle>, seeds: Vec<Address>) {
     loop {
         tokio::time::sleep(LOOK_UP_EVERY).await;
         if gossip.with_chitchat(|chitchat| chitchat.live_nodes().count()).await > 1 {
             continue;
         }
-        let own = gossip.chitchat_id().gossip_advertise_addr;
+        let own_address = gossip.chitchat_id().gossip_advertise_addr;
         for address in look_up(&seeds).await {
-            if address != own && gossip.gossip(address).is_err() {
+            if address != own_address && gossip.gossip(address).is_err() {
                 return;
             }
         }
@@ -154,74 +166,100 @@ async fn own_ip(seeds: &[Address]) -> IpAddr {
     let mut others = look_up(seeds).await;
     others.push(ELSEWHERE.into());
     for other in others {
-        // This sends nothing.
+        // Connecting a UDP socket sends nothing: the system only chooses the local address.
         let wildcard: IpAddr =
             if other.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { [0u16; 8].into() };
         if let Ok(socket) = UdpSocket::bind((wildcard, 0)).await
             && socket.connect(other).await.is_ok()
-            && let Ok(own) = socket.local_addr()
+            && let Ok(local_address) = socket.local_addr()
         {
-            return own.ip();
+            return local_address.ip();
         }
     }
     Ipv4Addr::LOCALHOST.into()
 }
 
-/// Names the other nodes to the broker when they come or change, and from time to time.
-async fn name_nodes(
-    own: ChitchatId,
+/// The other nodes that gossip takes to be alive at one moment.
+#[derive(Default)]
+struct OtherNodes {
+    /// Also counts the nodes that cannot be used, such as one with the name of this node.
+    count: usize,
+    gossip_addresses: Vec<String>,
+    /// The MQTT listener of each node, by its name.
+    listeners: BTreeMap<String, Address>,
+}
+
+impl OtherNodes {
+    /// Reads the nodes in `live`, and logs those with the name of this node. While this node
+    /// `is_starting`, an older one is not logged: an earlier run may seem to live for some seconds.
+    fn read(
+        live: &BTreeMap<ChitchatId, NodeState>,
+        own_id: &ChitchatId,
+        is_starting: bool,
+        log: &NodeLog,
+    ) -> Self {
+        let mut others = Self::default();
+        // Of a node that was started again, the newest run comes last.
+        for (id, state) in live.iter().filter(|(id, _)| *id != own_id) {
+            others.count += 1;
+            if id.node_id == own_id.node_id {
+                if id.generation_id > own_id.generation_id || !is_starting {
+                    log(&format!(
+                        "the node at {} has the same name as this one, {}: give each its own \
+                         `cluster_node`",
+                        id.gossip_advertise_addr, own_id.node_id
+                    ));
+                }
+            } else if let Some(text) = state.get(MQTT_ADDRESS_KEY)
+                && let Ok(address) = text.parse::<SocketAddr>()
+            {
+                others.gossip_addresses.push(id.gossip_advertise_addr.to_string());
+                let address = Address { host: address.ip().to_string(), port: address.port() };
+                others.listeners.insert(id.node_id.to_string(), address);
+            }
+        }
+        others
+    }
+}
+
+/// Announces the other nodes to the broker when they come or change, and from time to time.
+async fn announce_nodes(
+    own_id: ChitchatId,
     mut live: watch::Receiver<BTreeMap<ChitchatId, NodeState>>,
     broker: InternalSender,
     seeds: String,
     mut remembered: KnownNodes,
     log: NodeLog,
 ) {
-    let (mut repeat, mut known) = (tokio::time::interval(REPEAT_EVERY), BTreeMap::new());
-    let mut rounds = 0;
+    let mut repeat = tokio::time::interval(REPEAT_EVERY);
+    let mut announced = BTreeMap::new();
+    let mut ticks = 0;
     loop {
-        let mut nodes = BTreeMap::new();
-        let (mut others, mut addresses) = (0, Vec::new());
-        // Of a node that was started again, the newest run comes last.
-        for (id, state) in live.borrow_and_update().iter().filter(|(id, _)| **id != own) {
-            others += 1;
-            if id.node_id == own.node_id {
-                // An earlier run of this node may seem to live for some seconds.
-                if id.generation_id > own.generation_id || rounds > 1 {
-                    log(&format!(
-                        "the node at {} has the same name as this one, {}: give each its own \
-                         `cluster_node`",
-                        id.gossip_advertise_addr, own.node_id
-                    ));
-                }
-            } else if let Some(address) = state.get(MQTT).and_then(|text| text.parse().ok()) {
-                addresses.push(id.gossip_advertise_addr.to_string());
-                let address: SocketAddr = address;
-                let address = Address { host: address.ip().to_string(), port: address.port() };
-                nodes.insert(id.node_id.to_string(), address);
-            }
-        }
-        if let Err(error) = remembered.add(addresses) {
+        let is_starting = ticks <= 1;
+        let others = OtherNodes::read(&live.borrow_and_update(), &own_id, is_starting, &log);
+        if let Err(error) = remembered.add(others.gossip_addresses) {
             log(&format!("the addresses of the nodes cannot be saved: {error}"));
         }
-        for (name, address) in &nodes {
-            if known.get(name) != Some(address) {
+        for (name, address) in &others.listeners {
+            if announced.get(name) != Some(address) {
                 log(&format!("found the node {name} at {address}"));
             }
-            let (name, address) = (name.clone(), address.clone());
-            broker.send(InternalEvent::Input(Input::Node { name, address }));
+            let node = Input::Node { name: name.clone(), address: address.clone() };
+            broker.send(InternalEvent::Input(node));
         }
-        for name in known.keys().filter(|name| !nodes.contains_key(*name)) {
+        for name in announced.keys().filter(|name| !others.listeners.contains_key(*name)) {
             log(&format!("the node {name} does not answer any more"));
         }
-        known = nodes;
+        announced = others.listeners;
         tokio::select! {
             changed = live.changed() => if changed.is_err() {
-                return log("the search for other nodes has ended: restart this broker to find new ones");
+                log("the search for other nodes has ended: restart this broker to find new ones");
+                return;
             },
             _ = repeat.tick() => {
-                rounds += 1;
+                ticks += 1;
                 // The first tick comes at once.
-                if rounds == 2 && others == 0 && !seeds.is_empty() {
+                if ticks == 2 && others.count == 0 && !seeds.is_empty() {
                     log(&format!("no other node answers yet at {seeds}"));
                 }
             }
@@ -229,15 +267,15 @@ async fn name_nodes(
     }
 }
 
-type Code = Hmac<Sha256>;
+type Signer = Hmac<Sha256>;
 
-fn code(secret: &str) -> Code {
-    Code::new_from_slice(secret.as_bytes()).expect("a secret of any length can be used")
+fn signer(secret: &str) -> Signer {
+    Signer::new_from_slice(secret.as_bytes()).expect("a secret of any length can be used")
 }
 
-/// UDP with a code at the end of each datagram.
+/// UDP with a signature at the end of each datagram.
 struct SignedTransport {
-    code: Code,
+    signer: Signer,
     log: NodeLog,
 }
 
@@ -247,7 +285,7 @@ impl Transport for SignedTransport {
         let socket = UdpSocket::bind(listen).await?;
         Ok(Box::new(SignedSocket {
             socket,
-            code: self.code.clone(),
+            signer: self.signer.clone(),
             log: Arc::clone(&self.log),
             refused: None,
             buffer: vec![0; MAX_DATAGRAM],
@@ -257,7 +295,7 @@ impl Transport for SignedTransport {
 
 struct SignedSocket {
     socket: UdpSocket,
-    code: Code,
+    signer: Signer,
     log: NodeLog,
     /// The last sender with another secret. It is reported once.
     refused: Option<IpAddr>,
@@ -268,8 +306,8 @@ struct SignedSocket {
 impl Socket for SignedSocket {
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
         let mut datagram = message.serialize_to_vec();
-        let code = self.code.clone().chain_update(&datagram).finalize();
-        datagram.extend_from_slice(&code.into_bytes());
+        let signature = self.signer.clone().chain_update(&datagram).finalize();
+        datagram.extend_from_slice(&signature.into_bytes());
         // A node that cannot be reached now is asked again later.
         if let Err(error) = self.socket.send_to(&datagram, to).await {
             tracing::debug!(%error, "cannot send to the node at {to}");
@@ -284,10 +322,11 @@ impl Socket for SignedSocket {
                 continue;
             };
             let datagram = &self.buffer[..length];
-            let Some((mut message, code)) = datagram.split_last_chunk::<CODE_BYTES>() else {
+            let Some((mut message, signature)) = datagram.split_last_chunk::<SIGNATURE_BYTES>()
+            else {
                 continue;
             };
-            if self.code.clone().chain_update(message).verify_slice(code).is_err() {
+            if self.signer.clone().chain_update(message).verify_slice(signature).is_err() {
                 if self.refused.replace(from.ip()) != Some(from.ip()) {
                     (self.log)(&format!("the node at {from} has another `cluster_secret`"));
                 }

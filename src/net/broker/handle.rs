@@ -1,4 +1,8 @@
-//! Starts a live broker, and controls it while it runs.
+//! Starts the built-in broker on real sockets, and controls it while it runs.
+//!
+//! [`BrokerHandle::start`] spawns the [`Owner`], the one task that has the broker's state, and the
+//! handle talks to that task over channels. Besides a clean stop, it offers the failures that users
+//! try out: a freeze, as of a process that hangs, and a kill, as by a power failure.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +19,7 @@ use super::durable_store::{OpenStore, StoreReporter};
 use super::inbox::{Inbox, InternalEvent, InternalSender, LocalConnector};
 use super::owner::{BrokerControl, Owner, OwnerState};
 use super::password_checker::PasswordChecker;
-use super::ports::{Listener, Ports, to_tokio};
+use super::ports::{Listener, Ports};
 use super::tasks::Tasks;
 use crate::balancer::CHECK_CLIENT;
 use crate::broker::StateChange;
@@ -40,7 +44,8 @@ pub struct StartOptions {
     pub settings: Settings,
     /// The stored state of the last run.
     pub stored_state: StoredState,
-    /// The store, see [`sqlite_store`](fn@crate::net::sqlite_store); none keeps the state in memory.
+    /// The store, see [`sqlite_store`](fn@crate::net::sqlite_store); none keeps the state in
+    /// memory.
     pub store: Option<OpenStore>,
     /// Open listeners, see [`bind`](fn@crate::net::bind).
     pub listeners: Vec<TcpListener>,
@@ -80,8 +85,8 @@ pub struct StopError {
     pub reason: String,
 }
 
-/// Leaves out the clients that only check whether the broker works.
-fn without_checks(mut on_event: EventHandler) -> EventHandler {
+/// Wraps a handler so that it gets no events of clients that only check the broker's health.
+fn without_health_checks(mut on_event: EventHandler) -> EventHandler {
     let is_check = |client: &ClientId| client.as_str().starts_with(CHECK_CLIENT);
     Box::new(move |at, event, from| {
         if !event.client().is_some_and(is_check) {
@@ -118,7 +123,9 @@ impl BrokerHandle {
         Self::start_with(options, None, None)
     }
 
-    /// As [`Self::start`]. `text_hold` is that of the broker's text listeners, which may be in front of a cable.
+    /// Starts a broker as [`Self::start`] does. `text_hold` is where clients with `protocol text`
+    /// wait while the broker is a standby. It is given apart, as their listeners may belong to a
+    /// cable.
     pub(crate) fn start_with(
         options: StartOptions,
         text_hold: Option<Arc<TextHold>>,
@@ -127,12 +134,13 @@ impl BrokerHandle {
         let addresses = options.listeners.iter().map(TcpListener::local_addr);
         let addresses = addresses.collect::<io::Result<_>>()?;
         let mut translators = options.translators.into_iter();
-        let listeners = options.listeners.into_iter();
-        let listeners = listeners.map(|own| Ok((to_tokio(own)?, translators.next().flatten())));
-        let holds = |(_, own): &Listener| own.as_ref().is_some_and(|own| own.holds_clients());
-        let (always_open, others): (Vec<_>, Vec<_>) =
-            listeners.collect::<io::Result<Vec<_>>>()?.into_iter().partition(holds);
-        let ports = Ports::new(others)?;
+        let mut listeners = Vec::new();
+        for socket in options.listeners {
+            listeners.push(Listener::new(socket, translators.next().flatten())?);
+        }
+        let (always_open, closed_in_standby): (Vec<_>, Vec<_>) =
+            listeners.into_iter().partition(Listener::holds_clients);
+        let ports = Ports::new(closed_in_standby)?;
         let (inbox, network_events) = Inbox::new();
         let (internal_sender, internal_events) = mpsc::unbounded_channel();
         let internal_sender = InternalSender(internal_sender);
@@ -156,7 +164,7 @@ impl BrokerHandle {
             text_hold: text_hold.map(HoldSwitch),
             bridge_tls,
             store,
-            on_event: without_checks(options.on_event),
+            on_event: without_health_checks(options.on_event),
             on_change: on_change.map(|handler| (StateObserver::default(), handler)),
             changed,
             inbox,
@@ -268,5 +276,6 @@ impl BrokerHandle {
     }
 }
 
-/// Gets the changes of a broker's state with their times, in one order with its events. It must not block.
+/// Gets the changes of a broker's state with their times, in one order with its events. It must not
+/// block.
 pub(crate) type StateHandler = Box<dyn FnMut(Duration, StateChange) + Send>;

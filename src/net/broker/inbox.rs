@@ -1,4 +1,6 @@
-//! The events for a broker's owner task, on two channels.
+//! Carries events to a broker's owner, the one task that has the broker's state. There are two
+//! channels, so that a flood of packets cannot hold up the reports of the store. [`LocalConnector`]
+//! uses the first to connect a client of this process without a socket.
 //!
 //! ```text
 //! listeners, connections --- NetworkEvent ---> bounded: connections that are too fast must wait
@@ -22,7 +24,7 @@ use crate::mqtt::packet::ProtocolLevel;
 use crate::net::http::client::Connector;
 use crate::net::transport::pipe::{ClientInfo, Pipe};
 use crate::net::transport::stream::Stream;
-use crate::net::transport::tls_websocket::Relay;
+use crate::net::transport::tls_websocket::Translation;
 
 /// How many network events may wait.
 const MAX_WAITING_EVENTS: usize = 256;
@@ -36,8 +38,8 @@ const PACKET_BYTES: usize = size_of::<Packet>();
 /// An event from a listener or a connection.
 #[derive(Debug)]
 pub(super) enum NetworkEvent {
-    /// A client connected. The relay is the work behind a pipe to a client outside.
-    Accepted { stream: Stream, relay: Option<Relay> },
+    /// A client connected. If there is a translation, the owner must run it to feed the stream.
+    Accepted { stream: Stream, translation: Option<Translation> },
     /// Whether the password is right in the CONNECT that comes next.
     PasswordChecked { conn: ConnId, is_correct: bool },
     /// Packets arrived, with `bytes` bytes in all. Dropping the permit returns them to the budget.
@@ -55,8 +57,13 @@ pub(super) enum InternalEvent {
     Written { conn: ConnId },
     /// A connection is not stalled any more.
     Drained { conn: ConnId },
-    /// A dial succeeded. The relay is the work behind a pipe to a broker outside.
-    Dialled { bridge: BridgeNumber, stream: Stream, level: ProtocolLevel, relay: Option<Relay> },
+    /// A bridge has reached its remote broker. With TLS, the owner must run the translation.
+    Dialled {
+        bridge: BridgeNumber,
+        stream: Stream,
+        level: ProtocolLevel,
+        translation: Option<Translation>,
+    },
     /// The handshake with a client at this address failed.
     Refused { client: Option<SocketAddr>, reason: String },
     /// Any other input for the core.
@@ -134,7 +141,7 @@ impl LocalConnector {
             return Err(ConnectFailure::Refused.to_string());
         }
         let (near, far) = Pipe::pair_for(client);
-        let event = NetworkEvent::Accepted { stream: Stream::Pipe(far), relay: None };
+        let event = NetworkEvent::Accepted { stream: Stream::Pipe(far), translation: None };
         if self.0.send(event).await { Ok(near) } else { Err("the broker has ended".to_owned()) }
     }
 

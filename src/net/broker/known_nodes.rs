@@ -1,5 +1,6 @@
-//! A file with the addresses where other nodes of the cluster were found. After a power failure of all machines, the
-//! nodes find each other with it, also if the seeds do not come back.
+//! Keeps a file with the addresses where other brokers (nodes) of the cluster were found. After a
+//! power failure of all machines, `gossip.rs` finds the nodes with it, even if the seeds, the nodes
+//! that the config file names, do not come back.
 
 use std::path::PathBuf;
 use std::{fs, io};
@@ -31,7 +32,8 @@ impl KnownNodes {
     /// # Errors
     /// When the file cannot be written.
     pub fn add(&mut self, found: Vec<String>) -> io::Result<()> {
-        let new: Vec<_> = found.into_iter().filter(|one| !self.addresses.contains(one)).collect();
+        let new: Vec<_> =
+            found.into_iter().filter(|address| !self.addresses.contains(address)).collect();
         if new.is_empty() {
             return Ok(());
         }

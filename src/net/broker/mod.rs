@@ -1,4 +1,8 @@
-//! A live broker: one task owns its core, and others bring it packets and commits. It may use `transport` and `http`.
+//! Runs the built-in broker on real sockets. One task, the `owner`, has the broker's core, which
+//! does no I/O. Other tasks accept clients, read and write connections, and send events to the
+//! owner's `inbox`. Begin with `handle`, which starts all this.
+//!
+//! This module does not know `cable` and `balancer`.
 
 pub(super) mod connection_task;
 pub(super) mod connections;

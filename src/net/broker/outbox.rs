@@ -1,5 +1,8 @@
-//! The stream of one connection, and the bytes that wait to be written to it. The owner task writes, as long
-//! as the other side reads. Otherwise the connection's task writes what waits. Does not depend on MQTT.
+//! Buffers the outgoing bytes of one connection, so that a slow client never blocks the broker.
+//!
+//! The owner, the task that has the broker's state, writes directly to the stream as long as the
+//! other side reads. What does not fit waits here, and the connection's own task writes it. This
+//! file does not depend on MQTT.
 //!
 //! ```text
 //! owner: put --------------------------------> stream
@@ -40,6 +43,7 @@ pub(super) struct Outbox {
 
 #[derive(Debug, Default)]
 struct State {
+    /// The bytes that the connection's task has not taken yet.
     staged: BytesMut,
     /// The number of bytes that are staged or being written.
     pending: usize,
@@ -47,6 +51,7 @@ struct State {
     /// Whether reading from the connection is paused.
     paused: bool,
     closing: bool,
+    /// Whether a write has failed.
     broken: bool,
 }
 
@@ -61,6 +66,7 @@ pub(super) enum Progress {
     Drained,
 }
 
+/// What the connection's task has to do next.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Write,
@@ -70,12 +76,17 @@ pub(super) enum Action {
 
 impl Outbox {
     pub(in crate::net) fn new(stream: ResettableStream) -> Self {
-        let (filled, resumed, closed) = (Notify::new(), Notify::new(), Notify::new());
-        Self { stream, state: Mutex::default(), filled, resumed, closed }
+        Self {
+            stream,
+            state: Mutex::default(),
+            filled: Notify::new(),
+            resumed: Notify::new(),
+            closed: Notify::new(),
+        }
     }
 
-    /// Writes all of `bytes`, or moves those into the outbox that must wait. Returns true if this made the
-    /// connection stalled; false if it was stalled before.
+    /// Writes all of `bytes`, or moves those into the outbox that must wait. Returns true if this
+    /// made the connection stalled; false if it was stalled before.
     pub(super) fn put(&self, bytes: &mut BytesMut) -> bool {
         let nothing_waits = {
             let state = self.state.lock();
@@ -140,6 +151,7 @@ impl Outbox {
         }
     }
 
+    /// Notes that the connection's task has written `count` of the waiting bytes.
     pub(in crate::net) fn written(&self, count: usize) -> Progress {
         let mut state = self.state.lock();
         state.pending -= count;

@@ -1,5 +1,9 @@
-//! The task that owns a broker: turns events into inputs for the core, and the core's outputs into
-//! bytes, dials and commits. The core decides everything about MQTT.
+//! The owner is the one task that has a running broker's core: the state machine that decides
+//! everything about MQTT, and does no I/O. The owner turns events into inputs for the core, and the
+//! core's outputs into bytes, dials (outgoing connections of bridges) and commits (batches of
+//! changes for the store).
+//!
+//! It works in rounds: it handles some events, and then commits and writes for all of them at once.
 //!
 //! ```text
 //! NetworkEvent, InternalEvent, time ---> Broker::handle ---> connections, dials, events
@@ -23,7 +27,7 @@ use super::handle::EventHandler;
 use super::handle::StateHandler;
 use super::inbox::{Inbox, InternalEvent, InternalSender, NetworkEvent};
 use super::password_checker::PasswordChecker;
-use super::ports::{Listener, Ports};
+use super::ports::{Listener, OpenError, Ports};
 use super::tasks::{Dial, Tasks};
 use crate::broker::Broker;
 use crate::broker::transport::BridgeTls;
@@ -36,7 +40,7 @@ use crate::net::join::{resume_panic, run_blocking};
 use crate::net::text::hold::HoldSwitch;
 use crate::net::transport::dial::Route;
 use crate::net::transport::stream::{ResettableStream, Stream};
-use crate::net::transport::tls_websocket::Relay;
+use crate::net::transport::tls_websocket::Translation;
 use crate::standby::Replica;
 use crate::standby::StateObserver;
 
@@ -63,19 +67,21 @@ pub(super) enum BrokerControl {
 
 pub(super) struct Owner {
     pub(in crate::net) name: String,
+    /// The core, with its role if it is the primary or the standby of a redundant pair.
     pub(in crate::net) broker: Replica,
     pub(in crate::net) clock: Clock,
     /// In bytes.
     pub(in crate::net) max_packet_size: usize,
     pub(super) passwords: Arc<PasswordChecker>,
     pub(in crate::net) route: Route,
-    /// Tells the text clients that wait for a takeover.
+    /// Lets in the clients with `protocol text` that wait for this standby to take over.
     pub(super) text_hold: Option<HoldSwitch>,
     /// For each bridge, its TLS.
     pub(super) bridge_tls: Vec<Option<Arc<BridgeTls>>>,
     pub(in crate::net) store: Option<Box<dyn DurableStore>>,
     pub(in crate::net) on_event: EventHandler,
     pub(super) on_change: Option<(StateObserver, StateHandler)>,
+    /// Counts the rounds that may have changed the broker's status.
     pub(in crate::net) changed: watch::Sender<u64>,
     pub(in crate::net) inbox: Inbox,
     pub(super) internal_sender: InternalSender,
@@ -89,6 +95,7 @@ pub(super) struct Owner {
 pub(super) struct OwnerState {
     connections: Connections,
     outputs: Vec<Output>,
+    /// The connections whose outbox has become too full, until the core is told.
     stalled: Vec<ConnId>,
     /// The bytes of packets that were received since the last [`Input::Traffic`].
     received_bytes: usize,
@@ -96,7 +103,7 @@ pub(super) struct OwnerState {
     /// its answer must not cause the next question.
     had_input: bool,
     /// The number of the commit that was submitted and is not reported as committed yet.
-    outstanding: Option<u64>,
+    outstanding_commit: Option<u64>,
 }
 
 impl Owner {
@@ -187,9 +194,9 @@ impl Owner {
 
     fn handle_network(&mut self, event: NetworkEvent) {
         match event {
-            NetworkEvent::Accepted { stream, relay } => {
+            NetworkEvent::Accepted { stream, translation } => {
                 let client = stream.client();
-                let conn = self.start_connection(stream, None, relay);
+                let conn = self.start_connection(stream, None, translation);
                 self.input(Input::Accepted { conn });
                 if let Some(port) = client.port {
                     self.input(Input::Port { conn, port });
@@ -217,7 +224,7 @@ impl Owner {
         }
     }
 
-    /// `bytes` is the size of all the packets.
+    /// Gives packets to the core while their connection is open. `bytes` is their total size.
     fn handle_packets(&mut self, conn: ConnId, packets: Vec<Packet>, bytes: usize) {
         for packet in &packets {
             if let Packet::Connect(connect) = packet {
@@ -249,8 +256,8 @@ impl Owner {
                 self.handle(now, Input::Written { conn });
             }
             InternalEvent::Drained { .. } | InternalEvent::Written { .. } => {}
-            InternalEvent::Dialled { bridge, stream, level, relay } => {
-                let conn = self.start_connection(stream, Some(level), relay);
+            InternalEvent::Dialled { bridge, stream, level, translation } => {
+                let conn = self.start_connection(stream, Some(level), translation);
                 self.input(Input::Dialled { bridge, conn });
             }
             InternalEvent::Refused { client, reason } => {
@@ -259,7 +266,9 @@ impl Owner {
             }
             InternalEvent::Input(input) => self.input(input),
             InternalEvent::Committed { number } => {
-                self.state.outstanding = self.state.outstanding.filter(|commit| *commit > number);
+                if self.state.outstanding_commit.is_some_and(|commit| commit <= number) {
+                    self.state.outstanding_commit = None;
+                }
                 self.input(Input::Committed { number });
             }
             InternalEvent::Reload(new) => {
@@ -269,10 +278,11 @@ impl Owner {
                 self.broker.reload(&new);
                 self.input(Input::DeadlineReached);
             }
-            InternalEvent::Retained { answer } => drop(
-                answer
-                    .send(self.broker.broker().map(Broker::retained_messages).unwrap_or_default()),
-            ),
+            InternalEvent::Retained { answer } => {
+                let retained = self.broker.broker().map(Broker::retained_messages);
+                // The caller may have stopped waiting.
+                drop(answer.send(retained.unwrap_or_default()));
+            }
             InternalEvent::Status { answer } => {
                 if answer.send(self.broker.status()).is_err() {
                     tracing::trace!("the caller does not wait for the status any more");
@@ -313,7 +323,7 @@ impl Owner {
         self.state.outputs = outputs;
     }
 
-    /// `source` is the connection that the input came from.
+    /// Carries out the core's outputs. `source` is the connection that the input came from.
     fn apply_outputs(&mut self, now: Duration, source: Option<ConnId>, outputs: &mut Vec<Output>) {
         self.report_changes(now);
         loop {
@@ -374,8 +384,12 @@ impl Owner {
     }
 
     pub(super) fn listen(&mut self, listener: Listener) -> AbortHandle {
-        let events = (self.inbox.clone(), self.internal_sender.clone());
-        self.tasks.listen(listener, self.name.clone(), events)
+        self.tasks.listen(
+            listener,
+            self.name.clone(),
+            self.inbox.clone(),
+            self.internal_sender.clone(),
+        )
     }
 
     /// Listens while the broker accepts connections. A standby does not.
@@ -393,22 +407,24 @@ impl Owner {
         }
         match self.ports.open() {
             Ok(listeners) => {
-                self.ports.tasks = listeners.into_iter().map(|own| self.listen(own)).collect();
+                self.ports.tasks =
+                    listeners.into_iter().map(|listener| self.listen(listener)).collect();
             }
-            Err(Some(reason)) => {
+            Err(OpenError::New(reason)) => {
                 let text = format!("cannot accept clients yet: {reason}");
                 (self.on_event)(self.clock.now(), Event::Standby { text }, None);
             }
-            Err(None) => {}
+            Err(OpenError::Repeated) => {}
         }
     }
 
+    /// Submits the core's changes to the store, unless the previous commit is still being written.
     fn commit(&mut self) {
-        while self.state.outstanding.is_none() {
+        while self.state.outstanding_commit.is_none() {
             let Some(commit) = self.broker.take_commit() else { return };
             let number = commit.number;
             if let Some(store) = &mut self.store {
-                self.state.outstanding = Some(number);
+                self.state.outstanding_commit = Some(number);
                 store.submit(commit);
             } else {
                 // Without a store, the state in memory counts as committed.
@@ -417,17 +433,21 @@ impl Owner {
         }
     }
 
+    /// Starts the tasks of a new connection. `level` is given only if a bridge has dialled it.
     fn start_connection(
         &mut self,
         stream: Stream,
         level: Option<ProtocolLevel>,
-        relay: Option<Relay>,
+        translation: Option<Translation>,
     ) -> ConnId {
-        if let Some(relay) = relay {
-            self.tasks.connections.spawn(self.tasks.freeze_gate.clone().run(relay.run()));
+        if let Some(translation) = translation {
+            self.tasks.connections.spawn(self.tasks.freeze_gate.clone().run(translation.run()));
         }
         let client = stream.client();
-        let (port, is_known, is_request) = (client.port, client.user.is_some(), client.is_request);
+        let port = client.port;
+        let is_request = client.is_request;
+        // A client whose certificate names its user needs no password.
+        let needs_password = level.is_none() && client.user.is_none();
         let reset = Arc::clone(&self.tasks.killed);
         let stream = ResettableStream { stream, reset };
         let (conn, outbox) = self.state.connections.open(level, client, stream);
@@ -436,12 +456,12 @@ impl Owner {
             outbox,
             inbox: self.inbox.clone(),
             internal_sender: self.internal_sender.clone(),
-            passwords: (level.is_none() && !is_known).then(|| Arc::clone(&self.passwords)),
+            passwords: if needs_password { Some(Arc::clone(&self.passwords)) } else { None },
             port,
             is_request,
             level: level.unwrap_or_default(),
             max_packet_size: match level {
-                // It comes from a remote broker.
+                // The packets come from a remote broker.
                 Some(_) => self.max_packet_size.saturating_add(LARGER_FROM_BROKER),
                 None => self.max_packet_size,
             },
@@ -461,7 +481,7 @@ impl Owner {
         self.input(Input::Shutdown);
         self.finish_round();
         let committed = async {
-            while self.state.outstanding.is_some() {
+            while self.state.outstanding_commit.is_some() {
                 match internal_events.recv().await {
                     Some(
                         InternalEvent::Dialled { .. }

@@ -1,5 +1,6 @@
-//! Checks the passwords of new clients on other threads, so that the broker serves its clients
-//! meanwhile.
+//! Checks the passwords of new clients on other threads. A password hash is slow on purpose, and
+//! the broker must serve its other clients meanwhile. The task of a connection asks here before it
+//! passes a CONNECT on to the broker.
 
 use std::sync::Arc;
 use std::thread::available_parallelism;
@@ -14,8 +15,8 @@ use crate::net::join::run_blocking;
 #[derive(Debug)]
 pub(super) struct PasswordChecker {
     rules: watch::Sender<Arc<AccessRules>>,
-    /// One for each check at a time. With a thread for each new client, the broker's own thread
-    /// would get a small part of the processors.
+    /// Limits how many checks run at once. With a thread for each new client, the broker's own
+    /// thread would get a small part of the processors.
     permits: Arc<Semaphore>,
 }
 
@@ -42,7 +43,8 @@ impl PasswordChecker {
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
         let connect = connect.clone();
         let check = move || {
-            // An MQTT client can claim to be a request, so the listener decides whether a key counts.
+            // An MQTT client can claim to be a request, so the listener decides whether a key
+            // counts.
             let is_correct =
                 is_password(&connect, &hash) || (is_request && is_key(&connect, &hash));
             drop(permit);

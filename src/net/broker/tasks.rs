@@ -1,11 +1,13 @@
-//! The tasks that a broker's owner task starts, and ends before it ends. They use sockets and
-//! channels; only the owner task has the broker.
+//! Starts the tasks that accept a broker's clients and that dial (connect) for its bridges.
+//!
+//! They report over channels to the owner, the one task that has the broker's state. The owner
+//! keeps them in [`Tasks`], so that it can freeze them together and end them before it ends.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::inbox::{Inbox, InternalEvent, InternalSender, LocalConnector, NetworkEvent};
@@ -18,7 +20,7 @@ use crate::net::join::resume_panic;
 use crate::net::transport::accept::accept;
 use crate::net::transport::dial::dial;
 use crate::net::transport::stream::Stream;
-use crate::net::transport::tls_websocket::Relay;
+use crate::net::transport::tls_websocket::Translation;
 use crate::os::freeze::FreezeGate;
 
 #[derive(Default)]
@@ -35,14 +37,16 @@ impl Tasks {
     /// Starts a task that accepts connections.
     pub(super) fn listen(
         &mut self,
-        (listener, translator): Listener,
+        listener: Listener,
         name: String,
-        (inbox, internal_sender): (Inbox, InternalSender),
+        inbox: Inbox,
+        internal_sender: InternalSender,
     ) -> AbortHandle {
+        let Listener { socket, translator } = listener;
         match translator {
-            None => self.listen_plain(listener, name, inbox),
+            None => self.listen_plain(socket, name, inbox),
             Some(translator) => {
-                self.listen_outside(listener, name, translator, (inbox, internal_sender))
+                self.listen_with_handshakes(socket, name, translator, inbox, internal_sender)
             }
         }
     }
@@ -51,7 +55,8 @@ impl Tasks {
         self.listeners.spawn(self.freeze_gate.clone().run(async move {
             loop {
                 let stream = accept(&listener, &name).await;
-                let event = NetworkEvent::Accepted { stream: Stream::Tcp(stream), relay: None };
+                let event =
+                    NetworkEvent::Accepted { stream: Stream::Tcp(stream), translation: None };
                 if !inbox.send(event).await {
                     return;
                 }
@@ -59,13 +64,15 @@ impl Tasks {
         }))
     }
 
-    /// Each handshake has its own task, so a slow client delays no other.
-    fn listen_outside(
+    /// Accepts clients with TLS, WebSocket, HTTP or lines of text. Each handshake has its own task,
+    /// so a slow client delays no other.
+    fn listen_with_handshakes(
         &mut self,
         listener: TcpListener,
         name: String,
         translator: Arc<Translator>,
-        (inbox, internal_sender): (Inbox, InternalSender),
+        inbox: Inbox,
+        internal_sender: InternalSender,
     ) -> AbortHandle {
         self.listeners.spawn(self.freeze_gate.clone().run(async move {
             let mut handshakes = JoinSet::new();
@@ -77,27 +84,13 @@ impl Tasks {
                     }
                     stream = accept(&listener, &name) => stream,
                 };
-                let (translator, inbox) = (Arc::clone(&translator), inbox.clone());
+                let translator = Arc::clone(&translator);
+                let inbox = inbox.clone();
                 let internal_sender = internal_sender.clone();
                 handshakes.spawn(async move {
                     let client = stream.peer_addr().ok();
-                    if translator.is_http() {
-                        let answered = translator.answer(stream, LocalConnector(inbox).for_http());
-                        if let Err(reason) = answered.await {
-                            internal_sender.send(InternalEvent::Refused { client, reason });
-                        }
-                        return;
-                    }
-                    match translator.accept(stream).await {
-                        Ok((pipe, relay)) => {
-                            let (stream, relay) = (Stream::Pipe(pipe), Some(relay));
-                            if !inbox.send(NetworkEvent::Accepted { stream, relay }).await {
-                                tracing::trace!("a client of a broker that has ended");
-                            }
-                        }
-                        Err(reason) => {
-                            internal_sender.send(InternalEvent::Refused { client, reason });
-                        }
+                    if let Err(reason) = admit_client(stream, &translator, inbox).await {
+                        internal_sender.send(InternalEvent::Refused { client, reason });
                     }
                 });
             }
@@ -107,13 +100,34 @@ impl Tasks {
     /// Starts a task that dials for a bridge, and sends the result to the owner.
     pub(in crate::net) fn dial(&mut self, dial: Dial, internal_sender: InternalSender) {
         self.dials.spawn(self.freeze_gate.clone().run(async move {
-            let (bridge, level) = (dial.bridge, dial.level);
+            let Dial { bridge, level, .. } = dial;
             internal_sender.send(match dial.run().await {
-                Ok((stream, relay)) => InternalEvent::Dialled { bridge, stream, level, relay },
+                Ok((stream, translation)) => {
+                    InternalEvent::Dialled { bridge, stream, level, translation }
+                }
                 Err(reason) => InternalEvent::Input(Input::DialFailed { bridge, reason }),
             });
         }));
     }
+}
+
+/// Does the handshakes with a client and hands its connection to the owner, or answers its HTTP
+/// requests. The error says why the client was refused.
+async fn admit_client(
+    stream: TcpStream,
+    translator: &Translator,
+    inbox: Inbox,
+) -> Result<(), String> {
+    if translator.is_http() {
+        return translator.answer(stream, LocalConnector(inbox).for_http()).await;
+    }
+    let (pipe, translation) = translator.accept(stream).await?;
+    let event =
+        NetworkEvent::Accepted { stream: Stream::Pipe(pipe), translation: Some(translation) };
+    if !inbox.send(event).await {
+        tracing::trace!("a client of a broker that has ended");
+    }
+    Ok(())
 }
 
 /// What a bridge dials.
@@ -121,18 +135,21 @@ pub(super) struct Dial {
     pub(in crate::net) bridge: BridgeNumber,
     pub(in crate::net) level: ProtocolLevel,
     pub(in crate::net) address: Address,
-    /// The cable to dial instead. It does TLS where it leaves the lab.
+    /// The cable (a proxy that injects faults) to dial instead. It gets plain MQTT, and does any
+    /// TLS towards the remote broker itself.
     pub(in crate::net) routed: Option<SocketAddr>,
     pub(in crate::net) tls: Option<Arc<BridgeTls>>,
 }
 
 impl Dial {
-    async fn run(self) -> Result<(Stream, Option<Relay>), String> {
+    async fn run(self) -> Result<(Stream, Option<Translation>), String> {
         let stream = dial(&self.address, self.routed).await?;
-        let Some(tls) = self.tls.filter(|_| self.routed.is_none()) else {
-            return Ok((Stream::Tcp(stream), None));
-        };
-        let (pipe, relay) = dial_tls(stream, &self.address.host, tls).await?;
-        Ok((Stream::Pipe(pipe), Some(relay)))
+        if self.routed.is_none()
+            && let Some(tls) = self.tls
+        {
+            let (pipe, translation) = dial_tls(stream, &self.address.host, tls).await?;
+            return Ok((Stream::Pipe(pipe), Some(translation)));
+        }
+        Ok((Stream::Tcp(stream), None))
     }
 }

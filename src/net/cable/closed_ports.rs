@@ -1,8 +1,10 @@
-//! Notices an attempt to connect to a closed port. Only Linux allows that.
+//! Notices an attempt to connect to a closed port, so that `twinboard test` knows when the user's
+//! program has tried to reach a broker that is down. Only Linux allows that.
 //!
-//! A listener that accepted the connection would change what the client sees: many libraries treat a refused connection
-//! and a closed one differently. So this listener drops all packets, and the client's socket stays in the state SYN-SENT,
-//! which `/proc/net` shows. Then the listener is closed, and the system refuses the client's second SYN.
+//! A listener that accepted the connection would change what the client sees: many libraries treat
+//! a refused connection and a closed one differently. So this listener drops all packets, and the
+//! client's socket stays in the state SYN-SENT, which `/proc/net` shows. Then the listener is
+//! closed, and the system refuses the client's second SYN.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -17,14 +19,15 @@ use crate::net::transport::bind::{BindError, bind_deaf};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Dropping it frees the ports at once.
+/// The ports that are being watched. Dropping this frees them at once.
 pub(crate) struct ClosedPorts {
     listeners: Arc<Mutex<Vec<TcpListener>>>,
     task: JoinHandle<()>,
 }
 
 impl ClosedPorts {
-    /// Counts the next attempt on `cable`, when it has failed.
+    /// Watches the addresses for one attempt to connect. Once it has failed, it is counted on
+    /// `cable`, the program's proxy, which keeps the count of its failed attempts.
     ///
     /// # Errors
     /// If another program has one of the ports.
@@ -59,17 +62,24 @@ impl Drop for ClosedPorts {
 
 /// Whether a socket waits for an answer from one of these ports of this machine. [proc_pid_net(5)]
 fn is_dialled(ports: &[u16]) -> bool {
-    const SYN_SENT: &str = "02";
     let tables = ["tcp", "tcp6"]
         .map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
-    let mut dialled = tables.iter().flat_map(|table| table.lines()).filter_map(|line| {
-        let mut columns = line.split_whitespace().skip(1);
-        let ((local, _), (remote, port)) =
-            (columns.next()?.split_once(':')?, columns.next()?.split_once(':')?);
-        columns.next().filter(|state| *state == SYN_SENT && local == remote)?;
-        u16::from_str_radix(port, 16).ok()
-    });
-    dialled.any(|port| ports.contains(&port))
+    let sockets = tables.iter().flat_map(|table| table.lines());
+    sockets.filter_map(dialled_port).any(|port| ports.contains(&port))
+}
+
+/// The port of this machine that the socket in a line of `/proc/net/tcp` is trying to connect to.
+/// For `0: 0100007F:D431 0100007F:075B 02 …`, that is 0x075B, or 1883.
+fn dialled_port(line: &str) -> Option<u16> {
+    const SYN_SENT: &str = "02";
+    let mut columns = line.split_whitespace().skip(1);
+    let (local_ip, _) = columns.next()?.split_once(':')?;
+    let (remote_ip, remote_port) = columns.next()?.split_once(':')?;
+    let state = columns.next()?;
+    if state != SYN_SENT || local_ip != remote_ip {
+        return None;
+    }
+    u16::from_str_radix(remote_port, 16).ok()
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -1,4 +1,8 @@
-//! The events that a live cable reports to its observer. Does not depend on the trace.
+//! Defines what a cable reports about its connections and packets. A cable is a proxy that can
+//! inject faults between a client (the dialer) and a broker.
+//!
+//! The world, which runs all brokers and cables of a system, gives each cable an [`Observer`] and
+//! records the events in its trace. This file does not depend on the trace.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,8 +30,8 @@ pub struct CableEvent {
 pub enum CableEventKind {
     /// The cable's listener accepted the connection.
     Opened { peer: Option<SocketAddr> },
-    /// One or more whole packets are forwarded without a change or delay. No bytes mean that the dialer is the first to
-    /// close the connection.
+    /// One or more whole packets are forwarded without a change or delay. No bytes mean that the
+    /// dialer is the first to close the connection.
     Forwarded { direction: Direction, bytes: Bytes },
     /// The cable decided on a packet that a fault affected or that waited.
     Affected {

@@ -1,5 +1,6 @@
-//! Forwards one direction of a connection through a live cable: reads bytes, applies the cable's
-//! faults to each packet, and writes. The rules of the faults are in `cable`.
+//! Forwards one direction of a connection through a cable, the proxy that injects faults between a
+//! client (the dialer) and a broker (the target). A [`Forwarder`] splits the bytes into packets,
+//! and its [`PacketQueue`] decides whether each is delayed, held, dropped, repeated or passed on.
 //!
 //! While no fault is set, whole packets are forwarded as they arrive. The bytes that wait are
 //! limited: to the system's buffers, [`MAX_WAITING_BYTES`] here, and one more packet of any size.
@@ -58,6 +59,7 @@ pub(super) enum ConnectionError {
 pub(super) struct Forwarder<'a> {
     source: &'a Stream,
     sink: &'a Stream,
+    /// The number of the connection.
     number: u64,
     direction: Direction,
     /// Bytes that were read and are not in the queue yet.
@@ -69,14 +71,17 @@ pub(super) struct Forwarder<'a> {
     tracker: &'a Mutex<ConnectionTracker>,
     /// Why the source ended, if it did not close the connection properly.
     read_error: Option<io::Error>,
+    /// Whether the source has no more bytes.
     ended: bool,
+    /// Whether [`SharedCable::held`] shows packets of this forwarder.
     holding: bool,
     cable: &'a SharedCable,
     status: watch::Receiver<CableStatus>,
     observer: &'a Observer,
 }
 
-/// Its task may be dropped at any time, for example with the broker of a bridge.
+/// Takes its packets out of [`SharedCable::held`]. The task may be dropped at any time, for example
+/// with the broker of a bridge.
 impl Drop for Forwarder<'_> {
     fn drop(&mut self) {
         if self.holding {
@@ -87,7 +92,8 @@ impl Drop for Forwarder<'_> {
 
 impl<'a> Forwarder<'a> {
     pub(in crate::net) fn new(
-        (source, sink): (&'a Stream, &'a Stream),
+        source: &'a Stream,
+        sink: &'a Stream,
         direction: Direction,
         unread: BytesMut,
         tracker: &'a Mutex<ConnectionTracker>,
@@ -124,7 +130,7 @@ impl<'a> Forwarder<'a> {
             self.show_held(&output);
             match output {
                 QueueOutput::Packet { bytes, arrived, decision } => {
-                    self.finish_packet(bytes, arrived, decision).await?;
+                    self.apply_decision(bytes, arrived, decision).await?;
                 }
                 QueueOutput::WaitUntil(until) => self.wait(Some(until)).await?,
                 QueueOutput::Empty if self.is_clear() => self.forward_unchanged().await?,
@@ -134,6 +140,7 @@ impl<'a> Forwarder<'a> {
         }
     }
 
+    /// Whether the cable has no fault.
     fn is_clear(&self) -> bool {
         self.status.borrow().clear
     }
@@ -141,7 +148,7 @@ impl<'a> Forwarder<'a> {
     /// Forwards whole packets as they arrive, until a fault is set or the source ends.
     async fn forward_unchanged(&mut self) -> Result<(), ConnectionError> {
         while self.is_clear() && !self.ended {
-            self.fill(None).await?;
+            self.read_once(None).await?;
             let count = self.complete_bytes();
             if count == 0 {
                 continue;
@@ -161,13 +168,13 @@ impl<'a> Forwarder<'a> {
 
     /// Waits until bytes arrive, the cable changes, or it is `until`.
     async fn wait(&mut self, until: Option<Duration>) -> Result<(), ConnectionError> {
-        self.fill(until).await?;
+        self.read_once(until).await?;
         self.queue_packets();
         Ok(())
     }
 
     /// Reads once. Returns without reading when the cable changes or it is `until`.
-    async fn fill(&mut self, until: Option<Duration>) -> Result<(), ConnectionError> {
+    async fn read_once(&mut self, until: Option<Duration>) -> Result<(), ConnectionError> {
         let until = until.map(|at| Instant::from_std(self.observer.clock.instant(at)));
         let reachable = self.status.borrow().reachable[self.direction as usize];
         let may_read = !self.ended && reachable && self.queue.waiting_bytes() < MAX_WAITING_BYTES;
@@ -185,7 +192,10 @@ impl<'a> Forwarder<'a> {
         match read {
             Ok(0) => self.ended = true,
             Ok(_) => {}
-            Err(error) => (self.read_error, self.ended) = (Some(error), true),
+            Err(error) => {
+                self.read_error = Some(error);
+                self.ended = true;
+            }
         }
         Ok(())
     }
@@ -208,7 +218,7 @@ impl<'a> Forwarder<'a> {
     fn queue_packets(&mut self) {
         let now = self.observer.clock.now();
         while !self.not_mqtt
-            && let Some(size) = self.first_size()
+            && let Some(size) = self.first_packet_size()
         {
             let bytes = self.unread.split_to(size).freeze();
             let decoded = self.tracker.lock().decode(self.direction, &bytes);
@@ -222,7 +232,8 @@ impl<'a> Forwarder<'a> {
         }
     }
 
-    fn first_size(&mut self) -> Option<usize> {
+    /// The size of the first unread packet, if it is complete. Notes if the bytes are not MQTT.
+    fn first_packet_size(&mut self) -> Option<usize> {
         let Ok(frame) = frame::first(&self.unread) else {
             self.not_mqtt = true;
             return None;
@@ -239,14 +250,16 @@ impl<'a> Forwarder<'a> {
         }
     }
 
-    async fn finish_packet(
+    /// Reports what the faults have decided about a packet, and carries that out.
+    async fn apply_decision(
         &mut self,
         bytes: Bytes,
         arrived_at: Duration,
         decision: Decision,
     ) -> Result<(), ConnectionError> {
-        let (direction, outcome, repeats) =
-            (self.direction, decision.outcome, decision.repeats.clone());
+        let direction = self.direction;
+        let outcome = decision.outcome;
+        let repeats = decision.repeats.clone();
         let copy = Bytes::copy_from_slice(&bytes);
         self.observer.report(
             self.number,
@@ -272,8 +285,12 @@ impl<'a> Forwarder<'a> {
     /// Writes all bytes. Waits, also in the middle of a packet, while a fault lets nothing pass: an
     /// unplugged cable does the same.
     async fn write(&mut self, mut bytes: &[u8]) -> Result<(), ConnectionError> {
-        let read_piece = || self.cable.with_cable(|cable| cable.piece_bytes(self.direction));
-        let piece_bytes = if self.is_clear() { None } else { read_piece() };
+        // A fault may split the bytes into pieces of this size.
+        let piece_bytes = if self.is_clear() {
+            None
+        } else {
+            self.cable.with_cable(|cable| cable.piece_bytes(self.direction))
+        };
         while !bytes.is_empty() {
             let direction = self.direction as usize;
             if !self.status.borrow().reachable[direction] {
@@ -320,6 +337,7 @@ impl<'a> Forwarder<'a> {
         }
     }
 
+    /// Updates [`SharedCable::held`], where the user sees which packets a fault holds back.
     fn show_held(&mut self, output: &QueueOutput) {
         let holds = *output == QueueOutput::Held && self.queue.waiting_bytes() > 0;
         if holds || self.holding {

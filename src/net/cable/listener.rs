@@ -1,5 +1,6 @@
-//! The listener of a live cable: its connections are forwarded to a target, with the faults that
-//! are set on a [`SharedCable`].
+//! Accepts the connections of a cable, the proxy between a client or bridge (the dialer) and a
+//! broker (the target). Each connection is forwarded with the faults that are set on a
+//! [`SharedCable`], and its packets are reported to an [`Observer`].
 //!
 //! ```text
 //! dialer ---> listener [ ProxiedConnection, … ] ---> target
@@ -29,15 +30,17 @@ use crate::net::transport::accept::Server;
 use crate::net::transport::pipe::Pipe;
 use crate::net::transport::stream::Stream;
 
+/// Where a cable forwards its connections to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// Each new connection is reset.
     Nowhere,
+    /// A broker in this process, which is reached without a socket.
     Local(LocalConnector),
     Addr(SocketAddr),
-    /// To a host by its name, which is looked up for each connection.
+    /// A host by its name, which is looked up for each connection.
     Host(Address),
-    /// The same with TLS, which begins behind the cable.
+    /// A host that wants TLS. The cable gets plain MQTT, and encrypts it towards the host.
     Tls(Address, Arc<BridgeTls>),
 }
 
@@ -63,7 +66,10 @@ impl CableConnector {
         self.cable.count_attempt();
         let status = self.cable.watch();
         let current = *status.borrow();
-        (current.state != CableState::Cut).then(|| ProxiedConnection {
+        if current.state == CableState::Cut {
+            return None;
+        }
+        Some(ProxiedConnection {
             number: self.observer.next_connection(),
             status,
             cuts_at_accept: current.cuts,
@@ -73,7 +79,29 @@ impl CableConnector {
         })
     }
 
-    /// Serves a client with HTTP. The server stands for a part of the broker, so it answers only while that runs.
+    /// Serves a client that the listener has accepted, until its connection ends.
+    async fn serve(
+        self,
+        client: TcpStream,
+        translator: Option<Arc<Translator>>,
+        switchboard: Option<Switchboard>,
+    ) {
+        if let Some(translator) = &translator
+            && translator.is_http()
+        {
+            return self.answer_requests(client, translator).await;
+        }
+        let Some(connection) = self.new_connection(switchboard) else {
+            return reset(Stream::Tcp(client));
+        };
+        match translator {
+            None => connection.run(Stream::Tcp(client)).await,
+            Some(translator) => connection.run_with_handshakes(client, &translator).await,
+        }
+    }
+
+    /// Serves a client with HTTP. The server stands for a part of the broker, so it answers only
+    /// while that runs.
     async fn answer_requests(self, client: TcpStream, translator: &Translator) {
         let mut target = self.target.clone();
         if self.is_cut() || *target.borrow() == Target::Nowhere {
@@ -103,7 +131,7 @@ impl CableConnector {
             Box::pin(async move {
                 let connection = connection.ok_or("the cable is cut")?;
                 let (near, far) = Pipe::pair_for(client);
-                // It ends when the request drops its end.
+                // The task ends when the request drops its end of the pipe.
                 tokio::spawn(connection.run(Stream::Pipe(far)));
                 Ok(Stream::Pipe(near))
             })
@@ -144,7 +172,8 @@ impl CableListener {
         Self::listen_with(listener, (translator, None), cable, target, observer)
     }
 
-    /// As [`Self::listen`]. A public port has a switchboard.
+    /// Starts as [`Self::listen`] does. A broker's public port, which many clients share, also has
+    /// a switchboard to tell them apart.
     pub(crate) fn listen_with(
         listener: TcpListener,
         (translator, switchboard): (Option<Arc<Translator>>, Option<Switchboard>),
@@ -154,23 +183,8 @@ impl CableListener {
     ) -> io::Result<Self> {
         let (target_sender, target) = watch::channel(target);
         let connector = CableConnector { cable, target, observer };
-        let server = Server::start(listener, "cable", move |near| {
-            let (connector, translator) = (connector.clone(), translator.clone());
-            let switchboard = switchboard.clone();
-            async move {
-                match translator {
-                    Some(translator) if translator.is_http() => {
-                        connector.answer_requests(near, &translator).await;
-                    }
-                    translator => match (connector.new_connection(switchboard), translator) {
-                        (None, _) => reset(Stream::Tcp(near)),
-                        (Some(connection), None) => connection.run(Stream::Tcp(near)).await,
-                        (Some(connection), Some(translator)) => {
-                            connection.run_outside(near, &translator).await;
-                        }
-                    },
-                }
-            }
+        let server = Server::start(listener, "cable", move |client| {
+            connector.clone().serve(client, translator.clone(), switchboard.clone())
         })?;
         Ok(Self { server, target: target_sender })
     }

@@ -1,5 +1,9 @@
-//! One connection through a live cable: an accepted stream and a dialled one, and a [`Forwarder`]
-//! for each direction. The dialled stream is a pipe if the target is a broker in this process.
+//! Runs one connection through a cable, the proxy that injects faults between a client (the dialer)
+//! and a broker (the target). It has the accepted stream `near`, the dialled stream `far`, and a
+//! [`Forwarder`] for each direction. `far` is a pipe if the target is in this process.
+//!
+//! A cut resets both streams. A silent cable lets nothing pass, and neither end notices. `early`
+//! has the bytes that were read from the dialer before the target was dialled.
 //!
 //! ```text
 //! dialer <--- near | Forwarder, out ---> | far ---> target
@@ -22,7 +26,7 @@ use super::event::CableEventKind;
 use super::forwarder::{ConnectionError, Forwarder, READ_BYTES};
 use super::listener::{CableConnector, Target};
 use super::shared_cable::CableStatus;
-use super::switchboard::{Switchboard, Way};
+use super::switchboard::{Routing, Switchboard};
 use crate::cable::{CLOSED_BY_BOTH, CableState, ConnectionTracker, Direction};
 use crate::net::handshakes::{Translator, dial_tls};
 use crate::net::transport::dial::{self, DIAL_LIMIT};
@@ -31,7 +35,8 @@ use crate::net::transport::stream::{ResettableStream, Stream};
 
 /// How long the receiver of the last packet before a cut has to read it.
 const LINGER_LIMIT: Duration = Duration::from_secs(10);
-/// After the target has closed a connection, the dialer has this time to do the same. Then the connection has ended anyway.
+/// After the target has closed a connection, the dialer has this time to do the same. Then the
+/// connection has ended anyway.
 const CLOSING_TIME: Duration = Duration::from_millis(250);
 
 pub(in crate::net) struct ProxiedConnection {
@@ -42,19 +47,20 @@ pub(in crate::net) struct ProxiedConnection {
     pub(in crate::net) cuts_at_accept: u64,
     /// The stream to the target, if that was dialled already.
     pub(in crate::net) dialled: Option<Stream>,
-    /// It decides about the connections at a public port.
+    /// At a broker's public port, this can cut off the client or move it to another cable.
     pub(in crate::net) switchboard: Option<Switchboard>,
     pub(in crate::net) connector: CableConnector,
 }
 
 impl ProxiedConnection {
-    /// Does the handshakes with a client that uses TLS or WebSocket, and runs.
-    pub(super) async fn run_outside(self, client: TcpStream, translator: &Translator) {
-        let (number, observer) = (self.number, self.connector.observer.clone());
+    /// Does the handshakes with a client that uses TLS, WebSocket or text, and then runs.
+    pub(super) async fn run_with_handshakes(self, client: TcpStream, translator: &Translator) {
+        let number = self.number;
+        let observer = self.connector.observer.clone();
         let peer = client.peer_addr().ok();
         match translator.accept(client).await {
-            Ok((near, relay)) => {
-                tokio::join!(self.run(Stream::Pipe(near)), relay.run());
+            Ok((near, translation)) => {
+                tokio::join!(self.run(Stream::Pipe(near)), translation.run());
             }
             Err(reason) => {
                 observer.report(number, CableEventKind::Opened { peer });
@@ -69,16 +75,19 @@ impl ProxiedConnection {
         if !self.choose_cable(&near, &mut early).await {
             return reset(near);
         }
-        let (number, observer) = (self.number, self.connector.observer.clone());
+        let number = self.number;
+        let observer = self.connector.observer.clone();
         observer.report(number, CableEventKind::Opened { peer: near.client().address });
-        let (mut status, cuts) = (self.status.clone(), self.cuts_at_accept);
-        // `wait_for` returns a read guard. It must be gone before `select!` drops the forwarders, which write the status.
+        let mut status = self.status.clone();
+        let cuts = self.cuts_at_accept;
+        // `wait_for` returns a read guard. It must be gone before `select!` drops the forwarders,
+        // which write the status.
         let cut = async { drop(status.wait_for(|status| status.cuts != cuts).await) };
         let mut far = None;
         let result = tokio::select! {
             biased;
             () = cut => Err(ConnectionError::Cut),
-            result = self.connect_and_forward((&near, early), &mut far) => result,
+            result = self.connect_and_forward(&near, early, &mut far) => result,
         };
 
         let reason = match &result {
@@ -104,15 +113,18 @@ impl ProxiedConnection {
         }
     }
 
-    /// Moves the connection of a program to that program's cable. Returns false if its client is cut off.
+    /// Moves the connection of a program to that program's cable. Returns false if its client is
+    /// cut off.
     async fn choose_cable(&mut self, near: &Stream, early: &mut BytesMut) -> bool {
         let Some(switchboard) = &self.switchboard else { return true };
-        match switchboard.way(near, early).await {
-            Way::Public => true,
-            Way::Cut => false,
-            Way::Program(cable, observer) => {
-                (self.status, self.switchboard) = (cable.watch(), None);
-                (self.connector.cable, self.connector.observer) = (cable, observer);
+        match switchboard.route(near, early).await {
+            Routing::Public => true,
+            Routing::Cut => false,
+            Routing::Program(cable, observer) => {
+                self.status = cable.watch();
+                self.switchboard = None;
+                self.connector.cable = cable;
+                self.connector.observer = observer;
                 self.connector.cable.count_attempt();
                 let status = *self.status.borrow();
                 self.cuts_at_accept = status.cuts;
@@ -125,10 +137,28 @@ impl ProxiedConnection {
     /// both ends have closed the connection. The dialled stream is left in `far`.
     async fn connect_and_forward(
         &mut self,
-        (near, mut early): (&Stream, BytesMut),
+        near: &Stream,
+        mut early: BytesMut,
         far: &mut Option<ResettableStream>,
     ) -> Result<(), ConnectionError> {
         self.wait_while_silent(near, &mut early).await?;
+        let stream = self.connect_to_target(near).await?;
+        let far = far.insert(ResettableStream { stream, reset: Arc::new(AtomicBool::new(true)) });
+        let tracker = Mutex::new(ConnectionTracker::default());
+        let out = Forwarder::new(near, &far.stream, Direction::Out, early, &tracker, self);
+        let back =
+            Forwarder::new(&far.stream, near, Direction::In, BytesMut::new(), &tracker, self);
+        let forwarded = self.forward(out, back);
+        let Some(switchboard) = &self.switchboard else { return forwarded.await };
+        let client_id = || tracker.lock().client().cloned();
+        tokio::select! {
+            result = forwarded => result,
+            () = switchboard.until_cut(self.number, client_id) => Err(ConnectionError::Cut),
+        }
+    }
+
+    /// Opens the stream to the target, or to a stand-in while the cable refuses each CONNECT.
+    async fn connect_to_target(&mut self, near: &Stream) -> Result<Stream, ConnectionError> {
         let target = self.connector.target.borrow().clone();
         let dialled = match self.dialled.take() {
             Some(dialled) => Ok(dialled),
@@ -136,26 +166,14 @@ impl ProxiedConnection {
             None => dial_target(&target, &near.client()).await,
         };
         self.connector.cable.set_dial_failure(dialled.as_ref().err().cloned());
-        let stream = match dialled {
-            Ok(stream) => stream,
-            Err(reason) => {
-                // The dialer cannot learn of the failure while the cable is silent.
-                let passes =
-                    self.status.wait_for(|status| status.state != CableState::Silent).await;
-                return Err(passes
-                    .map_or(ConnectionError::Stopped, |_| ConnectionError::Unreachable(reason)));
-            }
+        let reason = match dialled {
+            Ok(stream) => return Ok(stream),
+            Err(reason) => reason,
         };
-        let far = far.insert(ResettableStream { stream, reset: Arc::new(AtomicBool::new(true)) });
-        let tracker = Mutex::new(ConnectionTracker::default());
-        let out = Forwarder::new((near, &far.stream), Direction::Out, early, &tracker, self);
-        let back =
-            Forwarder::new((&far.stream, near), Direction::In, BytesMut::new(), &tracker, self);
-        let forwarded = self.forward(out, back);
-        let Some(switchboard) = &self.switchboard else { return forwarded.await };
-        tokio::select! {
-            result = forwarded => result,
-            () = switchboard.until_cut(self.number, || tracker.lock().client().cloned()) => Err(ConnectionError::Cut),
+        // The dialer cannot learn of the failure while the cable is silent.
+        match self.status.wait_for(|status| status.state != CableState::Silent).await {
+            Ok(_) => Err(ConnectionError::Unreachable(reason)),
+            Err(_) => Err(ConnectionError::Stopped),
         }
     }
 
@@ -165,12 +183,15 @@ impl ProxiedConnection {
         out: Forwarder<'_>,
         back: Forwarder<'_>,
     ) -> Result<(), ConnectionError> {
-        let (mut out, mut back) = (pin!(out.run()), pin!(back.run()));
+        let mut out = pin!(out.run());
+        let mut back = pin!(back.run());
         tokio::select! {
             biased;
             result = &mut out => {
                 result?;
-                let end = CableEventKind::Forwarded { direction: Direction::Out, bytes: Bytes::new() };
+                // An event without bytes says that the dialer has closed first.
+                let bytes = Bytes::new();
+                let end = CableEventKind::Forwarded { direction: Direction::Out, bytes };
                 self.connector.observer.report(self.number, end);
                 return back.await;
             }
@@ -229,9 +250,9 @@ pub(in crate::net) async fn dial_target(
             Target::Tls(address, tls) => {
                 let stream = dial::dial(address, None).await?;
                 let dialled = Box::pin(dial_tls(stream, &address.host, Arc::clone(tls)));
-                let (pipe, relay) = dialled.await?;
-                // It ends soon after the pipe.
-                tokio::spawn(relay.run());
+                let (pipe, translation) = dialled.await?;
+                // The task ends soon after the pipe.
+                tokio::spawn(translation.run());
                 Ok(Stream::Pipe(pipe))
             }
         }
@@ -239,6 +260,7 @@ pub(in crate::net) async fn dial_target(
     timeout(DIAL_LIMIT, dialled).await.unwrap_or_else(|_| Err("no answer".to_owned()))
 }
 
+/// Appends what the dialer has sent, without waiting. Fails if it has closed the connection.
 fn read_early(near: &Stream, early: &mut BytesMut) -> Result<(), ConnectionError> {
     early.reserve(READ_BYTES);
     match near.try_read(early) {

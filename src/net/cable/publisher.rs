@@ -1,4 +1,6 @@
-//! Publishes messages through a cable, on a connection of their own.
+//! Publishes the messages with which `twinboard test` tests a user's program. They go to the broker
+//! on a connection of their own, through a cable (a proxy), which reports them like all other
+//! traffic.
 
 use std::io;
 use std::time::Duration;
@@ -15,7 +17,8 @@ use crate::net::transport::stream::Stream;
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 
 impl CableConnector {
-    /// Returns when the broker has accepted the client. The messages, which must have QoS 1, follow soon.
+    /// Connects, and returns when the broker has accepted the client. A task then publishes the
+    /// messages, which must have QoS 1, each after the PUBACK of the one before.
     ///
     /// # Errors
     /// If the broker does not accept it.

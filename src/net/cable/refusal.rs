@@ -1,4 +1,6 @@
-//! Stands for a broker that is not ready for clients.
+//! Imitates a broker that is not ready for clients. `twinboard test` uses it to see whether a
+//! program tries again after a refusal: the program's cable (its proxy) then leads here, and not to
+//! the real broker.
 
 use bytes::BytesMut;
 
@@ -12,7 +14,8 @@ use crate::net::transport::stream::Stream;
 pub(super) fn unavailable_broker() -> Stream {
     let (near, far) = Pipe::pair();
     tokio::spawn(async move {
-        let (client, mut bytes) = (Stream::Pipe(far), BytesMut::new());
+        let client = Stream::Pipe(far);
+        let mut bytes = BytesMut::new();
         let connect = read_connect(&client, &mut BytesMut::new()).await?;
         let answer = ConnAck {
             session_present: false,

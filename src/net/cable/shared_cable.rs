@@ -1,5 +1,8 @@
-//! A [`Cable`] that is shared by the tasks of its connections and the callers that set faults.
-//! Does not depend on sockets.
+//! Shares the state of a cable, the proxy that injects faults between a client and a broker.
+//!
+//! Callers set faults on the [`Cable`], and the tasks of its connections watch a [`CableStatus`] to
+//! learn of them. The tasks leave here what the user wants to see: the packets that a fault holds
+//! back, and the failed attempts to connect. This file does not depend on sockets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,8 +24,10 @@ struct Inner {
     cable: Mutex<Cable>,
     /// A copy of the values that change rarely, so that readers do not lock the cable.
     status: watch::Sender<CableStatus>,
+    /// The packets that a fault holds back, by connection number and direction.
     held: Mutex<BTreeMap<(u64, Direction), Vec<Bytes>>>,
     attempts: Mutex<AttemptCounter>,
+    /// Whether each CONNECT is answered with "server unavailable".
     refuses: AtomicBool,
     /// Why the last connection did not reach its target.
     dial_failure: Mutex<Option<String>>,
@@ -32,9 +37,22 @@ struct Inner {
 #[derive(Debug, Default)]
 struct AttemptCounter {
     count: u64,
-    /// When the present second began, and its attempts.
-    second: Option<(Instant, u32)>,
+    /// When the present second began. It begins with an attempt.
+    second_began: Option<Instant>,
+    count_in_second: u32,
     most_per_second: u32,
+}
+
+impl AttemptCounter {
+    fn add_attempt(&mut self) {
+        if self.second_began.is_none_or(|began| began.elapsed() >= Duration::from_secs(1)) {
+            self.second_began = Some(Instant::now());
+            self.count_in_second = 0;
+        }
+        self.count += 1;
+        self.count_in_second += 1;
+        self.most_per_second = self.most_per_second.max(self.count_in_second);
+    }
 }
 
 /// The values of a cable that its connections read often.
@@ -89,7 +107,8 @@ impl SharedCable {
         self.update_status(&cable);
     }
 
-    /// Why the last connection did not reach its target. Its dialer has seen only that the cable closed it.
+    /// Why the last connection did not reach its target. Its dialer has seen only that the cable
+    /// closed it.
     pub(crate) fn dial_failure(&self) -> Option<String> {
         self.0.dial_failure.lock().clone()
     }
@@ -108,6 +127,7 @@ impl SharedCable {
         self.0.refuses.load(Ordering::Acquire)
     }
 
+    /// A copy of the cable with the faults that it has now.
     pub fn now(&self) -> Cable {
         self.0.cable.lock().clone()
     }
@@ -121,13 +141,14 @@ impl SharedCable {
         self.0.status.subscribe()
     }
 
-    /// How often somebody has tried to connect while the cable was cut or silent: in all, and at most in one second.
+    /// How often somebody has tried to connect while the cable was cut or silent: in all, and at
+    /// most in one second.
     pub(crate) fn attempts(&self) -> (u64, u32) {
         let attempts = self.0.attempts.lock();
         (attempts.count, attempts.most_per_second)
     }
 
-    /// Notes that somebody tries to connect.
+    /// Counts an attempt to connect, if the cable is cut or silent.
     pub(super) fn count_attempt(&self) {
         let state = self.0.status.borrow().state;
         if state != CableState::Whole {
@@ -136,14 +157,7 @@ impl SharedCable {
     }
 
     pub(super) fn count_failed_attempt(&self) {
-        let mut attempts = self.0.attempts.lock();
-        let second = attempts.second.filter(|(start, _)| start.elapsed() < Duration::from_secs(1));
-        let (start, count) =
-            second.map_or_else(|| (Instant::now(), 1), |(start, count)| (start, count + 1));
-        attempts.count += 1;
-        attempts.second = Some((start, count));
-        attempts.most_per_second = attempts.most_per_second.max(count);
-        drop(attempts);
+        self.0.attempts.lock().add_attempt();
         self.0.status.send_modify(|status| status.changes += 1);
     }
 

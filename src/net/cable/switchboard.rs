@@ -1,5 +1,8 @@
-//! Tells the clients at public ports apart. A client can be cut off by itself, and a program that dials the public port is
-//! moved to its own cable.
+//! Tells apart the clients at a broker's public ports, the ports that its config file names.
+//!
+//! Faults are set on cables (proxies), and all these clients share one cable. With the switchboard,
+//! a single client can still be cut off. And if a user's program has a cable of its own but
+//! connects to the public port, its connection is moved to that cable, so that its faults apply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -23,7 +26,7 @@ use crate::net::transport::stream::Stream;
 /// A client that has not sent its CONNECT within this time is forwarded without it.
 const CONNECT_TIME: Duration = Duration::from_secs(2);
 
-/// Clones are the same switchboard.
+/// The programs to recognize and the clients to cut off. Clones are the same switchboard.
 #[derive(Clone, Default)]
 pub(crate) struct Switchboard {
     programs: Arc<Mutex<BTreeMap<ClientId, ProgramRoute>>>,
@@ -49,15 +52,18 @@ struct Cuts {
 }
 
 /// Where a new connection goes.
-pub(super) enum Way {
+pub(super) enum Routing {
+    /// It stays on the cable of the public ports.
     Public,
+    /// It moves to the cable of a program.
     Program(SharedCable, Observer),
+    /// It is reset, because its client is cut off.
     Cut,
 }
 
 impl Switchboard {
-    /// Moves the new connections from this machine that have this client id, or that the program owns, to a cable. `None`
-    /// ends that.
+    /// Moves the new connections from this machine that have this client id, or that the program
+    /// owns, to a cable. `None` ends that.
     pub(crate) fn set_program(&self, client: &ClientId, route: Option<ProgramRoute>) {
         match route {
             Some(route) => self.programs.lock().insert(client.clone(), route),
@@ -68,8 +74,11 @@ impl Switchboard {
     /// Ends the connection of a client and refuses its new ones, or accepts them again.
     pub(crate) fn set_cut(&self, client: &ClientId, is_cut: bool) {
         self.cuts.send_modify(|cuts| {
-            cuts.clients.remove(client);
-            cuts.clients.extend(is_cut.then(|| client.clone()));
+            if is_cut {
+                cuts.clients.insert(client.clone());
+            } else {
+                cuts.clients.remove(client);
+            }
         });
     }
 
@@ -88,28 +97,31 @@ impl Switchboard {
         self.cuts.borrow().clients.clone()
     }
 
-    /// Decides about a new connection. If that needs its CONNECT, its first bytes are read into `early`.
-    pub(super) async fn way(&self, near: &Stream, early: &mut BytesMut) -> Way {
+    /// Decides about a new connection. If that needs its CONNECT, its first bytes are read into
+    /// `early`.
+    pub(super) async fn route(&self, near: &Stream, early: &mut BytesMut) -> Routing {
         if self.programs.lock().is_empty() && self.cuts.borrow().clients.is_empty() {
-            return Way::Public;
+            return Routing::Public;
         }
-        if let Some(route) = self.owner(near.client().address).await {
-            return Way::Program(route.cable, route.observer);
+        if let Some(route) = self.route_of_owning_program(near.client().address).await {
+            return Routing::Program(route.cable, route.observer);
         }
         let Ok(Some(Connect { client_id: client, .. })) =
             timeout(CONNECT_TIME, read_connect(near, early)).await
         else {
-            return Way::Public;
+            return Routing::Public;
         };
         let is_local = near.client().address.is_none_or(|address| address.ip().is_loopback());
-        match self.programs.lock().get(&client).filter(|_| is_local) {
-            Some(route) => Way::Program(route.cable.clone(), route.observer.clone()),
-            None if self.cuts.borrow().clients.contains(&client) => Way::Cut,
-            None => Way::Public,
+        match self.programs.lock().get(&client) {
+            Some(route) if is_local => {
+                Routing::Program(route.cable.clone(), route.observer.clone())
+            }
+            _ if self.cuts.borrow().clients.contains(&client) => Routing::Cut,
+            _ => Routing::Public,
         }
     }
 
-    async fn owner(&self, address: Option<SocketAddr>) -> Option<ProgramRoute> {
+    async fn route_of_owning_program(&self, address: Option<SocketAddr>) -> Option<ProgramRoute> {
         let address = address.filter(|address| address.ip().is_loopback())?;
         let routes: Vec<_> = self.programs.lock().values().cloned().collect();
         let find = move || routes.into_iter().find(|route| (route.owns)(address));
@@ -127,7 +139,8 @@ impl Switchboard {
     }
 }
 
-/// None if the connection does not begin with a CONNECT.
+/// Reads the client's CONNECT, and leaves all bytes in `early`, so that they can be forwarded.
+/// Returns `None` if the connection does not begin with a CONNECT.
 pub(super) async fn read_connect(near: &Stream, early: &mut BytesMut) -> Option<Connect> {
     loop {
         if let Some(frame) = frame::first(early).ok()? {
@@ -139,6 +152,8 @@ pub(super) async fn read_connect(near: &Stream, early: &mut BytesMut) -> Option<
             return None;
         }
         early.reserve(READ_BYTES - early.len());
-        near.read(early).await.ok().filter(|count| *count > 0)?;
+        if near.read(early).await.ok()? == 0 {
+            return None;
+        }
     }
 }

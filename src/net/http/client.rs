@@ -1,5 +1,8 @@
-//! The MQTT client of one HTTP request. The broker sees it as any other client, with the user name
-//! and the password of the request.
+//! Carries out a request to a broker's HTTP interface as a short-lived MQTT client.
+//!
+//! The broker sees it as any other client, with the user name and the password of the request, so
+//! HTTP needs no access rules of its own. A handler that takes a [`RequestClient`] as an argument
+//! runs only after the broker has accepted the login.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -39,7 +42,7 @@ impl<S: Sync> FromRequestParts<S> for RequestClient {
             properties: Properties::of(&[http::PROPERTY]),
             ..Connect::unknown(ProtocolLevel::V5)
         };
-        answered(Self::connect(&caller, connect)).await
+        within_answer_limit(Self::connect(&caller, connect)).await
     }
 }
 
@@ -64,11 +67,11 @@ impl RequestClient {
     /// Publishes the message. The broker has it when this returns; if it is for a bridge, the
     /// remote broker has it.
     pub(super) async fn publish(self, message: &Message) -> Result<(), Error> {
-        answered(self.publish_without_limit(message)).await
+        within_answer_limit(self.publish_without_limit(message)).await
     }
 
     async fn publish_without_limit(mut self, message: &Message) -> Result<(), Error> {
-        let id = (message.qos > QoS::AtMostOnce).then_some(PacketId::MIN);
+        let id = if message.qos == QoS::AtMostOnce { None } else { Some(PacketId::MIN) };
         self.send(Packet::Publish(Publish::of(message, id))).await?;
         if id.is_none() {
             // The broker answers this after it has handled the message.
@@ -92,35 +95,36 @@ impl RequestClient {
             StatusCode::from_u16(http::status(reason, http::is_for_bridge(&message.topic)));
         let status = status.unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
         if !status.is_success() {
-            return Err(Error::new(status, refusal(reason, message)));
+            return Err(Error::new(status, refusal_text(reason, message)));
         }
         self.send(Packet::Disconnect(Notice::default())).await
     }
 
     /// What the broker publishes below `$SYS`, as far as the user may read it.
     pub(super) async fn statistics(mut self) -> Result<BTreeMap<String, String>, Error> {
-        answered(async {
+        within_answer_limit(async {
             let all = Filter::parse("$SYS/#").expect("a filter");
             let subscribe = Subscribe::new(PacketId::MIN, vec![(all, QoS::AtMostOnce.into())]);
             self.send(Packet::Subscribe(subscribe)).await?;
+            // The values are retained messages, and the PINGRESP follows the last of them.
             self.send(Packet::PingReq).await?;
-            let mut found = BTreeMap::new();
+            let mut statistics = BTreeMap::new();
             loop {
                 match self.0.receive().await.map_err(Error::unavailable)? {
                     Packet::Publish(publish) => {
                         let text = String::from_utf8_lossy(&publish.payload).into_owned();
-                        found.insert(publish.topic.as_str().to_owned(), text);
+                        statistics.insert(publish.topic.as_str().to_owned(), text);
                     }
                     Packet::PingResp => break,
                     _ => {}
                 }
             }
             self.send(Packet::Disconnect(Notice::default())).await?;
-            if found.is_empty() {
+            if statistics.is_empty() {
                 let text = "this user may not read `$SYS/#`, or the broker has `sys_interval 0`";
                 return Err(Error::new(StatusCode::FORBIDDEN, text));
             }
-            Ok(found)
+            Ok(statistics)
         })
         .await
     }
@@ -130,14 +134,14 @@ impl RequestClient {
     }
 }
 
-async fn answered<T>(work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+async fn within_answer_limit<T>(work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     timeout(http::ANSWER_LIMIT, work).await.unwrap_or_else(|_| {
         let text = "the broker has not answered for 10 seconds: a message may still arrive";
         Err(Error::new(StatusCode::GATEWAY_TIMEOUT, text))
     })
 }
 
-fn refusal(reason: Reason, message: &Message) -> String {
+fn refusal_text(reason: Reason, message: &Message) -> String {
     let topic = &message.topic;
     match reason {
         Reason::NotAuthorized => format!("this user may not publish to {topic}: see `acl_file`"),
@@ -157,8 +161,8 @@ fn refusal(reason: Reason, message: &Message) -> String {
     }
 }
 
-/// The user name and the password of a request. The first of these counts: the header `X-API-Key`, the header
-/// `Authorization`, the parameter `api_key`.
+/// The user name and the password of a request. The first of these counts: the header `X-API-Key`,
+/// the header `Authorization`, the parameter `api_key`.
 fn login(
     headers: &HeaderMap,
     query: Option<&str>,
@@ -175,12 +179,12 @@ fn login(
     } else {
         return Ok((None, None));
     };
-    // What CONNECT cannot contain is the key of no user.
+    // The key must fit into a CONNECT: UTF-8 without NUL, of at most 65,535 bytes.
     let key = key.and_then(|key| String::from_utf8(key).ok());
     let key = key.filter(|key| u16::try_from(key.len()).is_ok() && !key.contains('\0'));
     let key = key.ok_or_else(|| {
-        let text = "the login cannot be read: send `X-API-Key: KEY`, `Authorization: Bearer KEY` or \
-                    `Authorization: Basic …`";
+        let text = "the login cannot be read: send `X-API-Key: KEY`, `Authorization: Bearer KEY` \
+                    or `Authorization: Basic …`";
         Error::new(StatusCode::UNAUTHORIZED, text)
     })?;
     let (name, password) = http::login_of_key(&key);

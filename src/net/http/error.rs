@@ -1,4 +1,5 @@
-//! The answer to a request that has failed.
+//! Turns a failed request to a broker's HTTP interface into its answer: a status code, and a JSON
+//! body that says what was wrong. The handlers in `routes.rs` return this [`Error`].
 
 use std::fmt::Display;
 

@@ -1,4 +1,6 @@
-//! The HTTP interface of a broker. It owns its server, and may use `transport`.
+//! Lets HTTP clients publish messages and read a broker's status, at a listener with `protocol
+//! http_api`. `server` serves the connections, `routes` has the handlers, and `client` turns a
+//! request into MQTT. Of the rest of `net`, this module uses only `transport`.
 
 pub(super) mod client;
 mod error;

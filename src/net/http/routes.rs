@@ -1,4 +1,7 @@
-//! The routes of a broker's HTTP interface, and their answers.
+//! Answers the requests to a broker's HTTP interface: publishing, status, health and metrics.
+//!
+//! A handler asks the broker as an MQTT client ([`RequestClient`]), and takes the statistics from
+//! `$SYS`. utoipa copies the doc comments of handlers and schemas into the OpenAPI description.
 //!
 //! The paths below `/api/v1` are those of mosquitto 2.1. `GET /openapi.json` describes all.
 
@@ -32,12 +35,18 @@ use crate::net::transport::query::QueryClient;
 
 /// What the answers say of the broker's settings.
 #[derive(Clone)]
-pub(super) struct Facts {
+pub(super) struct BrokerFacts {
     listeners: Vec<ListenerFacts>,
-    /// The name of each bridge, and where its state is published.
-    bridges: Vec<(String, String)>,
-    /// `message_size_limit`.
+    bridges: Vec<BridgeFacts>,
+    /// The setting `message_size_limit`.
     max_payload_bytes: usize,
+}
+
+#[derive(Clone)]
+struct BridgeFacts {
+    name: String,
+    /// Where the bridge publishes whether it is connected, as `1` or `0`.
+    state_topic: String,
 }
 
 /// A listener, as mosquitto describes it.
@@ -126,12 +135,14 @@ struct Status {
     bridges: Vec<BridgeStatus>,
 }
 
+/// The payloads below `$SYS`, by topic.
 type Statistics = BTreeMap<String, String>;
 
 /// How long the check of a broker's health may take.
 const HEALTH_LIMIT: Duration = Duration::from_secs(3);
 
-pub(super) fn routes() -> OpenApiRouter {
+/// The part of the OpenAPI description that no route gives: the title, and the ways to log in.
+fn api_description() -> openapi::OpenApi {
     let scheme = |scheme, text: &str| {
         let scheme = HttpBuilder::new().scheme(scheme).description(Some(text));
         SecurityScheme::Http(scheme.build())
@@ -162,7 +173,11 @@ pub(super) fn routes() -> OpenApiRouter {
             SecurityRequirement::new("key_in_header", none.clone()),
             SecurityRequirement::new("key_in_query", none),
         ]));
-    OpenApiRouter::<()>::with_openapi(openapi::OpenApi::from(description))
+    openapi::OpenApi::from(description)
+}
+
+pub(super) fn routes() -> OpenApiRouter {
+    OpenApiRouter::<()>::with_openapi(api_description())
         .routes(routes!(publish))
         .routes(routes!(broker_status))
         .routes(routes!(status))
@@ -191,7 +206,7 @@ pub(super) fn routes() -> OpenApiRouter {
 ))]
 async fn publish(
     client: RequestClient,
-    Extension(facts): Extension<Arc<Facts>>,
+    Extension(facts): Extension<Arc<BrokerFacts>>,
     body: Result<Json<Publication>, JsonRejection>,
 ) -> Result<Json<PublishAnswer>, Error> {
     let Json(publication) = body?;
@@ -221,16 +236,13 @@ async fn broker_status(client: RequestClient) -> Result<Json<BrokerStatus>, Erro
 ))]
 async fn status(
     client: RequestClient,
-    Extension(facts): Extension<Arc<Facts>>,
+    Extension(facts): Extension<Arc<BrokerFacts>>,
 ) -> Result<Json<Status>, Error> {
-    let found = client.statistics().await?;
-    let bridges = facts.bridges(&found);
-    let bridges = bridges.map(|(name, connected, queued)| BridgeStatus {
-        name: name.clone(),
-        connected,
-        queued_messages: queued,
-    });
-    Ok(Json(Status { broker: BrokerStatus::of(&found), bridges: bridges.collect() }))
+    let statistics = client.statistics().await?;
+    Ok(Json(Status {
+        broker: BrokerStatus::of(&statistics),
+        bridges: facts.bridge_statuses(&statistics),
+    }))
 }
 
 /// Whether the broker works
@@ -243,12 +255,12 @@ async fn status(
 ))]
 async fn healthz(Extension(caller): Extension<Arc<Caller>>) -> (StatusCode, String) {
     let check = async {
-        let client = Connect {
+        let connect = Connect {
             client_id: ClientId::new(&format!("{CHECK_CLIENT}http")),
             properties: Properties::of(&[http::PROPERTY]),
             ..Connect::unknown(ProtocolLevel::V5)
         };
-        let mut client = QueryClient::new(caller.connect().await.ok()?, client).await.ok()?;
+        let mut client = QueryClient::new(caller.connect().await.ok()?, connect).await.ok()?;
         // A refusal is an answer, too.
         let Packet::ConnAck(answer) = client.receive().await.ok()? else { return None };
         Some(answer.properties.user_property(http::HEALTH).unwrap_or_default().to_owned())
@@ -275,45 +287,53 @@ pub(super) async fn health(caller: Extension<Arc<Caller>>) -> (StatusCode, Strin
 ))]
 async fn metrics(
     client: RequestClient,
-    Extension(facts): Extension<Arc<Facts>>,
+    Extension(facts): Extension<Arc<BrokerFacts>>,
 ) -> Result<impl IntoResponse, Error> {
-    let found = client.statistics().await?;
+    let statistics = client.statistics().await?;
     let mut text = String::new();
-    let mut add = |name: &str, kind: &str, values: &mut dyn Iterator<Item = (String, String)>| {
-        let mut values = values.peekable();
-        if values.peek().is_some() {
-            // Writing to a string cannot fail.
-            let _ = writeln!(text, "# TYPE {name} {kind}");
-        }
-        for (labels, value) in values {
-            let _ = writeln!(text, "{name}{labels} {value}");
-        }
-    };
-    for (topic, value) in &found {
-        let (Some(name), Some(value)) = (topic.strip_prefix("$SYS/broker/"), number::<f64>(value))
-        else {
-            continue;
-        };
-        if !name.starts_with("connection/") {
+    write_broker_metrics(&mut text, &statistics);
+    let bridges = facts.bridge_statuses(&statistics);
+    write_bridge_gauge(&mut text, "twinboard_bridge_connected", &bridges, |bridge| {
+        bridge.connected.map(u64::from)
+    });
+    write_bridge_gauge(&mut text, "twinboard_bridge_queued", &bridges, |bridge| {
+        bridge.queued_messages
+    });
+    Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text))
+}
+
+/// Appends a metric for each number below `$SYS/broker`, except those of bridges.
+fn write_broker_metrics(text: &mut String, statistics: &Statistics) {
+    for (topic, value) in statistics {
+        if let Some(name) = topic.strip_prefix("$SYS/broker/")
+            && !name.starts_with("connection/")
+            && let Some(value) = number::<f64>(value)
+        {
             let kind = if COUNTERS.contains(&name) { "counter" } else { "gauge" };
             let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-            let mut value = std::iter::once((String::new(), value.to_string()));
-            add(&format!("twinboard_broker_{name}"), kind, &mut value);
+            // Writing to a string cannot fail.
+            let _ = writeln!(text, "# TYPE twinboard_broker_{name} {kind}");
+            let _ = writeln!(text, "twinboard_broker_{name} {value}");
         }
     }
-    let label = |name: &str| {
-        let name = name.replace('\\', "\\\\").replace('"', "\\\"");
-        format!("{{bridge=\"{name}\"}}")
-    };
-    let connected = facts
-        .bridges(&found)
-        .filter_map(|(name, connected, _)| Some((label(name), u8::from(connected?).to_string())));
-    add("twinboard_bridge_connected", "gauge", &mut { connected });
-    let queued = facts
-        .bridges(&found)
-        .filter_map(|(name, _, queued)| Some((label(name), queued?.to_string())));
-    add("twinboard_bridge_queued", "gauge", &mut { queued });
-    Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text))
+}
+
+/// Appends a gauge with a line for each bridge whose value is known, if there is such a bridge.
+fn write_bridge_gauge(
+    text: &mut String,
+    metric: &str,
+    bridges: &[BridgeStatus],
+    value_of: impl Fn(&BridgeStatus) -> Option<u64>,
+) {
+    if bridges.iter().any(|bridge| value_of(bridge).is_some()) {
+        let _ = writeln!(text, "# TYPE {metric} gauge");
+    }
+    for bridge in bridges {
+        if let Some(value) = value_of(bridge) {
+            let name = bridge.name.replace('\\', "\\\\").replace('"', "\\\"");
+            let _ = writeln!(text, "{metric}{{bridge=\"{name}\"}} {value}");
+        }
+    }
 }
 
 /// The values of `$SYS/broker` that only grow.
@@ -343,7 +363,10 @@ async fn version(_: RequestClient) -> impl IntoResponse {
 #[utoipa::path(get, path = "/api/v1/listeners", responses(
     (status = 200, description = "The listeners.", body = Listeners),
 ))]
-async fn listeners(_: RequestClient, Extension(facts): Extension<Arc<Facts>>) -> impl IntoResponse {
+async fn listeners(
+    _: RequestClient,
+    Extension(facts): Extension<Arc<BrokerFacts>>,
+) -> impl IntoResponse {
     ([ANY_ORIGIN], Json(Listeners { listeners: facts.listeners.clone() }))
 }
 
@@ -352,8 +375,8 @@ async fn listeners(_: RequestClient, Extension(facts): Extension<Arc<Facts>>) ->
     (status = 200, description = "The numbers.", body = BTreeMap<String, u64>),
 ))]
 async fn systree(client: RequestClient) -> Result<impl IntoResponse, Error> {
-    let found = client.statistics().await?;
-    let numbers = found.iter().filter(|(topic, _)| !topic.contains("/connection/"));
+    let statistics = client.statistics().await?;
+    let numbers = statistics.iter().filter(|(topic, _)| !topic.contains("/connection/"));
     let numbers = numbers.filter_map(|(topic, value)| Some((topic.clone(), number(value)?)));
     Ok(([ANY_ORIGIN], Json(numbers.collect::<BTreeMap<String, u64>>())))
 }
@@ -361,21 +384,21 @@ async fn systree(client: RequestClient) -> Result<impl IntoResponse, Error> {
 /// Pages of other sites may show what `/api/v1` says, as with mosquitto.
 const ANY_ORIGIN: (HeaderName, &str) = (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
 
-/// A value of `$SYS`, which may have a unit.
+/// The number at the start of a value of `$SYS`, such as `12 seconds`.
 fn number<T: FromStr>(text: &str) -> Option<T> {
     text.split(' ').next()?.parse().ok()
 }
 
-impl Facts {
+impl BrokerFacts {
     pub(super) fn of(
         listeners: &[(u16, &Transport)],
-        text: &BTreeSet<usize>,
+        text_indexes: &BTreeSet<usize>,
         settings: &Settings,
     ) -> Self {
         let listeners = listeners.iter().enumerate().map(|(at, (port, transport))| ListenerFacts {
             port: *port,
             protocol: match transport.protocol {
-                Protocol::Mqtt if text.contains(&at) => "text",
+                Protocol::Mqtt if text_indexes.contains(&at) => "text",
                 Protocol::Mqtt => "mqtt",
                 Protocol::WebSockets => "websockets",
                 Protocol::Http => "httpapi",
@@ -384,8 +407,10 @@ impl Facts {
             mtls: transport.tls.as_ref().is_some_and(|tls| tls.clients.is_some()),
             allow_anonymous: settings.access.at(Some(*port)).allow_anonymous,
         });
-        let bridges = settings.bridges.iter();
-        let bridges = bridges.map(|own| (own.name.clone(), own.notification_topic().to_string()));
+        let bridges = settings.bridges.iter().map(|bridge| BridgeFacts {
+            name: bridge.name.clone(),
+            state_topic: bridge.notification_topic().to_string(),
+        });
         Self {
             listeners: listeners.collect(),
             bridges: bridges.collect(),
@@ -396,38 +421,46 @@ impl Facts {
         }
     }
 
-    /// The name of each bridge, whether it is connected, and how many messages wait for it.
-    fn bridges(
-        &self,
-        found: &Statistics,
-    ) -> impl Iterator<Item = (&String, Option<bool>, Option<u64>)> {
-        self.bridges.iter().map(|(name, topic)| {
-            let queued = found.get(&format!("$SYS/broker/connection/{name}/queued"));
-            let connected = found.get(topic).map(|state| state == "1");
-            (name, connected, queued.and_then(|queued| number(queued)))
-        })
+    fn bridge_statuses(&self, statistics: &Statistics) -> Vec<BridgeStatus> {
+        let statuses = self.bridges.iter().map(|BridgeFacts { name, state_topic }| {
+            let queued = statistics.get(&format!("$SYS/broker/connection/{name}/queued"));
+            BridgeStatus {
+                name: name.clone(),
+                connected: statistics.get(state_topic).map(|state| state == "1"),
+                queued_messages: queued.and_then(|queued| number(queued)),
+            }
+        });
+        statuses.collect()
     }
 
+    fn check_bridge_exists(&self, name: &str) -> Result<(), Error> {
+        if self.bridges.iter().any(|bridge| bridge.name == name) {
+            return Ok(());
+        }
+        let names: Vec<_> = self.bridges.iter().map(|bridge| bridge.name.as_str()).collect();
+        let hint = if names.is_empty() {
+            "this broker has none".to_owned()
+        } else {
+            format!("there are {}", names.join(", "))
+        };
+        Err(Error::new(StatusCode::NOT_FOUND, format!("there is no bridge named {name}: {hint}")))
+    }
+
+    /// Checks the body of `POST /publish`, and makes its MQTT message.
     fn message(&self, publication: Publication) -> Result<Message, Error> {
         let Publication { topic, payload, qos, retain, broker } = publication;
         let qos = QoS::from_level(qos);
         let qos = qos.ok_or_else(|| Error::bad_request("`qos` must be 0, 1 or 2"))?;
         let parse = |topic: &str| Topic::parse(topic).map_err(Error::bad_request);
         let mut topic = parse(&topic)?;
-        if let Some(name) = broker.filter(|name| !matches!(name.as_str(), "" | "internal")) {
-            if !self.bridges.iter().any(|(known, _)| *known == name) {
-                let known: Vec<_> = self.bridges.iter().map(|(known, _)| known.as_str()).collect();
-                let known = match &known[..] {
-                    [] => "this broker has none".to_owned(),
-                    known => format!("there are {}", known.join(", ")),
-                };
-                let text = format!("there is no bridge named {name}: {known}");
-                return Err(Error::new(StatusCode::NOT_FOUND, text));
-            }
+        if let Some(name) = broker
+            && !matches!(name.as_str(), "" | "internal")
+        {
+            self.check_bridge_exists(&name)?;
             topic = parse(&http::bridge_topic(&name, topic.as_str()))?;
         }
         let payload = payload.map_or_else(String::new, |payload| {
-            // Numbers stay as they were written.
+            // A JSON string loses its quotes. Other JSON, such as `1.50`, stays as it was written.
             serde_json::from_str(payload.get()).unwrap_or_else(|_| payload.get().to_owned())
         });
         if payload.len() > self.max_payload_bytes {
@@ -439,8 +472,8 @@ impl Facts {
 }
 
 impl BrokerStatus {
-    fn of(found: &Statistics) -> Self {
-        let text = |name: &str| found.get(&format!("$SYS/broker/{name}"));
+    fn of(statistics: &Statistics) -> Self {
+        let text = |name: &str| statistics.get(&format!("$SYS/broker/{name}"));
         let count = |name: &str| number(text(name)?);
         Self {
             running: true,

@@ -1,4 +1,5 @@
-//! Tests of a live broker with the real core, over TCP.
+//! Tests a running broker over TCP, for what its pure core cannot show: split packets, slow
+//! readers, acknowledgements that wait for the store, and how a stop or a kill ends connections.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -271,7 +272,7 @@ async fn a_packet_over_the_limit_ends_the_connection() {
     broker.stop().await.expect("nothing to save");
 }
 
-/// The `$SYS` statistics are no change that a snapshot shows.
+/// Publishing the `$SYS` statistics does not wake those who watch [`BrokerHandle::changes`].
 #[tokio::test]
 async fn sys_statistics_are_no_change() {
     let sys_interval = Duration::from_millis(1);
@@ -299,7 +300,7 @@ async fn sys_statistics_are_no_change() {
     broker.stop().await.expect("nothing to save");
 }
 
-/// Before programs and bridges dial a broker, a world waits for this answer.
+/// Callers rely on this: they wait for the status before they let programs and bridges connect.
 #[tokio::test]
 async fn a_broker_that_answers_accepts_connections() {
     let (broker, _) = start(in_memory(Settings::default()));

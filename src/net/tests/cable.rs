@@ -1,4 +1,6 @@
-//! Tests of a live cable, between plain sockets and to a broker in this process.
+//! Tests a cable, the proxy that injects faults, between plain sockets and in front of a broker in
+//! this process. A cut resets both ends of a connection. A silent cut lets nothing pass until it is
+//! mended, and neither end notices.
 
 use std::net::SocketAddr;
 
@@ -23,14 +25,17 @@ struct Setup {
     listener: CableListener,
     cable: SharedCable,
     target: TcpListener,
+    /// The client's end of the connection.
     near: TcpStream,
+    /// The target's end of the connection.
     far: TcpStream,
 }
 
 impl Setup {
     async fn new() -> Self {
         let target = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (cable, to) = (SharedCable::default(), target.local_addr().expect("bound"));
+        let cable = SharedCable::default();
+        let to = target.local_addr().expect("bound");
         let listener = CableListener::start(cable.clone(), Target::Addr(to), Observer::disabled());
         let listener = listener.expect("a port");
         let near = dial(listener.address()).await;
@@ -266,7 +271,8 @@ async fn a_slow_reader_delays_the_sender_and_loses_no_bytes() {
     let mut packet = vec![0x30, 0x80, 0x80, 0x04];
     packet.resize(4 + 65_536, b'x');
     let total = 400 * packet.len();
-    let (mut far, mut near) = (setup.far, setup.near);
+    let mut far = setup.far;
+    let mut near = setup.near;
     let sending = tokio::spawn(async move {
         for _ in 0..400 {
             send(&mut near, &packet).await;
@@ -310,7 +316,8 @@ async fn the_target_can_change_and_be_unreachable() {
 
 #[tokio::test]
 async fn the_status_can_be_followed_and_stop_frees_the_port() {
-    let (cable, address) = (SharedCable::default(), free_address());
+    let cable = SharedCable::default();
+    let address = free_address();
     let socket = bind(address).expect("a port");
     let listener =
         CableListener::listen(socket, None, cable.clone(), Target::Nowhere, Observer::disabled())
@@ -331,7 +338,8 @@ async fn the_status_can_be_followed_and_stop_frees_the_port() {
 fn local_broker(name: &str) -> (BrokerHandle, SharedCable, CableListener) {
     let options = StartOptions::in_memory(name, Settings::default(), Vec::new());
     let broker = BrokerHandle::start(options).expect("no listener to fail");
-    let (cable, target) = (SharedCable::default(), Target::Local(broker.local_connector()));
+    let cable = SharedCable::default();
+    let target = Target::Local(broker.local_connector());
     let listener =
         CableListener::start(cable.clone(), target, Observer::disabled()).expect("a port");
     (broker, cable, listener)
@@ -378,7 +386,8 @@ async fn connections_to_a_killed_local_broker_are_reset() {
 
 #[tokio::test]
 async fn local_connectors_are_equal_if_they_connect_to_the_same_broker() {
-    let ((one, _, _), (other, _, _)) = (local_broker("one"), local_broker("other"));
+    let (one, _, _) = local_broker("one");
+    let (other, _, _) = local_broker("other");
     assert_eq!(one.local_connector(), one.local_connector());
     assert_ne!(one.local_connector(), other.local_connector());
     one.kill().await;

@@ -1,4 +1,5 @@
-//! A test client that sends only the packets or bytes that the test tells it to send.
+//! Gives the tests of `net` an MQTT 3.1.1 client that sends only the packets or bytes that it is
+//! told to send. Unlike a library, it can break the protocol, stop reading, and notice a TCP reset.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -27,7 +28,7 @@ pub(crate) fn publish(topic: &str, qos: QoS, number: u16, payload: &[u8]) -> Pac
         qos,
         retain: false,
         topic: Topic::parse(topic).expect("a topic"),
-        packet_id: (qos != QoS::AtMostOnce).then(|| id(number)),
+        packet_id: if qos == QoS::AtMostOnce { None } else { Some(id(number)) },
         properties: Properties::NONE,
         payload: Bytes::copy_from_slice(payload),
     })

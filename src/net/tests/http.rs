@@ -1,4 +1,5 @@
-//! The HTTP interface of a broker.
+//! Tests a broker's HTTP interface (`protocol http_api`) with raw requests over TCP: publishing,
+//! logins, errors, status pages and limits.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,10 +23,11 @@ use crate::net::{
 
 const HTTP: Transport = Transport { protocol: Protocol::Http, tls: None };
 
-fn free(settings: Settings, name: &str) -> BrokerHandle {
+/// Starts a broker on two free ports: the first for MQTT, the second for HTTP.
+fn start_broker(settings: Settings, name: &str) -> BrokerHandle {
     let any = SocketAddr::from(([127, 0, 0, 1], 0));
     let listeners = vec![bind(any).expect("a port"), bind(any).expect("a port")];
-    let ports = listeners.iter().map(|own| own.local_addr().expect("a port").port());
+    let ports = listeners.iter().map(|listener| listener.local_addr().expect("a port").port());
     let transports = [Transport::default(), HTTP];
     let all: Vec<_> = ports.zip(&transports).collect();
     let translators = Translator::for_listeners(&all, &settings).expect("no files");
@@ -64,7 +66,7 @@ async fn next_message(client: &mut Client) -> (String, String, QoS, bool) {
 
 #[tokio::test]
 async fn a_request_publishes_a_message() {
-    let broker = free(Settings::default(), "one");
+    let broker = start_broker(Settings::default(), "one");
     let [mqtt, http] = broker.addresses() else { panic!("two listeners") };
     let (mut subscriber, _) = Client::connect(*mqtt, "subscriber").await;
     subscriber.subscribe("#", QoS::ExactlyOnce).await;
@@ -76,25 +78,27 @@ async fn a_request_publishes_a_message() {
         let expected = ("a/b".to_owned(), payload.to_owned(), qos, false);
         assert_eq!(next_message(subscriber).await, expected);
     };
-    let (q0, q1, q2) = (QoS::AtMostOnce, QoS::AtLeastOnce, QoS::ExactlyOnce);
     let text = json!({ "topic": "a/b", "payload": "x" });
-    check(&mut subscriber, text, "x", q1).await;
+    check(&mut subscriber, text, "x", QoS::AtLeastOnce).await;
     let object = json!({ "topic": "a/b", "payload": { "sensor_2": false }, "qos": 2 });
-    check(&mut subscriber, object, "{\"sensor_2\":false}", q2).await;
-    check(&mut subscriber, json!({ "topic": "a/b", "qos": 0 }), "", q0).await;
+    check(&mut subscriber, object, "{\"sensor_2\":false}", QoS::ExactlyOnce).await;
+    check(&mut subscriber, json!({ "topic": "a/b", "qos": 0 }), "", QoS::AtMostOnce).await;
     for (key, broker) in [("retain", "internal"), ("retained", "")] {
         let publication = json!({ "topic": key, "payload": "x", key: true, "broker": broker });
         assert_eq!(post(*http, &publication).await.0, 200);
         let (mut late, _) = Client::connect(*mqtt, key).await;
-        late.subscribe(key, q0).await;
-        assert_eq!(next_message(&mut late).await, (key.to_owned(), "x".to_owned(), q0, true));
+        late.subscribe(key, QoS::AtMostOnce).await;
+        assert_eq!(
+            next_message(&mut late).await,
+            (key.to_owned(), "x".to_owned(), QoS::AtMostOnce, true)
+        );
     }
     soon(broker.stop()).await.expect("a clean stop");
 }
 
 #[tokio::test]
 async fn a_wrong_request_is_told_what_to_do() {
-    let broker = free(Settings::default(), "one");
+    let broker = start_broker(Settings::default(), "one");
     let http = broker.addresses()[1];
     let check = async |answer: (u16, String), status, text: &str| {
         assert!(answer.0 == status && answer.1.contains(text), "{answer:?}");
@@ -128,7 +132,7 @@ async fn a_request_has_the_rights_of_its_user() {
     let acl = Acl { users: [("web".to_owned(), vec![rule])].into(), ..Acl::default() };
     let access = Access { allow_anonymous: false, users: Some(users), acl: Some(acl) };
     let access = Arc::new(AccessRules { common: access, ..AccessRules::default() });
-    let broker = free(Settings { access, ..Settings::default() }, "one");
+    let broker = start_broker(Settings { access, ..Settings::default() }, "one");
     let http = broker.addresses()[1];
     let publish = async |login: &str, topic: &str, qos| {
         let head = format!("POST /publish HTTP/1.1\r\nContent-Type: application/json{login}");
@@ -154,7 +158,7 @@ async fn what_a_broker_says_about_itself() {
     bridge.addresses = vec![Address { host: "127.0.0.1".to_owned(), port: 1 }];
     let sys_interval = Duration::from_secs(10);
     let settings = Settings { bridges: vec![bridge], sys_interval, ..Settings::default() };
-    let broker = free(settings, "one");
+    let broker = start_broker(settings, "one");
     let [mqtt, http] = broker.addresses() else { panic!("two listeners") };
     let (_client, _) = Client::connect(*mqtt, "client").await;
     let ask = async |path| {
@@ -167,7 +171,15 @@ async fn what_a_broker_says_about_itself() {
     assert_eq!(status["broker"]["uptime_s"], 0, "{status}");
     assert_eq!(status["bridges"][0]["name"], "cloud", "{status}");
     assert_eq!(ask("/broker/status").await["running"], true);
-    let facts = |port: u16, protocol| json!({ "port": port, "protocol": protocol, "tls": false, "mtls": false, "allow_anonymous": true });
+    let facts = |port: u16, protocol| {
+        json!({
+            "port": port,
+            "protocol": protocol,
+            "tls": false,
+            "mtls": false,
+            "allow_anonymous": true,
+        })
+    };
     let listeners = json!([facts(mqtt.port(), "mqtt"), facts(http.port(), "httpapi")]);
     assert_eq!(ask("/api/v1/listeners").await["listeners"], listeners);
     let numbers = ask("/api/v1/systree").await;
@@ -184,18 +196,18 @@ async fn what_a_broker_says_about_itself() {
     soon(broker.stop()).await.expect("a clean stop");
 }
 
-/// What asks for the numbers does not change them.
+/// A request for the metrics uses an MQTT connection, which must not show in them.
 #[tokio::test]
 async fn metrics_do_not_count_themselves() {
     let sys_interval = Duration::from_secs(10);
-    let broker = free(Settings { sys_interval, ..Settings::default() }, "one");
+    let broker = start_broker(Settings { sys_interval, ..Settings::default() }, "one");
     let [mqtt, http] = broker.addresses() else { panic!("two listeners") };
     let (_client, _) = Client::connect(*mqtt, "client").await;
     let ask = async || {
         let (status, body) = get(*http, "/metrics").await;
         assert_eq!(status, 200, "{body}");
-        let passes = |line: &&str| !line.contains("_uptime") && !line.contains("_load_");
-        body.lines().filter(passes).map(str::to_owned).collect::<Vec<_>>()
+        let is_steady = |line: &&str| !line.contains("_uptime") && !line.contains("_load_");
+        body.lines().filter(is_steady).map(str::to_owned).collect::<Vec<_>>()
     };
     let first = ask().await;
     for number in ["clients_connected 1", "connections_socket_count 1", "publish_messages_sent 0"] {
@@ -214,7 +226,7 @@ async fn metrics_do_not_count_themselves() {
 #[tokio::test]
 async fn health_is_answered_while_there_are_too_many_connections() {
     rlimit::increase_nofile_limit(u64::MAX).expect("more open files");
-    let broker = free(Settings::default(), "one");
+    let broker = start_broker(Settings::default(), "one");
     let http = broker.addresses()[1];
     let mut idle = Vec::new();
     for _ in 0..250 {
@@ -230,7 +242,7 @@ async fn health_is_answered_while_there_are_too_many_connections() {
 /// A request for a bridge is answered when the broker at its other end has the message.
 #[tokio::test]
 async fn a_request_can_publish_at_the_other_end_of_a_bridge() {
-    let remote = free(Settings::default(), "remote");
+    let remote = start_broker(Settings::default(), "remote");
     let target = Target::Addr(remote.addresses()[0]);
     let cable = SharedCable::default();
     let listener = CableListener::start(cable.clone(), target, Observer::disabled());
@@ -239,7 +251,7 @@ async fn a_request_can_publish_at_the_other_end_of_a_bridge() {
     let at = listener.address();
     bridge.addresses = vec![Address { host: at.ip().to_string(), port: at.port() }];
     bridge.local_clientid = ClientId::new("local");
-    let broker = free(Settings { bridges: vec![bridge], ..Settings::default() }, "one");
+    let broker = start_broker(Settings { bridges: vec![bridge], ..Settings::default() }, "one");
     let http = broker.addresses()[1];
     let (mut subscriber, _) = Client::connect(remote.addresses()[0], "subscriber").await;
     subscriber.subscribe("a", QoS::ExactlyOnce).await;

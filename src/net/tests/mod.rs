@@ -1,4 +1,5 @@
-//! Tests of live brokers and cables with real sockets on loopback.
+//! Tests brokers and cables (the proxies that inject faults) with real sockets on loopback.
+//! `client` and `store` are helpers for the other files.
 
 mod broker;
 mod cable;

@@ -1,4 +1,6 @@
-//! Tests of TLS and WebSocket, with certificates that are made for each test.
+//! Tests TLS and WebSocket at brokers, bridges, balancers and cables (the proxies that inject
+//! faults). Both protocols exist only on the outside: a [`Translator`] turns them into plain MQTT.
+//! Each test makes its own certificates.
 
 use std::io;
 use std::net::SocketAddr;
@@ -39,7 +41,7 @@ use crate::net::cable::event::{CableEventKind, ConnectionCounter};
 use crate::net::handshakes::dial_tls;
 use crate::net::transport::pipe::Pipe;
 use crate::net::transport::tls::{client_config, server_config, user_name};
-use crate::net::transport::tls_websocket::Relay;
+use crate::net::transport::tls_websocket::Translation;
 use crate::net::{
     BalancedBroker, Balancer, BalancerOptions, BrokerHandle, CableConnector, CableListener, Clock,
     Observer, SharedCable, StartOptions, Target, Translator,
@@ -59,7 +61,8 @@ struct Authority {
 impl Authority {
     fn new() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
+        let mut params = CertificateParams::default();
+        let key = KeyPair::generate().expect("a key");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "test authority");
         let certificate = params.self_signed(&key).expect("a certificate");
@@ -165,7 +168,7 @@ async fn ping(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
     assert_eq!(answer[4..], PONG);
 }
 
-/// The same over a WebSocket. Messages end in the middle of packets.
+/// Connects and pings over a WebSocket, with messages that end in the middle of packets.
 async fn ping_by_websocket(stream: impl AsyncRead + AsyncWrite + Unpin) {
     let mut request = "ws://localhost/mqtt".into_client_request().expect("a request");
     let protocols = "other, mqtt".parse().expect("a header");
@@ -221,7 +224,8 @@ async fn clients_use_tls_and_websockets() {
 
 #[tokio::test]
 async fn clients_need_a_certificate_if_the_listener_says_so() {
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let clients = ClientCertificates {
         authorities: authority.authorities(),
         revoked: None,
@@ -285,9 +289,9 @@ async fn a_bridge_accepts_a_certificate_that_signed_itself() {
     let certificate = params.self_signed(&key).expect("a certificate").pem();
     std::fs::write(authority.path("ca"), certificate).expect("written");
     std::fs::write(authority.path("key"), key.serialize_pem()).expect("written");
-    let own =
+    let self_signed =
         Certificate { chain: authority.path("ca"), key: authority.path("key"), issuers: None };
-    let tls = ListenerTls { certificate: own, oldest: TlsVersion::V12, clients: None };
+    let tls = ListenerTls { certificate: self_signed, oldest: TlsVersion::V12, clients: None };
     let (broker, _refusals) = start(&[of_tls(tls)]);
     let address = broker.addresses()[0];
     ping(&mut tls_client(address, &authority.bridge()).await.expect("trusted")).await;
@@ -295,11 +299,12 @@ async fn a_bridge_accepts_a_certificate_that_signed_itself() {
     tls_client(address, &authority.bridge()).await.expect_err("not the certificate in `cafile`");
 }
 
-/// Clients know the root only. With `cafile`, the broker sends what is between it and its certificate.
+/// Clients know only the root. With `cafile`, the broker also sends the intermediate certificates.
 #[tokio::test]
 async fn the_authorities_between_are_sent() {
     let root = Authority::new();
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().expect("a key");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, "an authority between");
     let between = params.signed_by(&key, &root.issuer).expect("a certificate");
@@ -355,7 +360,7 @@ async fn a_revoked_certificate_is_refused() {
     assert!(reason.contains("revoked"), "{reason}");
 }
 
-/// `bridge_alpn`.
+/// The option `bridge_alpn` sets the protocol that a bridge offers in its handshake.
 #[tokio::test]
 async fn a_bridge_names_the_protocol_inside_tls() {
     let authority = Authority::new();
@@ -429,7 +434,8 @@ async fn a_handshake_has_a_time_limit() {
 
 #[tokio::test]
 async fn a_bridge_checks_the_certificate_of_its_broker() {
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let (broker, _refusals) = start(&[of_tls(authority.listener())]);
     let address = broker.addresses()[0];
     let dial = async |host: &str, settings: BridgeTls| {
@@ -451,25 +457,26 @@ async fn a_bridge_checks_the_certificate_of_its_broker() {
 #[test]
 fn errors_in_files_say_what_to_do() {
     let authority = Authority::new();
-    let (one, two) = (authority.listener(), authority.sign("other", |_| {}));
+    let listener = authority.listener();
+    let other_certificate = authority.sign("other", |_| {});
     let check = |chain: &PathBuf, key: &PathBuf, expected: &str| {
         let certificate = Certificate { chain: chain.clone(), key: key.clone(), issuers: None };
-        let tls = of_tls(ListenerTls { certificate, ..one.clone() });
+        let tls = of_tls(ListenerTls { certificate, ..listener.clone() });
         let error = read(&tls).map(drop).expect_err("a wrong file");
         assert!(error.contains(expected), "{error}");
     };
-    let Certificate { chain, key, .. } = &one.certificate;
+    let Certificate { chain, key, .. } = &listener.certificate;
     check(&authority.path("none"), key, "none: check the path in the config file");
     check(key, key, "localhost.key has no certificate");
     check(chain, chain, "localhost has no private key without a password: `openssl pkey");
-    check(chain, &two.key, "other.key does not belong to the certificate in ");
+    check(chain, &other_certificate.key, "other.key does not belong to the certificate in ");
     let expired =
         authority.sign("old", |params| params.not_after = rcgen::date_time_ymd(2020, 1, 1));
     let warning = |certificate| {
-        let tls = of_tls(ListenerTls { certificate, ..one.clone() });
+        let tls = of_tls(ListenerTls { certificate, ..listener.clone() });
         translator(&tls).expect("not plain TCP").warning()
     };
-    assert_eq!(warning(two), None);
+    assert_eq!(warning(other_certificate), None);
     assert!(warning(expired).is_some_and(|text| text.contains("clients that check it do not")));
 }
 
@@ -489,7 +496,8 @@ fn a_folder_of_authorities() {
 /// A new certificate is used without a restart.
 #[tokio::test]
 async fn certificates_are_read_again() {
-    let (old, new) = (Authority::new(), Authority::new());
+    let old = Authority::new();
+    let new = Authority::new();
     let tls = old.listener();
     let translator = translator(&of_tls(tls.clone())).expect("not plain TCP");
     let options = StartOptions {
@@ -526,7 +534,8 @@ async fn tls_ends_outside_of_cables() {
         }),
     };
     let target = Target::Tls(remote, Arc::new(authority.bridge()));
-    let (cable, translator) = (SharedCable::default(), translator(&tls));
+    let cable = SharedCable::default();
+    let translator = translator(&tls);
     let listener = CableListener::listen(any_port(), translator, cable, target, observer);
     let listener = listener.expect("a listener that works");
     let mut client = tls_client(listener.address(), &authority.bridge()).await.expect("trusted");
@@ -537,7 +546,8 @@ async fn tls_ends_outside_of_cables() {
     listener.stop().await;
 }
 
-/// TLS ends at the balancer, and begins again behind it. Without a certificate, the balancer passes it on.
+/// TLS ends at the balancer, and begins again behind it. Without a certificate, the balancer passes
+/// it on.
 #[tokio::test]
 async fn a_balancer_has_tls_on_both_sides() {
     let authority = Authority::new();
@@ -550,12 +560,12 @@ async fn a_balancer_has_tls_on_both_sides() {
             target: watch::Sender::new(Target::Host(remote.clone())).subscribe(),
             observer: Observer::disabled(),
         };
-        let own = Some(Arc::new(authority.bridge()));
+        let bridge_tls = Some(Arc::new(authority.bridge()));
         let listener = any_port();
         let http = listener.local_addr().expect("a port");
         let balancer = Balancer::start(BalancerOptions {
-            brokers: vec![BalancedBroker { name: "one".to_owned(), connector, tls: own }],
-            translator: ends_tls.then(|| translator(&tls)).flatten(),
+            brokers: vec![BalancedBroker { name: "one".to_owned(), connector, tls: bridge_tls }],
+            translator: if ends_tls { translator(&tls) } else { None },
             round_robin: false,
             // The first check begins at once, and this is its time limit, too.
             check_every: Duration::from_secs(30),
@@ -574,12 +584,12 @@ async fn a_balancer_has_tls_on_both_sides() {
     }
 }
 
-/// The work behind a pipe ends when the pipe is dropped, although the client stays.
+/// A translation ends when its pipe is dropped, although the client stays connected.
 #[tokio::test]
-async fn a_relay_ends_with_its_pipe() {
+async fn a_translation_ends_with_its_pipe() {
     let (_client, outside) = tokio::io::duplex(100);
     let (outer, inner) = Pipe::pair();
-    let relay = tokio::spawn(Relay::of_bytes(outside, outer).run());
+    let translation = tokio::spawn(Translation::of_bytes(outside, outer).run());
     drop(inner);
-    soon(relay).await.expect("no panic");
+    soon(translation).await.expect("no panic");
 }

@@ -1,4 +1,5 @@
-//! Tests of a frozen broker, and of a broker whose disk has a fault.
+//! Tests a broker that is frozen, which means that it hangs with its connections open, and a broker
+//! whose disk is slow.
 
 use std::time::Duration;
 
@@ -70,7 +71,8 @@ async fn start_with_delayed_commit(disk: &Disk, store: &Store) -> (BrokerHandle,
 
 #[tokio::test]
 async fn stop_and_kill_do_not_wait_for_a_slow_disk() {
-    let (disk, store) = (Disk::default(), Store::default());
+    let disk = Disk::default();
+    let store = Store::default();
     let (broker, _client) = start_with_delayed_commit(&disk, &store).await;
     soon(broker.stop()).await.expect("the delayed commit is saved");
     assert_eq!(store.ended(), Some("stopped"));

@@ -1,4 +1,5 @@
-//! A store in memory for tests, which can hold commits back.
+//! Replaces a broker's SQLite store with one in memory. A test can hold back its commits (batches
+//! of changes), to see what the broker does while they are not durable yet.
 
 use std::sync::{Arc, Mutex};
 
@@ -38,7 +39,7 @@ impl Store {
         self.with_inner(|inner| inner.holding = true);
     }
 
-    /// Makes the waiting commits, and all later ones at once.
+    /// Completes the waiting commits, and holds back no later ones.
     pub(crate) fn release(&self) {
         self.with_inner(|inner| {
             inner.holding = false;
@@ -55,6 +56,7 @@ impl Store {
         self.with_inner(|inner| !inner.waiting.is_empty())
     }
 
+    /// How the broker has ended the store: "stopped" or "abandoned".
     pub(crate) fn ended(&self) -> Option<&'static str> {
         self.with_inner(|inner| inner.ended)
     }

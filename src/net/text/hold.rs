@@ -1,5 +1,13 @@
-//! Holds the text clients of a standby until it takes over, and then lets them in one after the other: first the
-//! subscribers, then the publishers in the order in which they connected. It does not know what the lines mean.
+//! Queues the text clients of a standby until it takes over.
+//!
+//! A text client sends lines such as `PUBLISH|topic|payload` in place of MQTT. A standby is the
+//! second machine of a redundant broker, and serves nobody until the primary fails. A client may
+//! come to it before it has noticed that failure, so the client gets a [`Place`] in the
+//! [`TextHold`].
+//!
+//! After the takeover, the clients take turns: first the subscribers, so that they miss nothing,
+//! then the publishers in the order in which they connected. This file keeps the order and the
+//! memory limit; `waiting.rs` keeps the lines.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -16,8 +24,8 @@ use crate::broker::Settings;
 const MAX_CLIENTS: usize = 2_000;
 /// The most memory for the lines of all these connections, in bytes.
 const MAX_BYTES: usize = 16 * 1024 * 1024;
-/// A line is held for `takeover_after` and this time. If the primary had died before the line came, the standby has taken
-/// over by then.
+/// A line is held for `takeover_after` and this time. If the primary had died before the line came,
+/// the standby has taken over by then.
 const EXTRA_TIME: Duration = Duration::from_secs(5);
 /// A client that needs longer for its turn does not delay the others any more.
 const TURN_TIME: Duration = Duration::from_secs(1);
@@ -45,6 +53,7 @@ struct State {
     phase: Phase,
     /// The turns that are still to come, by rank and by the number of the connection.
     queue: BTreeMap<(Rank, u64), Arc<Notify>>,
+    /// How many connections have entered so far. This gives each its number.
     arrivals: u64,
     clients: usize,
     bytes: usize,
@@ -67,7 +76,7 @@ pub(super) enum Rank {
 }
 
 impl TextHold {
-    /// The hold of a broker with these settings; none if it has no standby and is none.
+    /// The hold of a broker with these settings; `None` unless it is one of a redundant pair.
     pub(crate) fn new(settings: &Settings) -> Option<Arc<Self>> {
         let takeover = Duration::from_secs(settings.standby.as_ref()?.takeover_after_s.into());
         Some(Self::with_limits(takeover + EXTRA_TIME, settings.limits.max_packet_size))
@@ -107,8 +116,10 @@ impl TextHold {
         if state.clients >= MAX_CLIENTS && state.phase != Phase::Serving {
             return None;
         }
-        (state.arrivals, state.clients) = (state.arrivals + 1, state.clients + 1);
-        let (number, wake) = (state.arrivals, Arc::new(Notify::new()));
+        state.arrivals += 1;
+        state.clients += 1;
+        let number = state.arrivals;
+        let wake = Arc::new(Notify::new());
         state.queue.insert((Rank::Publish, number), Arc::clone(&wake));
         Some(Place { hold: Arc::clone(self), number, wake, bytes: 0 })
     }
@@ -185,7 +196,8 @@ impl Place {
         let mut state = self.hold.state.lock();
         let has_room = state.bytes + bytes <= MAX_BYTES;
         if has_room {
-            (state.bytes, self.bytes) = (state.bytes + bytes, self.bytes + bytes);
+            state.bytes += bytes;
+            self.bytes += bytes;
         }
         has_room
     }
@@ -195,13 +207,15 @@ impl Place {
         self.bytes -= bytes;
     }
 
-    /// Waits until the broker serves clients, and this connection is the next one. Returns false if the broker has ended.
+    /// Waits until the broker serves clients, and this connection is the next one. Returns false if
+    /// the broker has ended.
     pub(super) async fn admission(&self) -> bool {
-        let is_next =
-            |state: &State| state.queue.keys().next().is_some_and(|key| key.1 == self.number);
+        let is_next = |state: &State| {
+            state.queue.keys().next().is_some_and(|(_, number)| *number == self.number)
+        };
         self.wait_until(|state| match state.phase {
-            Phase::Holding => None,
-            Phase::Serving => is_next(state).then_some(true),
+            Phase::Serving if is_next(state) => Some(true),
+            Phase::Serving | Phase::Holding => None,
             Phase::Ended => Some(false),
         })
         .await
@@ -214,7 +228,7 @@ impl Place {
             let must_wait = state.phase == Phase::Serving
                 && state.queue.contains_key(&key)
                 && state.queue.keys().next() != Some(&key);
-            (!must_wait).then_some(())
+            if must_wait { None } else { Some(()) }
         })
         .await;
         let mut work = pin!(work);
@@ -223,10 +237,12 @@ impl Place {
         if let Ok(result) = done {
             return result;
         }
+        // A slow client also loses its later turn, and goes on beside the others.
         self.leave(Rank::Publish);
         work.await
     }
 
+    /// Calls `find` each time this connection is woken, until it returns a value.
     async fn wait_until<T>(&self, find: impl Fn(&State) -> Option<T>) -> T {
         loop {
             let found = find(&self.hold.state.lock());
@@ -237,6 +253,7 @@ impl Place {
         }
     }
 
+    /// Gives up the turn of this rank, and wakes the connection that is next.
     fn leave(&self, rank: Rank) {
         let mut state = self.hold.state.lock();
         state.queue.remove(&(rank, self.number));
@@ -251,6 +268,7 @@ impl Drop for Place {
         self.leave(Rank::Subscribe);
         self.leave(Rank::Publish);
         let mut state = self.hold.state.lock();
-        (state.clients, state.bytes) = (state.clients - 1, state.bytes - self.bytes);
+        state.clients -= 1;
+        state.bytes -= self.bytes;
     }
 }

@@ -1,5 +1,6 @@
-//! The lines of `protocol text`: splits a client's bytes into requests, and makes the line of a
-//! delivered message. It has no sockets.
+//! Parses and writes the lines of a listener with `protocol text`, which is for clients without an
+//! MQTT library. They send `PUBLISH|topic|payload`, `SUBSCRIBE|filter` or `PING`, and get each
+//! message as a line with its payload. This file has no sockets.
 
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
@@ -10,8 +11,8 @@ use crate::mqtt::{Filter, Topic};
 /// The least room for one read, in bytes.
 const READ_BYTES: usize = 4 * 1024;
 
-/// How MQTT, TLS and HTTP begin. Every web page can send a POST to this port, and the lines of its body
-/// must not be obeyed.
+/// How MQTT, TLS and HTTP begin. Every web page can send a POST to this port, and the lines of its
+/// body must not be obeyed.
 const OTHER_PROTOCOLS: [&[u8]; 4] = [b"\x10", b"\x16", b"GET /", b"POST /"];
 
 #[derive(Debug, PartialEq, Eq)]
@@ -21,7 +22,7 @@ pub(super) enum Request {
     Ping,
 }
 
-/// The texts quote nothing of the line, so each is one short line.
+/// Why a line is refused. The texts quote nothing of it, so each is one short line.
 #[derive(Debug, PartialEq, Eq, Error)]
 pub(super) enum BadLine {
     #[error("expected PUBLISH|TOPIC|PAYLOAD, SUBSCRIBE|TOPIC or PING")]
@@ -101,11 +102,12 @@ impl LineReader {
 
     /// The error for what is left at the end of the input. It may be a message that was cut off.
     pub(super) fn finish(&self) -> Option<BadLine> {
-        (!self.buffer.trim_ascii().is_empty()).then_some(BadLine::Unfinished)
+        if self.buffer.trim_ascii().is_empty() { None } else { Some(BadLine::Unfinished) }
     }
 }
 
-/// A line has at most three fields, so a payload may contain `|`. Blanks around a field are dropped.
+/// A line has at most three fields, so a payload may contain `|`. Blanks around a field are
+/// dropped.
 fn parse(line: &Bytes) -> Result<Request, BadLine> {
     let mut fields = line.splitn(3, |byte| *byte == b'|').map(<[u8]>::trim_ascii);
     let [command, topic, payload] = std::array::from_fn(|_| fields.next().unwrap_or_default());
@@ -119,7 +121,8 @@ fn parse(line: &Bytes) -> Result<Request, BadLine> {
     }
 }
 
-/// The line that a subscriber gets. Line ends in the payload become spaces, so that one message is one line.
+/// The line that a subscriber gets. Line ends in the payload become spaces, so that one message is
+/// one line.
 pub(super) fn delivery(payload: &[u8]) -> Vec<u8> {
     let bytes = payload.iter().map(|&byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte });
     bytes.chain(*b"\n").collect()
@@ -167,7 +170,8 @@ mod tests {
         .unzip();
         let input = lines.concat();
         for size in 1..=input.len() {
-            let (mut reader, mut found) = (LineReader::new(MAX_BYTES), Vec::new());
+            let mut reader = LineReader::new(MAX_BYTES);
+            let mut found = Vec::new();
             for part in input.chunks(size) {
                 reader.buffer().extend_from_slice(part);
                 found.extend(std::iter::from_fn(|| reader.next()));
@@ -179,7 +183,8 @@ mod tests {
 
     #[test]
     fn an_endless_line_gets_one_error_and_is_not_kept() {
-        let (mut reader, mut errors) = (LineReader::new(MAX_BYTES), 0);
+        let mut reader = LineReader::new(MAX_BYTES);
+        let mut errors = 0;
         for _ in 0..100 {
             reader.buffer().extend_from_slice(&[b'x'; 20]);
             errors += std::iter::from_fn(|| reader.next()).count();

@@ -1,4 +1,6 @@
-//! Serves a client of a listener with `protocol text`, as an ordinary MQTT client of the broker.
+//! Serves a client that sends lines of text in place of MQTT, at a listener with `protocol text`. A
+//! [`Session`] translates the lines, so that the broker, or the cable (a proxy) in front of it,
+//! sees an ordinary MQTT client.
 //!
 //! ```text
 //! client                       Session                      cable or broker
@@ -10,8 +12,9 @@
 //!   PONG                  <---         PINGRESP         <---
 //! ```
 //!
-//! A line is read only after the one before it is answered, so the answers keep the order of the lines.
-//! The broker decides what is allowed. That also holds for the lines that a standby has kept until it took over: see `hold`.
+//! A line is read only after the one before it is answered, so the answers keep the order of the
+//! lines. The broker decides what is allowed. That also holds for the lines that a standby has kept
+//! until it took over: see `hold`.
 
 pub(super) mod hold;
 mod lines;
@@ -26,11 +29,11 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use self::hold::Rank;
 use self::lines::{BadLine, LineReader, Request, delivery, error_line};
-use self::waiting::Held;
+use self::waiting::HeldInput;
 use super::transport::pipe::{ClientInfo, Pipe};
 use super::transport::query::QueryClient;
 use super::transport::stream::Stream;
-use super::transport::tls_websocket::Relay;
+use super::transport::tls_websocket::Translation;
 use crate::mqtt::codec::{MAX_PACKET_SIZE, publish_size};
 use crate::mqtt::packet::{Connect, Notice, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{Filter, Message, Packet, PacketId, Properties, QoS, Reason, Topic};
@@ -41,23 +44,24 @@ const LEVEL: ProtocolLevel = ProtocolLevel::V5;
 /// How long the client may take to close a connection that this side has closed.
 const LINGER_LIMIT: Duration = Duration::from_millis(250);
 
-/// Returns the end for plain MQTT, and the work that translates between it and the client. `held` is what the client
-/// has sent so far.
+/// Returns a pipe with plain MQTT, and the translation between it and the client. `held` is what
+/// the client has sent while it waited at a standby.
 pub(super) fn adapt(
     client: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     info: ClientInfo,
-    held: Option<Held>,
-) -> (Pipe, Relay) {
+    held: Option<HeldInput>,
+) -> (Pipe, Translation) {
     let (outer, inner) = Pipe::pair_for(info);
     let work = async move {
         if let Ok(broker) = QueryClient::new(Stream::Pipe(outer), Connect::unknown(LEVEL)).await {
             Session { client, broker, is_subscribed: false }.run(held).await;
         }
     };
-    (inner, Relay::new(work))
+    (inner, Translation::new(work))
 }
 
-/// Closes the connection. To close it with unread input would reset it, and the client could lose the last line.
+/// Closes the connection. To close it with unread input would reset it, and the client could lose
+/// the last line.
 async fn linger(client: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
     let closed = async {
         client.shutdown().await?;
@@ -81,22 +85,23 @@ struct Session<S> {
 }
 
 /// Why a session ends before its client ends it.
-enum End {
+enum SessionEnd {
     /// The client gets this text as the last error.
     Refused(String),
-    /// The broker is gone. The client gets no line, because a subscriber would take it for a payload.
+    /// The broker is gone. The client gets no line, because a subscriber would take it for a
+    /// payload.
     Closed,
 }
 
-impl From<io::Error> for End {
+impl From<io::Error> for SessionEnd {
     fn from(_: io::Error) -> Self {
         Self::Closed
     }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
-    async fn run(mut self, held: Option<Held>) {
-        if let Err(End::Refused(why)) = self.serve(held).await {
+    async fn run(mut self, held: Option<HeldInput>) {
+        if let Err(SessionEnd::Refused(why)) = self.serve(held).await {
             self.write_error(&why).await;
         }
         let Self { mut client, broker, .. } = self;
@@ -104,9 +109,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         linger(&mut client).await;
     }
 
-    /// Connects, and passes on what a standby has held. Returns the broker's limits, and the reader for further lines.
-    async fn begin(&mut self, held: Option<Held>) -> Result<(Properties, LineReader), End> {
-        let Some(Held { place, reader, filters, lines, .. }) = held else {
+    /// Connects, and passes on what a standby has held. Returns the broker's limits, and the reader
+    /// for further lines.
+    async fn begin(
+        &mut self,
+        held: Option<HeldInput>,
+    ) -> Result<(Properties, LineReader), SessionEnd> {
+        let Some(HeldInput { place, reader, filters, lines, .. }) = held else {
             let limits = self.connack().await?;
             let reader = LineReader::new(max_bytes(&limits));
             return Ok((limits, reader));
@@ -116,7 +125,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             for filter in filters {
                 self.subscribe(filter).await?;
             }
-            Ok::<_, End>(limits)
+            Ok::<_, SessionEnd>(limits)
         };
         let limits = place.in_turn(Rank::Subscribe, subscribe).await?;
         if !lines.is_empty() {
@@ -124,7 +133,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 for held in lines {
                     self.answer(held.pass_on(), max_bytes(&limits)).await?;
                 }
-                Ok::<_, End>(())
+                Ok::<_, SessionEnd>(())
             };
             place.in_turn(Rank::Publish, publish).await?;
         }
@@ -132,9 +141,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     }
 
     /// Answers lines and delivers messages until the client's input ends.
-    async fn serve(&mut self, held: Option<Held>) -> Result<(), End> {
+    async fn serve(&mut self, held: Option<HeldInput>) -> Result<(), SessionEnd> {
         let (limits, mut lines) = self.begin(held).await?;
-        // A broker with `max_keepalive` closes silent connections, and a text subscriber is always silent.
+        // A broker with `max_keepalive` closes silent connections, and a text subscriber is always
+        // silent.
         let keep_alive = Duration::from_secs(limits.server_keep_alive_s().unwrap_or(0).into());
         let mut next_ping = Instant::now() + keep_alive / 2;
         loop {
@@ -147,7 +157,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 },
                 packet = self.broker.receive() => match packet? {
                     Packet::Publish(publish) => self.deliver(&publish).await?,
-                    _ => return Err(End::Closed),
+                    _ => return Err(SessionEnd::Closed),
                 },
                 () = sleep_until(next_ping), if !keep_alive.is_zero() => {
                     self.ask(Packet::PingReq).await?;
@@ -161,7 +171,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         &mut self,
         line: Result<Request, BadLine>,
         max_bytes: usize,
-    ) -> Result<(), End> {
+    ) -> Result<(), SessionEnd> {
         match line {
             Ok(Request::Publish(topic, payload)) => self.publish(topic, payload, max_bytes).await?,
             Ok(Request::Subscribe(filter)) => self.subscribe(filter).await?,
@@ -169,26 +179,34 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 self.ask(Packet::PingReq).await?;
                 self.write(b"PONG\n").await;
             }
-            Err(bad @ BadLine::OtherProtocol) => return Err(End::Refused(bad.to_string())),
+            Err(bad @ BadLine::OtherProtocol) => return Err(SessionEnd::Refused(bad.to_string())),
             Err(bad) => self.write_error(&bad.to_string()).await,
         }
         Ok(())
     }
 
     /// Waits until the broker has accepted the session. Returns the limits that it announces.
-    async fn connack(&mut self) -> Result<Properties, End> {
-        let Packet::ConnAck(answer) = self.broker.receive().await? else { return Err(End::Closed) };
+    async fn connack(&mut self) -> Result<Properties, SessionEnd> {
+        let Packet::ConnAck(answer) = self.broker.receive().await? else {
+            return Err(SessionEnd::Closed);
+        };
         match answer.reason {
             Reason::Success => Ok(answer.properties),
-            reason => Err(End::Refused(format!(
+            reason => Err(SessionEnd::Refused(format!(
                 "the broker refuses a client without a password and a client id: {reason}"
             ))),
         }
     }
 
-    async fn publish(&mut self, topic: Topic, payload: Bytes, max_bytes: usize) -> Result<(), End> {
+    async fn publish(
+        &mut self,
+        topic: Topic,
+        payload: Bytes,
+        max_bytes: usize,
+    ) -> Result<(), SessionEnd> {
         let message = Message::new(topic, payload, QoS::AtLeastOnce, false);
-        let (topic_bytes, payload_bytes) = (message.topic.as_str().len(), message.payload.len());
+        let topic_bytes = message.topic.as_str().len();
+        let payload_bytes = message.payload.len();
         if publish_size(topic_bytes, 0, payload_bytes, message.qos, LEVEL) > max_bytes {
             self.write_error(&BadLine::TooLong { max_bytes }.to_string()).await;
             return Ok(());
@@ -206,8 +224,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         Ok(())
     }
 
-    /// Only a refusal is answered: a subscriber takes every line for a payload.
-    async fn subscribe(&mut self, filter: Filter) -> Result<(), End> {
+    /// Subscribes. Only a refusal is answered, because a subscriber takes every line for a payload.
+    async fn subscribe(&mut self, filter: Filter) -> Result<(), SessionEnd> {
         let subscribe = Subscribe::new(PacketId::MIN, vec![(filter, QoS::AtLeastOnce.into())]);
         let reason = self.ask(Packet::Subscribe(subscribe)).await?;
         if reason.is_error() {
@@ -218,7 +236,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         Ok(())
     }
 
-    async fn disconnect(&mut self, unfinished: Option<BadLine>) -> Result<(), End> {
+    async fn disconnect(&mut self, unfinished: Option<BadLine>) -> Result<(), SessionEnd> {
         if let Some(bad) = unfinished {
             self.write_error(&bad.to_string()).await;
         }
@@ -230,18 +248,22 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     }
 
     /// Sends a packet, and returns the reason code of the answer. Messages are delivered meanwhile.
-    async fn ask(&mut self, packet: Packet) -> Result<Reason, End> {
+    async fn ask(&mut self, packet: Packet) -> Result<Reason, SessionEnd> {
         self.broker.send(&packet).await?;
         loop {
             match self.broker.receive().await? {
                 Packet::Publish(publish) => self.deliver(&publish).await?,
                 Packet::PubAck(ack) => return Ok(ack.reason),
-                Packet::SubAck(ack) => return ack.reasons.first().copied().ok_or(End::Closed),
+                Packet::SubAck(ack) => {
+                    return ack.reasons.first().copied().ok_or(SessionEnd::Closed);
+                }
                 Packet::PingResp => return Ok(Reason::Success),
                 Packet::Disconnect(Notice { reason, .. }) if packet != Packet::PingReq => {
-                    return Err(End::Refused(format!("the broker ends the connection: {reason}")));
+                    return Err(SessionEnd::Refused(format!(
+                        "the broker ends the connection: {reason}"
+                    )));
                 }
-                _ => return Err(End::Closed),
+                _ => return Err(SessionEnd::Closed),
             }
         }
     }
@@ -256,8 +278,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         self.write(&error_line(why)).await;
     }
 
-    /// A failure does not end the session: a publisher may close its connection without waiting for
-    /// answers, and the lines that it has sent still count.
+    /// Writes a line to the client. A failure does not end the session: a publisher may close its
+    /// connection without waiting for answers, and the lines that it has sent still count.
     async fn write(&mut self, line: &[u8]) {
         let written = async {
             self.client.write_all(line).await?;

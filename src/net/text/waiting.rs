@@ -1,4 +1,9 @@
-//! A text client at a standby: its lines are read and kept, and none is acknowledged before the standby takes over.
+//! Reads and keeps the lines of one text client while it waits at a standby.
+//!
+//! A text client sends lines such as `PUBLISH|topic|payload` in place of MQTT. A standby is the
+//! second machine of a redundant broker, and acknowledges nothing before it takes over. If that
+//! does not happen in time, a line expires and the client gets an error; only subscriptions stay.
+//! `hold.rs` limits the memory of all waiting clients, and decides whose turn it is.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,14 +25,21 @@ const LINE_BYTES: usize = 128;
 const WRITE_LIMIT: Duration = Duration::from_secs(1);
 
 /// What a client has sent before its turn.
-pub(in crate::net) struct Held {
+pub(in crate::net) struct HeldInput {
     pub(super) place: Place,
     pub(super) reader: LineReader,
     pub(super) filters: Vec<Filter>,
     /// All other lines, the oldest first.
     pub(super) lines: VecDeque<HeldLine>,
-    /// The memory that is reserved for a line without its end, and until when that is held.
-    unfinished: Option<(usize, Instant)>,
+    unfinished: Option<UnfinishedLine>,
+}
+
+/// A line in the reader whose end has not come yet.
+#[derive(Clone, Copy)]
+struct UnfinishedLine {
+    reserved_bytes: usize,
+    /// When it expires.
+    until: Instant,
 }
 
 pub(super) struct HeldLine {
@@ -61,23 +73,23 @@ pub(in crate::net) enum NotAdmitted {
     Ended,
 }
 
-/// Reads the client's lines until the broker serves clients and it is this client's turn. A publisher may have closed its
-/// connection by then.
+/// Reads the client's lines until the broker serves clients and it is this client's turn. A
+/// publisher may have closed its connection by then.
 pub(in crate::net) async fn wait<S: AsyncRead + AsyncWrite + Unpin>(
     client: &mut S,
     hold: &Arc<TextHold>,
-) -> Result<Held, NotAdmitted> {
+) -> Result<HeldInput, NotAdmitted> {
     let result = match hold.enter() {
         Some(place) => {
             let reader = LineReader::new(hold.max_line_bytes);
-            let empty = Held {
+            let empty = HeldInput {
                 place,
                 reader,
                 filters: Vec::new(),
                 lines: VecDeque::new(),
                 unfinished: None,
             };
-            empty.fill(client, hold.time).await
+            empty.read_until_admitted(client, hold.time).await
         }
         None => Err(NotAdmitted::Full),
     };
@@ -88,19 +100,18 @@ pub(in crate::net) async fn wait<S: AsyncRead + AsyncWrite + Unpin>(
     result
 }
 
-impl Held {
-    async fn fill<S: AsyncRead + AsyncWrite + Unpin>(
+impl HeldInput {
+    async fn read_until_admitted<S: AsyncRead + AsyncWrite + Unpin>(
         mut self,
         client: &mut S,
         time: Duration,
     ) -> Result<Self, NotAdmitted> {
         let mut is_open = true;
         loop {
-            let expiry = self
-                .lines
-                .front()
-                .map(|line| line.until)
-                .or(self.unfinished.map(|(_, until)| until));
+            let expiry = match self.lines.front() {
+                Some(oldest) => Some(oldest.until),
+                None => self.unfinished.map(|line| line.until),
+            };
             tokio::select! {
                 biased;
                 is_admitted = self.place.admission() => {
@@ -112,7 +123,8 @@ impl Held {
                         return Err(NotAdmitted::Expired);
                     }
                     let is_told = self.drop_oldest(client).await;
-                    if is_open && !is_told || !is_open && self.lines.is_empty() {
+                    let gives_up = if is_open { !is_told } else { self.lines.is_empty() };
+                    if gives_up {
                         return Err(NotAdmitted::Expired);
                     }
                 }
@@ -127,9 +139,12 @@ impl Held {
         }
     }
 
+    /// Takes the complete lines out of the reader, and reserves memory for them and for the rest.
+    /// They expire at `until`.
     fn keep_lines(&mut self, until: Instant) -> Result<(), NotAdmitted> {
-        let (reserved, mut unfinished_until) = self.unfinished.take().unwrap_or((0, until));
-        self.place.release(reserved);
+        let mut unfinished =
+            self.unfinished.take().unwrap_or(UnfinishedLine { reserved_bytes: 0, until });
+        self.place.release(unfinished.reserved_bytes);
         let unread = self.reader.unfinished_bytes();
         let mut is_full = false;
         while let Some(line) = self.reader.next() {
@@ -140,9 +155,11 @@ impl Held {
                 Ok(Request::Ping) | Err(_) => 0,
             };
             let bytes = LINE_BYTES + text_bytes;
-            let message =
-                matches!(line, Ok(Request::Publish(..))).then(|| self.place.count_message());
-            // The lines that were read with this one must count as dropped, too.
+            let message = match line {
+                Ok(Request::Publish(..)) => Some(self.place.count_message()),
+                _ => None,
+            };
+            // The loop goes on when the hold is full, so that the other messages count as dropped.
             is_full = is_full || !self.place.reserve(bytes);
             if is_full {
                 continue;
@@ -164,16 +181,19 @@ impl Held {
         let rest = self.reader.unfinished_bytes();
         if rest < unread {
             self.reader.shrink();
-            unfinished_until = until;
+            // What is left belongs to a new line, whose time begins now.
+            unfinished.until = until;
         }
         if is_full || !self.place.reserve(rest) {
             return Err(NotAdmitted::Full);
         }
-        self.unfinished = (rest > 0).then_some((rest, unfinished_until));
+        if rest > 0 {
+            self.unfinished = Some(UnfinishedLine { reserved_bytes: rest, ..unfinished });
+        }
         Ok(())
     }
 
-    /// Returns whether the client could be told.
+    /// Drops the oldest line, and answers it with an error. Returns whether that could be written.
     async fn drop_oldest(&mut self, client: &mut (impl AsyncWrite + Unpin)) -> bool {
         let Some(HeldLine { line, bytes, .. }) = self.lines.pop_front() else { return true };
         self.place.release(bytes);
@@ -206,8 +226,9 @@ mod tests {
     async fn client(
         hold: &Arc<TextHold>,
         text: &str,
-    ) -> (BufReader<DuplexStream>, JoinHandle<Result<Held, NotAdmitted>>) {
-        let ((mut near, mut far), hold) = (duplex(2 * LINE_LIMIT), Arc::clone(hold));
+    ) -> (BufReader<DuplexStream>, JoinHandle<Result<HeldInput, NotAdmitted>>) {
+        let (mut near, mut far) = duplex(2 * LINE_LIMIT);
+        let hold = Arc::clone(hold);
         near.write_all(text.as_bytes()).await.expect("it has room");
         let task = tokio::spawn(async move { wait(&mut far, &hold).await });
         tokio::task::yield_now().await;
@@ -220,7 +241,7 @@ mod tests {
         line
     }
 
-    async fn refusal(task: JoinHandle<Result<Held, NotAdmitted>>) -> Option<NotAdmitted> {
+    async fn refusal(task: JoinHandle<Result<HeldInput, NotAdmitted>>) -> Option<NotAdmitted> {
         task.await.expect("no panic").err()
     }
 
@@ -243,7 +264,9 @@ mod tests {
         assert!(!second.is_finished());
         tokio::select! {
             () = first.place.in_turn(Rank::Publish, std::future::pending()) => {}
-            second = second => assert_eq!(second.expect("no panic").expect("its turn").lines.len(), 2),
+            second = second => {
+                assert_eq!(second.expect("no panic").expect("its turn").lines.len(), 2);
+            }
         }
     }
 
@@ -295,7 +318,8 @@ mod tests {
     #[tokio::test]
     async fn lines_without_an_end_count_towards_the_memory_limit() {
         let switch = HoldSwitch(TextHold::with_limits(LONG, LINE_LIMIT));
-        let (mut clients, mut tasks) = (Vec::new(), tokio::task::JoinSet::new());
+        let mut clients = Vec::new();
+        let mut tasks = tokio::task::JoinSet::new();
         for _ in 0..9 {
             let (open, task) = client(&switch.0, &"x".repeat(1_900_000)).await;
             clients.push(open);

@@ -1,5 +1,6 @@
-//! Accepts connections, continues after errors, and runs a task for each connection. Does not
-//! depend on brokers and cables.
+//! Accepts TCP connections, and continues after errors. Brokers call [`accept`] in their own loop.
+//! Proxies (cables and balancers) use [`Server`], which also runs a task for each connection. This
+//! file depends on none of them.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener as StdListener};
@@ -77,7 +78,9 @@ async fn serve<T: Future<Output = ()> + Send + 'static>(
             }
         }
     }
-    drop((listener, stop_listening));
+    // The port is freed first: dropping the receiver lets `Server::stop_listening` return.
+    drop(listener);
+    drop(stop_listening);
     loop {
         tokio::select! {
             biased;

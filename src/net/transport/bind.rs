@@ -1,4 +1,6 @@
-//! Binds a listener to a port, and explains errors.
+//! Opens TCP listeners so that they behave alike on Linux, macOS and Windows. An error tells the
+//! user what to do, and names the program that has the port. This file also finds the address at
+//! which other machines reach a page that is served here.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
@@ -10,7 +12,8 @@ use thiserror::Error;
 /// How many connections may wait until they are accepted.
 const BACKLOG: i32 = 1024;
 
-/// How long to wait for a listener on this machine to answer. Windows takes two seconds to refuse a connection.
+/// How long to wait for a listener on this machine to answer. Windows takes two seconds to refuse a
+/// connection.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Why a listener could not be opened.
@@ -33,6 +36,7 @@ pub enum BindError {
     Other { address: SocketAddr, source: io::Error },
 }
 
+/// The process that listens on a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PortOwner {
     pub pid: u32,
@@ -59,15 +63,19 @@ fn owner_and_advice(owner: Option<&PortOwner>) -> String {
 /// Where `twinboard web` serves its page, unless the user chooses another port.
 pub const PAGE_PORT: u16 = 8000;
 
-/// The address of a web page on this machine, as others in the network open it. No packet is sent to find it.
+/// The address of a web page on this machine, as others in the network open it. No packet is sent
+/// to find it.
 pub fn page_address(port: u16) -> String {
-    let own = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).and_then(|socket| {
-        // An address for documentation [RFC 5737]: the system only chooses the interface that leads outside.
+    let local_ip = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).and_then(|socket| {
+        // An address for documentation [RFC 5737]: the system only chooses the interface that leads
+        // outside.
         socket.connect((Ipv4Addr::new(192, 0, 2, 1), PAGE_PORT))?;
         Ok(socket.local_addr()?.ip())
     });
-    let own = own.ok().filter(|own| !own.is_unspecified());
-    let host = own.map_or_else(|| "localhost".to_owned(), |own| own.to_string());
+    let host = match local_ip {
+        Ok(ip) if !ip.is_unspecified() => ip.to_string(),
+        _ => "localhost".to_owned(),
+    };
     format!("http://{host}:{port}/")
 }
 
@@ -80,7 +88,8 @@ pub fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
     bind_with(address, |_| Ok(()))
 }
 
-/// The same for a listener that drops all packets. Only Linux has that.
+/// Opens a listener that drops all packets, so that a client gets no answer to its SYN. This works
+/// only on Linux.
 pub(in crate::net) fn bind_deaf(address: SocketAddr) -> Result<TcpListener, BindError> {
     // The BPF instruction `ret #0`. [socket(7)]
     #[cfg(target_os = "linux")]
@@ -91,12 +100,13 @@ pub(in crate::net) fn bind_deaf(address: SocketAddr) -> Result<TcpListener, Bind
     Err(BindError::Other { address, source: io::ErrorKind::Unsupported.into() })
 }
 
+/// Sets further options on a socket before it is bound.
 type Preparation = fn(&Socket) -> io::Result<()>;
 
 fn bind_with(address: SocketAddr, prepare: Preparation) -> Result<TcpListener, BindError> {
     let taken = || BindError::Taken { address, owner: port_owner(address.port()) };
-    // Windows and macOS let 127.0.0.1 and 0.0.0.0 be bound side by side. One of the two listeners would then get the
-    // local clients of the other.
+    // Windows and macOS let 127.0.0.1 and 0.0.0.0 be bound side by side. One of the two listeners
+    // would then get the local clients of the other.
     if !cfg!(target_os = "linux") && has_listener(address) {
         return Err(taken());
     }
@@ -131,9 +141,9 @@ fn has_listener(address: SocketAddr) -> bool {
         ip => ip,
     };
     // A config file can name another machine's address, and that machine must not be contacted.
-    let is_own = || UdpSocket::bind((ip, 0)).is_ok();
+    let is_of_this_machine = || UdpSocket::bind((ip, 0)).is_ok();
     address.port() != 0
-        && is_own()
+        && is_of_this_machine()
         && TcpStream::connect_timeout(&(ip, address.port()).into(), ANSWER_TIMEOUT).is_ok()
 }
 
@@ -158,12 +168,9 @@ mod tests {
         let address = first.local_addr().expect("bound");
         let error = bind(address).expect_err("the port is taken").to_string();
         assert!(error.starts_with(&format!("port {} on 127.0.0.1 is in use", address.port())));
-        assert!(
-            error.ends_with(
-                "is in use by another board or listener of this program; give one of them another port"
-            ),
-            "{error}"
-        );
+        let advice = "is in use by another board or listener of this program; give one of them \
+                      another port";
+        assert!(error.ends_with(advice), "{error}");
         let other = PortOwner { pid: u32::MAX, name: "mosquitto".to_owned() };
         let expected = " by mosquitto (process 4294967295); end the program that listens there, or \
                         choose another port";

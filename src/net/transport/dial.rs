@@ -1,4 +1,6 @@
-//! Connects bridges and cables to an address, which can be a host's name. Explains why that failed.
+//! Opens ("dials") the outgoing TCP connections of bridges and of cables, the proxies that inject
+//! faults. It looks up a host's name, tries each of its addresses within one time limit, and
+//! explains a failure in words for the user.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,4 +1,6 @@
-//! Streams of bytes: TCP, pipes, TLS and WebSocket. It changes no packet, and uses no other folder of `net`.
+//! Opens and carries the byte streams that the rest of `net` uses: TCP, in-process pipes, TLS and
+//! WebSocket. `query` and `retained` are small MQTT clients on such a stream. This module changes
+//! no packet, and uses no other folder of `net`.
 
 pub(super) mod accept;
 pub(super) mod bind;

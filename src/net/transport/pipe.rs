@@ -1,5 +1,6 @@
-//! A connection inside this process. It replaces TCP between a cable and a broker of the same
-//! process, and saves the system calls.
+//! A pipe is a connection inside this process. It replaces TCP between a broker and the proxy
+//! (cable) in front of it, which saves system calls. It also carries the plain MQTT of a client
+//! that uses TLS, WebSocket, HTTP or text.
 //!
 //! ```text
 //! end --- bytes, then shutdown or reset ---> end
@@ -58,6 +59,7 @@ pub(in crate::net) struct Pipe {
     reset_on_drop: AtomicBool,
 }
 
+/// One direction of a pipe.
 #[derive(Debug, Default)]
 struct Buffer {
     bytes: BytesMut,
@@ -77,11 +79,12 @@ enum CloseKind {
 impl Pipe {
     /// Creates a connection, and returns its two ends.
     pub(in crate::net) fn pair() -> (Self, Self) {
-        let (one, other) = (Arc::<Mutex<Buffer>>::default(), Arc::<Mutex<Buffer>>::default());
-        (Self::new(Arc::clone(&one), Arc::clone(&other)), Self::new(other, one))
+        let forward = Arc::<Mutex<Buffer>>::default();
+        let backward = Arc::<Mutex<Buffer>>::default();
+        (Self::new(Arc::clone(&forward), Arc::clone(&backward)), Self::new(backward, forward))
     }
 
-    /// Creates a connection for a client at the first end.
+    /// Creates a connection for a client at the first end. The second end knows who that is.
     pub(in crate::net) fn pair_for(client: ClientInfo) -> (Self, Self) {
         let (near, mut far) = Self::pair();
         far.client = client;
@@ -89,8 +92,12 @@ impl Pipe {
     }
 
     fn new(outgoing: Arc<Mutex<Buffer>>, incoming: Arc<Mutex<Buffer>>) -> Self {
-        let (client, reset_on_drop) = (ClientInfo::default(), AtomicBool::new(false));
-        Self { client, outgoing, incoming, reset_on_drop }
+        Self {
+            client: ClientInfo::default(),
+            outgoing,
+            incoming,
+            reset_on_drop: AtomicBool::new(false),
+        }
     }
 
     /// Makes dropping this end reset the connection.

@@ -1,4 +1,6 @@
-//! A plain client for a broker of any kind. It knows only packets, and keeps no session.
+//! [`QueryClient`] is a minimal MQTT client for code that must control each packet, such as health
+//! checks and the translation of HTTP requests. It works with any broker. It keeps no session, and
+//! does not acknowledge, ping or reconnect by itself.
 
 use std::io;
 
@@ -71,7 +73,7 @@ impl QueryClient {
         Ok(())
     }
 
-    /// Does not wait: the packet is sent during [`Self::receive`].
+    /// Queues a packet without waiting. The next [`Self::receive`] or [`Self::send`] writes it.
     pub(crate) fn queue(&mut self, packet: &Packet) {
         codec::write(packet, self.level, &mut self.outgoing);
     }
@@ -101,7 +103,7 @@ impl QueryClient {
         }
     }
 
-    /// As [`Self::next`], but a refusal is a packet, too.
+    /// The next packet of the broker. Unlike [`Self::next`], this returns a refusing CONNACK, too.
     pub(crate) async fn receive(&mut self) -> io::Result<Packet> {
         loop {
             if let Some(packet) = self.reader.read(&mut self.incoming).map_err(io::Error::other)? {

@@ -1,8 +1,10 @@
-//! Reads the retained messages of a broker of any kind, on a connection of its own with a clean session.
+//! Reads the retained messages of a broker of any kind, on a connection of its own with a clean
+//! session.
 //!
-//! MQTT 3.1.1 does not say which retained message is the last. Most brokers send them right after SUBACK, so the answer to a
-//! PINGREQ follows the last one. With rumqttd, that holds only for one filter at a time: after 199 packets, it sends its
-//! answers first. [rumqttd 0.20, `router/routing.rs`]
+//! MQTT 3.1.1 does not say which retained message is the last. Most brokers send them right after
+//! SUBACK, so the answer to a PINGREQ follows the last one. With rumqttd, that holds only for one
+//! filter at a time: after 199 packets, it sends its answers first.
+//! [rumqttd 0.20, `router/routing.rs`]
 
 use std::io;
 use std::time::Duration;
@@ -19,18 +21,20 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest wait for the broker to close the connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What is asked of a broker.
+/// A request for the retained messages that match some filters.
 #[derive(Debug)]
 pub(crate) struct RetainedQuery {
     pub client_id: String,
     pub filters: Vec<Filter>,
-    /// For a broker that may send them later, as nats-server does: after so long without one, there are no more.
+    /// How long to wait for another retained message after the PINGRESP. This is for brokers that
+    /// may send them late, as nats-server does.
     pub silence: Option<Duration>,
 }
 
 impl RetainedQuery {
-    /// A query to rumqttd on behalf of a client. rumqttd sends no retained messages when a resumed session subscribes again,
-    /// although it must [MQTT-3.8.4-3]. Unsubscribing first would work too, but would lose the queued messages.
+    /// A query to rumqttd on behalf of a client. rumqttd sends no retained messages when a resumed
+    /// session subscribes again, although it must [MQTT-3.8.4-3]. Unsubscribing first would work
+    /// too, but would lose the queued messages.
     pub(crate) fn on_behalf_of(client: &ClientId, filters: Vec<Filter>) -> Self {
         Self { client_id: format!("{client}-retained"), filters, silence: None }
     }
@@ -88,19 +92,30 @@ impl RetainedQuery {
                 _ => {}
             }
         }
-        let Some(silence) = self.silence else { return Ok(retained) };
-        // Live messages do not prolong the wait: they may never end.
-        let mut deadline = Instant::now() + silence;
-        while Instant::now() < deadline
-            && let Ok(packet) = timeout_at(deadline, client.next()).await
-        {
-            if let Packet::Publish(publish) = packet?
-                && publish.retain
-            {
-                retained.push(publish);
-                deadline = Instant::now() + silence;
-            }
+        if let Some(silence) = self.silence {
+            retained.extend(read_late_messages(client, silence).await?);
         }
         Ok(retained)
     }
+}
+
+/// Reads retained messages until none has come for the time `silence`.
+async fn read_late_messages(
+    client: &mut QueryClient,
+    silence: Duration,
+) -> io::Result<Vec<Publish>> {
+    let mut retained = Vec::new();
+    // Live messages do not prolong the wait: they may never end.
+    let mut deadline = Instant::now() + silence;
+    while Instant::now() < deadline
+        && let Ok(packet) = timeout_at(deadline, client.next()).await
+    {
+        if let Packet::Publish(publish) = packet?
+            && publish.retain
+        {
+            retained.push(publish);
+            deadline = Instant::now() + silence;
+        }
+    }
+    Ok(retained)
 }

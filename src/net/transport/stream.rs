@@ -1,4 +1,6 @@
-//! The byte stream of a connection: TCP, or a pipe inside this process. Does not depend on MQTT.
+//! Gives a TCP socket and a pipe inside this process one interface, so that brokers and proxies
+//! work with either. A stream can end with an orderly shutdown, or with a reset, which imitates a
+//! crash or a cut connection. This file does not depend on MQTT.
 
 use std::io;
 use std::net::Shutdown;
@@ -83,10 +85,12 @@ impl Stream {
             Self::Tcp(stream) => stream,
             Self::Pipe(pipe) => return pipe.try_read(buffer),
         };
-        let (room, mut partial) = (buffer.capacity() - buffer.len(), 0);
+        let room = buffer.capacity() - buffer.len();
+        let mut partial = 0;
         let read = stream.try_io(Interest::READABLE, || match stream.try_read_buf(buffer)? {
             count if count == 0 || count == room => Ok(count),
-            // Nothing is left to read. With this error, tokio waits for more bytes without another system call.
+            // Nothing is left to read. With this error, tokio waits for more bytes without another
+            // system call.
             count => {
                 partial = count;
                 Err(io::ErrorKind::WouldBlock.into())
@@ -127,7 +131,8 @@ impl Stream {
 
     /// Closes the direction of writing, and discards input until the other side closes too, at most
     /// for `limit`. To close at once would reset the connection as soon as the other side writes,
-    /// and that side could lose the last packet: for example a CONNACK with the reason of a refusal.
+    /// and that side could lose the last packet: for example a CONNACK with the reason of a
+    /// refusal.
     pub(in crate::net) async fn linger(&self, limit: Duration) {
         if self.shutdown().is_err() {
             return; // The other side has closed the connection already.

@@ -1,5 +1,6 @@
-//! Reads the files of TLS settings, and explains errors: what is wrong, and what to do. Does not
-//! depend on sockets.
+//! Builds the rustls configurations of listeners and bridges from the files that mosquitto's
+//! options name (`cafile`, `certfile`, `keyfile` and others). It also reads user names from
+//! certificates, and explains TLS errors: what is wrong, and what to do. It does not use sockets.
 
 use std::fmt::Write as _;
 use std::io;
@@ -43,13 +44,13 @@ pub(in crate::net) fn server_config(settings: &ListenerTls) -> Result<ServerConf
             let trusted = trusted(&clients.authorities)?;
             let roots = Arc::new(root_store(&trusted, &clients.authorities)?);
             let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider())
-                .with_crls(revoked(clients)?)
+                .with_crls(read_revocation_lists(clients)?)
                 .only_check_end_entity_revocation()
                 .enforce_revocation_expiration();
             builder.with_client_cert_verifier(verifier.build().map_err(|error| error.to_string())?)
         }
     };
-    let (chain, key) = certificate(&settings.certificate)?;
+    let (chain, key) = read_chain_and_key(&settings.certificate)?;
     builder
         .with_single_cert(chain, key)
         .map_err(|error| certificate_error(&settings.certificate, &error))
@@ -73,7 +74,7 @@ pub(in crate::net) fn client_config(settings: &BridgeTls) -> Result<ClientConfig
     let mut config = match &settings.certificate {
         None => builder.with_no_client_auth(),
         Some(files) => {
-            let (chain, key) = certificate(files)?;
+            let (chain, key) = read_chain_and_key(files)?;
             builder
                 .with_client_auth_cert(chain, key)
                 .map_err(|error| certificate_error(files, &error))?
@@ -85,25 +86,26 @@ pub(in crate::net) fn client_config(settings: &BridgeTls) -> Result<ClientConfig
 
 /// Whether the files have a certificate and a key, and the key is that of another certificate.
 pub(crate) fn has_wrong_key(files: &Certificate) -> bool {
-    certificate(files).is_ok_and(|(chain, key)| {
+    read_chain_and_key(files).is_ok_and(|(chain, key)| {
         matches!(CertifiedKey::from_der(chain, key, &provider()), Err(Error::InconsistentKeys(_)))
     })
 }
 
 /// Why clients may refuse the certificate in a file; none if it is valid now.
 pub(crate) fn expiry_warning(chain: &Path) -> Option<String> {
-    let chain_in_file = certificates(chain).ok()?;
+    let chain_in_file = read_certificates(chain).ok()?;
     let (_, certificate) = X509Certificate::from_der(chain_in_file.first()?).ok()?;
     let validity = certificate.validity();
-    (!validity.is_valid()).then(|| {
-        format!(
-            "{}: this certificate is valid from {} to {}: clients that check it do not connect. \
-             Replace it",
-            chain.display(),
-            validity.not_before,
-            validity.not_after
-        )
-    })
+    if validity.is_valid() {
+        return None;
+    }
+    Some(format!(
+        "{}: this certificate is valid from {} to {}: clients that check it do not connect. \
+         Replace it",
+        chain.display(),
+        validity.not_before,
+        validity.not_after
+    ))
 }
 
 /// The user name in a certificate; none if that part is missing or empty.
@@ -119,7 +121,7 @@ pub(in crate::net) fn user_name(
         }
         UserInCertificate::Subject => subject_text(subject)?,
     };
-    (!name.is_empty()).then_some(name)
+    if name.is_empty() { None } else { Some(name) }
 }
 
 /// The subject as mosquitto writes it, the last part first. [RFC 2253, section 2]
@@ -142,8 +144,8 @@ fn subject_text(subject: &X509Name<'_>) -> Option<String> {
     Some(parts.join(","))
 }
 
-/// Puts a backslash before characters that separate the parts of a subject, and writes all outside of ASCII
-/// as bytes. [RFC 2253, section 2.4]
+/// Puts a backslash before characters that separate the parts of a subject, and writes all outside
+/// of ASCII as bytes. [RFC 2253, section 2.4]
 fn escaped(value: &str) -> String {
     let last = value.len().saturating_sub(1);
     let mut text = String::new();
@@ -191,8 +193,9 @@ fn explain_certificate(error: &CertificateError) -> String {
         // A signature is wrong if the authority has the same name as a trusted one, but another
         // key.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "the certificate of the other side was not signed by an authority in `cafile`, `capath`, \
-             `bridge_cafile` or `bridge_capath`: add the certificate of its authority there"
+            "the certificate of the other side was not signed by an authority in `cafile`, \
+             `capath`, `bridge_cafile` or `bridge_capath`: add the certificate of its authority \
+             there"
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
             let names = presented.join(", ");
@@ -219,13 +222,12 @@ fn explain_certificate(error: &CertificateError) -> String {
 fn explain_alert(alert: AlertDescription) -> String {
     match alert {
         AlertDescription::UnknownCA | AlertDescription::BadCertificate => {
-            "the other side does not trust this broker's certificate: give it the certificate of the authority that \
-             signed it"
+            "the other side does not trust this broker's certificate: give it the certificate of \
+             the authority that signed it"
                 .to_owned()
         }
         AlertDescription::CertificateExpired => {
-            "the other side says that this broker's certificate has expired: replace it"
-                .to_owned()
+            "the other side says that this broker's certificate has expired: replace it".to_owned()
         }
         AlertDescription::CertificateRequired => {
             "the other side wants a certificate: add `bridge_certfile` and `bridge_keyfile`"
@@ -247,7 +249,7 @@ fn versions(oldest: TlsVersion) -> &'static [&'static SupportedProtocolVersion] 
     }
 }
 
-fn certificate(
+fn read_chain_and_key(
     files: &Certificate,
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), String> {
     let key = PrivateKeyDer::from_pem_file(&files.key).map_err(|error| {
@@ -255,15 +257,18 @@ fn certificate(
                     removes the password";
         file_error(&files.key, &error, what)
     })?;
-    let mut chain = certificates(&files.chain)?;
+    let mut chain = read_certificates(&files.chain)?;
     if let Some(issuers) = &files.issuers {
-        complete(&mut chain, &certificates(issuers)?);
+        add_intermediates(&mut chain, &read_certificates(issuers)?);
     }
     Ok((chain, key))
 }
 
 /// Adds the authorities between the certificate and the root, which the other side may not know.
-fn complete(chain: &mut Vec<CertificateDer<'static>>, issuers: &[CertificateDer<'static>]) {
+fn add_intermediates(
+    chain: &mut Vec<CertificateDer<'static>>,
+    issuers: &[CertificateDer<'static>],
+) {
     while let Some(last) = chain.last()
         && let Ok((_, last)) = X509Certificate::from_der(last)
         && let Some(next) = issuers.iter().find(|issuer| {
@@ -279,7 +284,8 @@ fn complete(chain: &mut Vec<CertificateDer<'static>>, issuers: &[CertificateDer<
 }
 
 fn certificate_error(files: &Certificate, error: &Error) -> String {
-    let (chain, key) = (files.chain.display(), files.key.display());
+    let chain = files.chain.display();
+    let key = files.key.display();
     match error {
         Error::InconsistentKeys(_) => {
             format!("the key in {key} does not belong to the certificate in {chain}")
@@ -288,7 +294,7 @@ fn certificate_error(files: &Certificate, error: &Error) -> String {
     }
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let found = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
     let found: Vec<_> = found.map_err(|error| file_error(path, &error, "no certificate"))?;
     if found.is_empty() {
@@ -297,7 +303,7 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     Ok(found)
 }
 
-fn revoked(
+fn read_revocation_lists(
     clients: &ClientCertificates,
 ) -> Result<Vec<CertificateRevocationListDer<'static>>, String> {
     let Some(path) = &clients.revoked else { return Ok(Vec::new()) };
@@ -305,7 +311,8 @@ fn revoked(
     Ok(vec![list.map_err(|error| file_error(path, &error, "no list of revoked certificates"))?])
 }
 
-/// `missing` says what a file without a suitable part has not.
+/// Explains why a PEM file cannot be used. `missing`, such as "no certificate", is for a file that
+/// lacks the wanted item.
 fn file_error(path: &Path, error: &pem::Error, missing: &str) -> String {
     let path = path.display();
     match error {
@@ -318,19 +325,20 @@ fn file_error(path: &Path, error: &pem::Error, missing: &str) -> String {
     }
 }
 
+/// Reads the certificates of the trusted authorities: from a file, a folder and the system.
 pub(in crate::net) fn trusted(
     authorities: &Authorities,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
     let mut trusted = Vec::new();
     if let Some(file) = &authorities.file {
-        trusted.extend(certificates(file)?);
+        trusted.extend(read_certificates(file)?);
     }
     if let Some(folder) = &authorities.folder {
         let unreadable = |error| format!("the folder {} cannot be read: {error}", folder.display());
         for entry in folder.read_dir().map_err(unreadable)? {
             let path = entry.map_err(unreadable)?.path();
             if is_hashed(&path) {
-                trusted.extend(certificates(&path)?);
+                trusted.extend(read_certificates(&path)?);
             }
         }
     }
@@ -350,8 +358,8 @@ fn root_store(
         if authorities.folder.is_none() {
             return Err("there is no certificate of an authority".to_owned());
         }
-        // As mosquitto, the broker starts with an empty folder. The library needs an authority: this one has no key,
-        // so it has signed nothing.
+        // As mosquitto, the broker starts with an empty folder. The library needs an authority:
+        // this one has no key, so it has signed nothing.
         let nothing = || Vec::new().into();
         roots.roots.push(TrustAnchor {
             subject: nothing(),
@@ -362,7 +370,8 @@ fn root_store(
     Ok(roots)
 }
 
-/// Whether `openssl rehash` made this name: as for OpenSSL, only these files count. `0a1b2c3d.0`
+/// Whether the file has a name that `openssl rehash` makes, such as `0a1b2c3d.0`. OpenSSL reads
+/// only these files of a `capath`.
 fn is_hashed(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     name.split_once('.').is_some_and(|(hash, number)| {
@@ -373,8 +382,8 @@ fn is_hashed(path: &Path) -> bool {
     })
 }
 
-/// Checks the certificate of a remote broker. As OpenSSL, and unlike the library, it accepts one that is trusted
-/// itself: many brokers have a certificate that they signed themselves.
+/// Checks the certificate of a remote broker. Like OpenSSL, and unlike rustls, it accepts a
+/// certificate that is itself among the trusted ones: many brokers have a self-signed one.
 #[derive(Debug)]
 struct BridgeVerifier {
     verifier: Arc<WebPkiServerVerifier>,

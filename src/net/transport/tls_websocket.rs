@@ -1,8 +1,9 @@
-//! Passes bytes between a client or broker outside, which uses TLS or WebSocket, and a pipe with
-//! plain MQTT.
+//! Passes bytes between a client or remote broker that uses TLS or WebSocket (the outside) and an
+//! in-process pipe with plain MQTT (the inside). So the broker, and the cable that injects faults
+//! in front of it, need to know neither protocol. The handshakes are in `net/handshakes.rs`.
 //!
 //! ```text
-//! outside <--- TLS, WebSocket ---> Relay <--- Pipe ---> cable or broker
+//! outside <--- TLS, WebSocket ---> Translation <--- Pipe ---> cable or broker
 //! ```
 
 use std::fmt;
@@ -26,22 +27,23 @@ const READ_BYTES: usize = 16 * 1024;
 /// How long the outside may take to close a connection that the inside has closed.
 const LINGER_LIMIT: Duration = Duration::from_millis(250);
 
-/// The work of passing bytes. It ends soon after one of the sides has closed the connection.
-pub(in crate::net) struct Relay(Pin<Box<dyn Future<Output = ()> + Send>>);
+/// The future that moves the data between the outside and the pipe. Nothing passes unless it is
+/// run. It ends soon after one of the sides has closed the connection.
+pub(in crate::net) struct Translation(Pin<Box<dyn Future<Output = ()> + Send>>);
 
-impl fmt::Debug for Relay {
+impl fmt::Debug for Translation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Relay")
+        f.write_str("Translation")
     }
 }
 
-impl Relay {
-    /// For work that translates another protocol, and closes both sides itself.
+impl Translation {
+    /// Wraps work that translates another protocol, and closes both sides itself.
     pub(in crate::net) fn new(work: impl Future<Output = ()> + Send + 'static) -> Self {
         Self(Box::pin(work))
     }
 
-    /// Between a stream of bytes and the pipe.
+    /// Copies between a stream of bytes, such as that of TLS, and the pipe.
     pub(in crate::net) fn of_bytes(
         outside: impl AsyncRead + AsyncWrite + Send + 'static,
         inside: Pipe,
@@ -71,12 +73,12 @@ impl Relay {
                 }
                 sink.shutdown().await
             };
-            run(&inside, inwards, outwards).await;
+            run_both_directions(&inside, inwards, outwards).await;
         }))
     }
 
-    /// Between a WebSocket and the pipe. A packet may be in several messages, and a message may
-    /// have several packets. [MQTT-6.0.0-2]
+    /// Copies between a WebSocket and the pipe. A packet may be in several messages, and a message
+    /// may have several packets. [MQTT-6.0.0-2]
     pub(in crate::net) fn of_messages<S>(outside: WebSocketStream<S>, inside: Pipe) -> Self
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -104,7 +106,7 @@ impl Relay {
                 }
                 sink.close().await.map_err(io::Error::other)
             };
-            run(&inside, inwards, outwards).await;
+            run_both_directions(&inside, inwards, outwards).await;
         }))
     }
 
@@ -115,13 +117,14 @@ impl Relay {
 
 /// Runs both directions until the connection has ended, and closes the pipe as the outside closed
 /// the connection.
-async fn run(
+async fn run_both_directions(
     inside: &Pipe,
     inwards: impl Future<Output = io::Result<()>>,
     outwards: impl Future<Output = io::Result<()>>,
 ) {
-    let (mut inwards, mut outwards) = (pin!(inwards), pin!(outwards));
-    let (received, is_sent) = tokio::select! {
+    let mut inwards = pin!(inwards);
+    let mut outwards = pin!(outwards);
+    let (received, outwards_has_ended) = tokio::select! {
         received = &mut inwards => (received, false),
         sent = &mut outwards => {
             if let Err(error) = sent {
@@ -137,7 +140,7 @@ async fn run(
     match received {
         Ok(()) => {
             inside.shutdown();
-            if !is_sent && let Err(error) = outwards.await {
+            if !outwards_has_ended && let Err(error) = outwards.await {
                 tracing::debug!(%error, "cannot pass bytes to the outside");
             }
         }
