@@ -1,5 +1,5 @@
-//! Why a store cannot be opened or written, and what the user can do. Does not depend on the
-//! tables.
+//! Says why a store, the SQLite file with a broker's state, cannot be opened ([`StoreError`]) or
+//! written ([`TableError`]), and what the user can do. This file does not depend on the tables.
 
 use std::fmt;
 use std::io;
@@ -16,38 +16,45 @@ use crate::broker::io::DISK_FULL;
 #[derive(Debug, Error)]
 pub enum StoreError {
     /// Another broker has it open.
-    #[error("the broker's store {} is in use by {holder}: stop it first, or choose another folder", path.display())]
+    #[error(
+        "the broker's store {} is in use by {holder}: stop it first, or choose another folder",
+        path.display()
+    )]
     InUse { path: PathBuf, holder: Holder },
     /// The operating system refuses to read or write it.
     #[error(
-        "the broker's store {} cannot be opened: {reason}. Check the permissions of the file and of its folder, and the space on the disk, or choose another folder",
+        "the broker's store {} cannot be opened: {reason}. Check the permissions of the file and \
+         of its folder, and the space on the disk, or choose another folder",
         path.display()
     )]
     Unusable { path: PathBuf, reason: String },
     /// The file is not a store.
     #[error(
-        "{} is not a Twinboard broker store ({reason}); it was not changed. Move it away, or choose another folder",
+        "{} is not a Twinboard broker store ({reason}); it was not changed. Move it away, or \
+         choose another folder",
         path.display()
     )]
     NotAStore { path: PathBuf, reason: String },
     /// Another version of this program wrote it.
     #[error(
-        "the broker's store {} has format {found}, but this Twinboard reads format {}; it was not changed. Start \
-         with an empty store with --fresh, which archives this one, or use the Twinboard that wrote it",
+        "the broker's store {} has format {found}, but this Twinboard reads format {}; it was \
+         not changed. Start with an empty store with --fresh, which archives this one, or use \
+         the Twinboard that wrote it",
         path.display(),
         schema::VERSION
     )]
     OtherFormat { path: PathBuf, found: i32 },
     /// Its content is invalid.
     #[error(
-        "the broker's store {} is damaged ({reason}); it was not changed. Restore a good copy, or start with an \
-         empty store with --fresh, which archives this one",
+        "the broker's store {} is damaged ({reason}); it was not changed. Restore a good copy, \
+         or start with an empty store with --fresh, which archives this one",
         path.display()
     )]
     Damaged { path: PathBuf, reason: String },
     /// The file is missing, but SQLite's log of its latest changes is there.
     #[error(
-        "the broker's store {} is missing, but {} with its latest changes is there. Put the store back, or move that file away to start with an empty store",
+        "the broker's store {} is missing, but {} with its latest changes is there. Put the \
+         store back, or move that file away to start with an empty store",
         path.display(),
         log.display()
     )]
@@ -134,7 +141,7 @@ impl TableError {
 }
 
 fn is_disk_full(error: &rusqlite::Error) -> bool {
-    // SQLite reports the second when the index of its WAL has no space.
+    // SQLite reports `SQLITE_IOERR_SHMSIZE` when the index of its WAL has no space.
     error.sqlite_error_code() == Some(ErrorCode::DiskFull)
         || error
             .sqlite_error()

@@ -1,5 +1,6 @@
-//! A store's file and the files beside it: creates a store atomically, and checks a file before
-//! SQLite opens it. Does not depend on the tables.
+//! Does the file system's part of opening a store, the SQLite file with a broker's state. It
+//! creates a new store atomically, and checks an existing file before SQLite opens it, so that a
+//! file that is not a store is never changed. It does not depend on the tables.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -58,14 +59,14 @@ pub(super) fn create(path: &Path) -> Result<(), StoreError> {
     }
     let new = with_suffix(path, ".new");
     let created = build(&new).and_then(|()| {
-        let io = |error| StoreError::io(path, &error);
+        let io_error = |error| StoreError::io(path, &error);
         File::options()
             .write(true)
             .open(&new)
             .and_then(|file| fsync::sync_all(&file))
-            .map_err(io)?;
-        fs::rename(&new, path).map_err(io)?;
-        sync_folder(path.parent().unwrap_or(Path::new(""))).map_err(io)
+            .map_err(io_error)?;
+        fs::rename(&new, path).map_err(io_error)?;
+        sync_folder(path.parent().unwrap_or(Path::new(""))).map_err(io_error)
     });
     if created.is_err() {
         discard(&new);
@@ -97,8 +98,8 @@ pub(super) fn check_header(path: &Path) -> Result<(), StoreError> {
     let not_a_store = |reason: &str| {
         Err(StoreError::NotAStore { path: path.to_owned(), reason: reason.to_owned() })
     };
-    let io = |error: io::Error| StoreError::io(path, &error);
-    let file_type = fs::metadata(path).map_err(io)?.file_type();
+    let io_error = |error: io::Error| StoreError::io(path, &error);
+    let file_type = fs::metadata(path).map_err(io_error)?.file_type();
     if file_type.is_dir() {
         return not_a_store("it is a folder");
     }
@@ -106,7 +107,7 @@ pub(super) fn check_header(path: &Path) -> Result<(), StoreError> {
         return not_a_store("it is not a regular file");
     }
     let mut header = Vec::with_capacity(100);
-    File::open(path).and_then(|file| file.take(100).read_to_end(&mut header)).map_err(io)?;
+    File::open(path).and_then(|file| file.take(100).read_to_end(&mut header)).map_err(io_error)?;
     if header.is_empty() {
         return not_a_store("it is empty");
     }

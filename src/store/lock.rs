@@ -1,5 +1,6 @@
-//! The lock that lets only one [`super::Store`] open a file, in this and in all other processes. It
-//! is a separate file beside the store, so that `sqlite3` can still read the store.
+//! Lets only one broker open a store, the SQLite file with its state, in this and in all other
+//! processes. The lock is a separate file beside the store, so that `sqlite3` can still read the
+//! store. That file also keeps the broker's [`NewestTime`].
 //!
 //! The system releases the lock when the process ends, however it ends. The lock file stays: if it
 //! were removed while other processes open it, two of them could get the lock.
@@ -36,7 +37,11 @@ impl NewestTime {
 
 /// A store's lock, held until dropped.
 #[derive(Debug)]
-pub(super) struct Lock(File, SystemTime);
+pub(super) struct Lock {
+    file: File,
+    /// The modification time that the file had when the lock was taken: see [`NewestTime`].
+    found_time: SystemTime,
+}
 
 impl Lock {
     /// Takes the lock of the store at `path`, whose folder must exist.
@@ -59,24 +64,24 @@ impl Lock {
         }
         let found = file.metadata().and_then(|file| file.modified()).unwrap_or(UNIX_EPOCH);
         // An error below drops `Lock`, which unlocks the file.
-        let mut lock = Self(file, found);
+        let mut lock = Self { file, found_time: found };
         lock.write_pid().map_err(unusable)?;
-        lock.0.set_modified(found.max(SystemTime::now())).map_err(unusable)?;
+        lock.file.set_modified(found.max(SystemTime::now())).map_err(unusable)?;
         Ok(lock)
     }
 
     /// The newest time that the store's broker has seen.
     pub(super) fn newest_time(&self) -> io::Result<NewestTime> {
-        Ok(NewestTime { file: self.0.try_clone()?, found: self.1 })
+        Ok(NewestTime { file: self.file.try_clone()?, found: self.found_time })
     }
 
     /// Writes this process's id, for the error message of a process that finds the lock taken.
     fn write_pid(&mut self) -> io::Result<()> {
         // Written before the file is truncated: a full disk may have no other space for it.
-        self.0.rewind()?;
-        writeln!(self.0, "{}", std::process::id())?;
-        let length = self.0.stream_position()?;
-        self.0.set_len(length)
+        self.file.rewind()?;
+        writeln!(self.file, "{}", std::process::id())?;
+        let length = self.file.stream_position()?;
+        self.file.set_len(length)
     }
 }
 
@@ -84,7 +89,7 @@ impl Drop for Lock {
     /// Closing the file is not enough: a child process that another thread is just starting may
     /// still have a copy of the handle.
     fn drop(&mut self) {
-        if let Err(error) = self.0.unlock() {
+        if let Err(error) = self.file.unlock() {
             // Wine always reports this. The lock ends with the file at the latest.
             tracing::debug!("the lock of a store could not be released: {error}");
         }

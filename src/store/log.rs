@@ -1,4 +1,6 @@
-//! The `log` table, and the sum of its changes in memory.
+//! Makes a broker's commits cheap. A commit, a batch of changes (records), is appended to the
+//! SQLite table `log` as one row. Only later is the net effect of many rows flushed to the tables
+//! of messages and sessions.
 //!
 //! ```text
 //! commit ---> one row of `log`, one fsync       `Pending`: the sum of all rows
@@ -40,8 +42,11 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Reads the `log` table. Checks each record and then calls `take` with it.
-    pub(super) fn read(db: &Connection, mut take: impl FnMut(&Record)) -> Result<Self, TableError> {
+    /// Reads the `log` table. Checks each record and then calls `on_record` with it.
+    pub(super) fn read(
+        db: &Connection,
+        mut on_record: impl FnMut(&Record),
+    ) -> Result<Self, TableError> {
         let mut log = Self::default();
         let mut statement = db.prepare("SELECT id, client_id FROM session")?;
         let mut rows = statement.query(())?;
@@ -57,7 +62,7 @@ impl Log {
             let damaged = |_| TableError::Mismatch(format!("log row {number} is damaged"));
             for record in encode::take_all(&bytes).map_err(damaged)? {
                 log.pending.apply(db, &mut log.sessions, &record)?;
-                take(&record);
+                on_record(&record);
             }
             log.commits += 1;
             log.bytes += bytes.len();
@@ -82,6 +87,7 @@ impl Log {
         let mut bytes = Vec::with_capacity(records.len() * 40);
         for record in records {
             self.pending.apply(db, &mut self.sessions, record)?;
+            // `Store::commit` writes these two kinds directly to the tables.
             if !matches!(record, Record::Clear { .. } | Record::Role(_)) {
                 encode::put(record, &mut bytes);
             }
@@ -108,7 +114,8 @@ impl Log {
     /// Forgets the changes after they were flushed.
     pub(super) fn clear(&mut self) {
         self.pending = Pending::default();
-        (self.commits, self.bytes) = (0, 0);
+        self.commits = 0;
+        self.bytes = 0;
     }
 }
 

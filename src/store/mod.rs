@@ -1,4 +1,8 @@
-//! A broker's durable state in SQLite: one file for each broker. `sqlite3` can read it at any time.
+//! Keeps a broker's sessions, queues and retained messages in SQLite, so that they survive a
+//! restart. Each broker has one file, its store, which `sqlite3` can read at any time.
+//!
+//! The broker describes each change as a [`Record`], and hands over a batch of them as a commit.
+//! The reserve is disk space that is set aside for when the disk is full.
 //!
 //! ```text
 //! open --> lock --> check header --> check and load --> count the start --> Store, StoredState
@@ -90,7 +94,7 @@ pub struct Store {
     db: Connection,
     log: Log,
     /// Whether `log` may differ from the file, as after a commit that failed.
-    stale: bool,
+    is_log_stale: bool,
     /// Whether dropping the store must not write to the file.
     abandoned: bool,
     path: PathBuf,
@@ -118,15 +122,17 @@ impl Store {
             file::create(&path)?;
         }
         let side_files = SideFiles::find(&path);
-        let (mut db, (mut state, log)) = read(&path).inspect_err(|_| side_files.restore())?;
-        // A standby's copy has the number of its primary.
-        let start_count = state.role.start_count + u32::from(!state.role.is_standby);
-        state.role.start_count =
-            prepare(&mut db, start_count).map_err(|error| StoreError::sqlite(&path, &error))?;
+        let (mut db, mut state, log) = read(&path).inspect_err(|_| side_files.restore())?;
+        // The store of a standby is a copy of its primary's, and keeps the primary's count.
+        if !state.role.is_standby {
+            state.role.start_count += 1;
+        }
+        prepare_for_writing(&mut db, state.role.start_count)
+            .map_err(|error| StoreError::sqlite(&path, &error))?;
         let store = Self {
             db,
             log,
-            stale: false,
+            is_log_stale: false,
             abandoned: false,
             path,
             reserve: None,
@@ -146,7 +152,9 @@ impl Store {
         let io = |error| StoreError::io(&path, &error);
         file::make_folders(path.parent().unwrap_or(Path::new(""))).map_err(io)?;
         let reserve = Reserve::new(&path).ok();
-        reserve.iter().for_each(Reserve::release_to_open);
+        if let Some(reserve) = &reserve {
+            reserve.release_to_open();
+        }
         let (mut store, state) = Self::open(&path)?;
         if let Some(reserve) = &reserve {
             reserve.fill();
@@ -215,19 +223,19 @@ impl Store {
     /// # Errors
     /// Nothing was written. The same records can be committed again.
     pub fn commit(&mut self, records: &[Record]) -> Result<(), TableError> {
-        self.refresh()?;
-        // What a later record removes need not be written.
+        self.reload_stale_log()?;
+        // `Clear` empties the store, so the records before the last one need not be written.
         let clear = records.iter().rposition(|record| matches!(record, Record::Clear { .. }));
         let records = &records[clear.unwrap_or(0)..];
         if let Some(Record::Clear { keep_copy: true }) = records.first() {
-            self.copy()?;
+            self.copy_aside()?;
         }
         let max_log_bytes = self.reserve.as_ref().map_or(usize::MAX, |reserve| {
             usize::try_from(reserve.bytes() / 4).unwrap_or(usize::MAX)
         });
         let transaction = self.db.transaction_with_behavior(TransactionBehavior::Immediate)?;
         // An error below leaves `self.log` different from the file.
-        self.stale = true;
+        self.is_log_stale = true;
         if clear.is_some() {
             tables::clear(&transaction)?;
             self.log = Log::default();
@@ -239,34 +247,32 @@ impl Store {
         }
         self.log.write(&transaction, records, max_log_bytes)?;
         transaction.commit()?;
-        self.stale = false;
+        self.is_log_stale = false;
         if self.log.is_empty() {
             self.check_free_pages()?;
         }
         Ok(())
     }
 
-    /// Copies the store to a file beside it, whose name ends with `.aside` and the number of starts.
-    fn copy(&mut self) -> Result<(), TableError> {
+    /// Copies the store to a file beside it, whose name ends with `.aside` and the number of
+    /// starts.
+    fn copy_aside(&mut self) -> Result<(), TableError> {
         self.flush_log()?;
         let starts: u32 = self.db.query_row("SELECT boot FROM broker", (), |row| row.get(0))?;
         let copy = file::with_suffix(&self.path, &format!(".aside{starts}"));
-        if !copy.exists() {
-            // Under its name, the copy is always complete: a full disk or a crash can end this at any time.
-            let new = file::with_suffix(&copy, ".new");
-            file::discard(&new);
-            let copied = self.db.execute("VACUUM INTO ?1", [new.to_string_lossy()]);
-            let copied = copied.map_err(TableError::from).and_then(|_| {
-                // Windows flushes only files that are open for writing.
-                crate::os::fsync::sync_all(&File::options().write(true).open(&new)?)?;
-                Ok(fs::rename(&new, &copy)?)
-            });
-            if copied.is_err() {
-                file::discard(&new);
-            }
-            copied?;
+        if copy.exists() {
+            return Ok(());
         }
-        Ok(())
+        // The copy gets its name only when it is complete: a full disk or a crash can end this.
+        let unfinished = file::with_suffix(&copy, ".new");
+        file::discard(&unfinished);
+        let write_copy = || -> Result<(), TableError> {
+            self.db.execute("VACUUM INTO ?1", [unfinished.to_string_lossy()])?;
+            // Windows flushes only files that are open for writing.
+            crate::os::fsync::sync_all(&File::options().write(true).open(&unfinished)?)?;
+            Ok(fs::rename(&unfinished, &copy)?)
+        };
+        write_copy().inspect_err(|_| file::discard(&unfinished))
     }
 
     /// Moves the changes in the `log` table to the other tables, where people can read them. They
@@ -275,7 +281,7 @@ impl Store {
     /// # Errors
     /// Nothing was written and nothing is lost. This can be tried again.
     pub fn flush_log(&mut self) -> Result<(), TableError> {
-        self.refresh()?;
+        self.reload_stale_log()?;
         if self.log.is_empty() {
             return Ok(());
         }
@@ -315,16 +321,16 @@ impl Store {
 
     /// Whether the `log` table is empty: the other tables have all that was committed.
     pub fn is_log_flushed(&self) -> bool {
-        !self.stale && self.log.is_empty()
+        !self.is_log_stale && self.log.is_empty()
     }
 
     /// Reads the `log` table again if `self.log` may differ from it.
-    fn refresh(&mut self) -> Result<(), TableError> {
-        if self.stale {
+    fn reload_stale_log(&mut self) -> Result<(), TableError> {
+        if self.is_log_stale {
             let transaction = self.db.unchecked_transaction()?;
             self.log = Log::read(&transaction, |_| ())?;
             transaction.finish()?;
-            self.stale = false;
+            self.is_log_stale = false;
         }
         Ok(())
     }
@@ -358,7 +364,7 @@ impl Drop for Store {
 }
 
 /// Opens the file and reads all of it. Changes neither the file nor its WAL, even on an error.
-fn read(path: &Path) -> Result<(Connection, (StoredState, Log)), StoreError> {
+fn read(path: &Path) -> Result<(Connection, StoredState, Log), StoreError> {
     let sqlite = |error: rusqlite::Error| StoreError::sqlite(path, &error);
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let db = Connection::open_with_flags(path, flags).map_err(sqlite)?;
@@ -367,12 +373,12 @@ fn read(path: &Path) -> Result<(Connection, (StoredState, Log)), StoreError> {
     db.busy_timeout(BUSY_TIMEOUT).map_err(sqlite)?;
     db.pragma_update(None, "cell_size_check", true).map_err(sqlite)?;
     db.pragma_update(None, "trusted_schema", false).map_err(sqlite)?;
-    let loaded = load::stored_state(&db, path)?;
-    Ok((db, loaded))
+    let (state, log) = load::stored_state(&db, path)?;
+    Ok((db, state, log))
 }
 
-/// Prepares a store for writing and saves the number of starts. Returns it.
-fn prepare(db: &mut Connection, start_count: u32) -> rusqlite::Result<u32> {
+/// Prepares a store for writing and saves the number of starts.
+fn prepare_for_writing(db: &mut Connection, start_count: u32) -> rusqlite::Result<()> {
     let mode: String = db.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
     if mode != "wal" {
         // SQLite would go on without a WAL, and commits would not be durable as promised.
@@ -391,10 +397,9 @@ fn prepare(db: &mut Connection, start_count: u32) -> rusqlite::Result<u32> {
     db.pragma_update(None, "wal_autocheckpoint", CHECKPOINT_PAGES)?;
     db.pragma_update(None, "journal_size_limit", WAL_LIMIT_BYTES)?;
     db.set_prepared_statement_cache_capacity(tables::STATEMENTS);
-    schema::update(db)?;
+    schema::upgrade(db)?;
     db.execute("UPDATE broker SET boot = ?1", [start_count])?;
-    keep_wal(db, false)?;
-    Ok(start_count)
+    keep_wal(db, false)
 }
 
 /// Sets whether closing the database leaves the WAL as it is.

@@ -1,6 +1,9 @@
-//! The sum of the rows of the `log` table: changes that are durable, but not in the other tables
-//! yet. Changes that cancel each other are removed, so most deliveries are never written to their
-//! table.
+//! Sums up in memory the changes (records) that a broker has committed to the SQLite table `log`,
+//! until `tables.rs` writes them to the other tables.
+//!
+//! Changes that cancel each other are removed. For example, a delivery, which is a message in the
+//! queue of one session, is usually queued, sent and acknowledged within moments. It is then never
+//! written to its table.
 //!
 //! Every record is checked against the tables and the pending changes, so that an invalid record is
 //! refused at its commit and not when the log is flushed.
@@ -43,16 +46,19 @@ pub(super) struct RowChange<T> {
 pub(super) struct SessionChanges {
     /// Whether the table has the session now.
     pub(super) stored: bool,
-    /// For a new session: its client, and whose it is.
+    /// For a new session: its client id, and whether that is a client, a bridge or a peer.
     pub(super) opened: Option<(ClientId, SessionKind)>,
     /// Whether the session is deleted, with all its rows in other tables.
     pub(super) dropped: bool,
+    /// For a bridge: a digest of the rules for which its retained messages were sent.
     pub(super) established: Change<Option<Digest>>,
     pub(super) missed_retained: Change<bool>,
+    /// The Session Expiry Interval, and when the session ends.
     pub(super) expiry: Change<(Expiry, Option<Duration>)>,
     pub(super) will: Change<Option<StoredWill>>,
     pub(super) subscriptions: BTreeMap<Filter, Option<Subscription>>,
     pub(super) deliveries: BTreeMap<u64, RowChange<DeliveryChange>>,
+    /// The received QoS 2 messages that wait for their PUBREL; `None` deletes the row.
     pub(super) received: BTreeMap<PacketId, Option<Digest>>,
     /// The highest number of its rows in the table `delivery`, once it was read.
     max_stored: Option<i64>,
@@ -84,11 +90,11 @@ impl Pending {
         match record {
             Record::Message { id, message } => {
                 check(!self.has_message(db, *id)?, record)?;
-                set(&mut self.messages, *id, Some(Arc::clone(message)));
+                set_row(&mut self.messages, *id, Some(Arc::clone(message)));
             }
             Record::DropMessage { id } => {
                 check(self.has_message(db, *id)?, record)?;
-                set(&mut self.messages, *id, None);
+                set_row(&mut self.messages, *id, None);
             }
             Record::Retain { topic, id, origin } => {
                 check(self.has_message(db, *id)?, record)?;
@@ -101,23 +107,23 @@ impl Pending {
             Record::Queue { client, number, delivery } => {
                 let valid = delivery.subscription_ids.iter().all(|id| is_identifier(*id));
                 check(valid && self.has_message(db, delivery.id)?, record)?;
-                let (key, session) = self.session(sessions, client)?;
-                check(!session.has_delivery(db, key, *number)?, record)?;
-                set(
+                let (session_id, session) = self.session(sessions, client)?;
+                check(!session.has_delivery(db, session_id, *number)?, record)?;
+                set_row(
                     &mut session.deliveries,
                     *number,
                     Some(DeliveryChange::Whole(delivery.clone())),
                 );
             }
             Record::Advance { client, number, stage } => {
-                let (key, session) = self.session(sessions, client)?;
-                check(session.has_delivery(db, key, *number)?, record)?;
+                let (session_id, session) = self.session(sessions, client)?;
+                check(session.has_delivery(db, session_id, *number)?, record)?;
                 session.advance(*number, *stage);
             }
             Record::Dequeue { client, number } => {
-                let (key, session) = self.session(sessions, client)?;
-                check(session.has_delivery(db, key, *number)?, record)?;
-                set(&mut session.deliveries, *number, None);
+                let (session_id, session) = self.session(sessions, client)?;
+                check(session.has_delivery(db, session_id, *number)?, record)?;
+                set_row(&mut session.deliveries, *number, None);
             }
             Record::Receive { client, packet_id, digest } => {
                 let (_, session) = self.session(sessions, client)?;
@@ -129,15 +135,16 @@ impl Pending {
             }
             Record::OpenSession { client, kind } => {
                 let opened = Some((client.clone(), *kind));
-                let key = sessions.open(client).ok_or_else(|| inconsistent(record))?;
-                self.sessions.insert(key, SessionChanges { opened, ..SessionChanges::default() });
+                let session_id = sessions.open(client).ok_or_else(|| inconsistent(record))?;
+                self.sessions
+                    .insert(session_id, SessionChanges { opened, ..SessionChanges::default() });
             }
             Record::DropSession { client } => {
-                let key = sessions.remove(client).ok_or_else(|| inconsistent(record))?;
+                let session_id = sessions.remove(client).ok_or_else(|| inconsistent(record))?;
                 // A session that is not in the table needs no row to be deleted.
-                if self.sessions.remove(&key).is_none_or(|session| session.stored) {
+                if self.sessions.remove(&session_id).is_none_or(|session| session.stored) {
                     let dropped = SessionChanges { dropped: true, ..SessionChanges::stored() };
-                    self.sessions.insert(key, dropped);
+                    self.sessions.insert(session_id, dropped);
                 }
             }
             Record::Subscribe { client, filter, options } => {
@@ -150,19 +157,23 @@ impl Pending {
                 session.subscriptions.insert(filter.clone(), None);
             }
             Record::BridgeRetainedSent { client, rules } => {
-                self.session(sessions, client)?.1.established = Change::Set(*rules);
+                let (_, session) = self.session(sessions, client)?;
+                session.established = Change::Set(*rules);
             }
             Record::MissedRetained { client, missed } => {
-                self.session(sessions, client)?.1.missed_retained = Change::Set(*missed);
+                let (_, session) = self.session(sessions, client)?;
+                session.missed_retained = Change::Set(*missed);
             }
             Record::SessionExpiry { client, expiry, ends_at } => {
-                self.session(sessions, client)?.1.expiry = Change::Set((*expiry, *ends_at));
+                let (_, session) = self.session(sessions, client)?;
+                session.expiry = Change::Set((*expiry, *ends_at));
             }
             Record::Will { client, will } => {
                 if let Some(will) = will {
                     check(self.has_message(db, will.id)?, record)?;
                 }
-                self.session(sessions, client)?.1.will = Change::Set(*will);
+                let (_, session) = self.session(sessions, client)?;
+                session.will = Change::Set(*will);
             }
             // `Store::commit` has written these.
             Record::Clear { .. } | Record::Role(_) => {}
@@ -176,7 +187,7 @@ impl Pending {
             return Ok(change.value.is_some());
         }
         let id = id.0.cast_signed();
-        if is_newer(&mut self.max_stored, id, db, "SELECT max(id) FROM message", ())? {
+        if is_above_stored(&mut self.max_stored, id, db, "SELECT max(id) FROM message", ())? {
             return Ok(false);
         }
         db.prepare_cached("SELECT 1 FROM message WHERE id = ?1")?.exists([id])
@@ -189,8 +200,8 @@ impl Pending {
         client: &ClientId,
     ) -> Result<(i64, &mut SessionChanges), TableError> {
         let missing = || TableError::Mismatch(format!("there is no session of {client}"));
-        let key = sessions.get(client).ok_or_else(missing)?;
-        Ok((key, self.sessions.entry(key).or_insert_with(SessionChanges::stored)))
+        let session_id = sessions.get(client).ok_or_else(missing)?;
+        Ok((session_id, self.sessions.entry(session_id).or_insert_with(SessionChanges::stored)))
     }
 }
 
@@ -201,17 +212,23 @@ impl SessionChanges {
     }
 
     /// Whether the delivery exists, in the pending changes or in the table.
-    fn has_delivery(&mut self, db: &Connection, key: i64, number: u64) -> rusqlite::Result<bool> {
+    fn has_delivery(
+        &mut self,
+        db: &Connection,
+        session_id: i64,
+        number: u64,
+    ) -> rusqlite::Result<bool> {
         if let Some(change) = self.deliveries.get(&number) {
             return Ok(change.value.is_some());
         }
         let number = number.cast_signed();
         let max_sql = "SELECT max(number) FROM delivery WHERE session_id = ?1";
-        if !self.stored || is_newer(&mut self.max_stored, number, db, max_sql, [key])? {
+        if !self.stored || is_above_stored(&mut self.max_stored, number, db, max_sql, [session_id])?
+        {
             return Ok(false);
         }
         let sql = "SELECT 1 FROM delivery WHERE session_id = ?1 AND number = ?2";
-        db.prepare_cached(sql)?.exists([key, number])
+        db.prepare_cached(sql)?.exists([session_id, number])
     }
 
     /// Sets the stage of an existing delivery.
@@ -225,7 +242,7 @@ impl SessionChanges {
 }
 
 /// Sets a row's new value. The change is removed if the row is deleted before the table has it.
-fn set<K: Ord, T>(changes: &mut BTreeMap<K, RowChange<T>>, key: K, value: Option<T>) {
+fn set_row<K: Ord, T>(changes: &mut BTreeMap<K, RowChange<T>>, key: K, value: Option<T>) {
     // A row that is deleted without an earlier change is in the table.
     let stored = changes.get(&key).map_or(value.is_none(), |change| change.stored);
     if stored || value.is_some() {
@@ -236,7 +253,7 @@ fn set<K: Ord, T>(changes: &mut BTreeMap<K, RowChange<T>>, key: K, value: Option
 }
 
 /// Whether `number` is higher than all numbers in a table. The query `max_sql` runs only once.
-fn is_newer(
+fn is_above_stored(
     max_stored: &mut Option<i64>,
     number: i64,
     db: &Connection,

@@ -1,7 +1,9 @@
-//! Disk space that is reserved for when the disk is full: a file of zeros beside the store. The
-//! broker accepts new messages only while the file is complete. When the disk is full the file is
-//! shortened, so that clients can still connect and empty their queues. It is shortened in steps,
-//! because other programs write to the same disk. Does not depend on SQLite.
+//! Sets disk space aside for when the disk is full, as a file of zeros beside a broker's SQLite
+//! file (its store). It does not depend on SQLite.
+//!
+//! The broker accepts new messages only while this reserve is complete. When the disk is full, the
+//! file is shortened, so that clients can still connect and empty their queues. It is shortened in
+//! steps, because other programs write to the same disk.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

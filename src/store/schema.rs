@@ -1,4 +1,6 @@
-//! The tables of a store, in the terms of MQTT: what `sqlite3` shows with `.schema`.
+//! Defines the tables of a store, the SQLite file with a broker's state, and upgrades a file of the
+//! previous format. Users read the tables and their comments with `.schema` in `sqlite3`, so both
+//! use the terms of MQTT.
 
 use rusqlite::{Connection, TransactionBehavior};
 
@@ -160,14 +162,14 @@ INSERT INTO broker (one, boot) VALUES (1, 0);
 ";
 
 /// Whether the tables have the columns for peers and standbys.
-pub(super) fn is_new(db: &Connection) -> rusqlite::Result<bool> {
+pub(super) fn has_current_format(db: &Connection) -> rusqlite::Result<bool> {
     let version: i32 = db.pragma_query_value(None, "user_version", |row| row.get(0))?;
     Ok(version == VERSION)
 }
 
 /// Adds what tables of the old format lack.
-pub(super) fn update(db: &mut Connection) -> rusqlite::Result<()> {
-    if is_new(db)? {
+pub(super) fn upgrade(db: &mut Connection) -> rusqlite::Result<()> {
+    if has_current_format(db)? {
         return Ok(());
     }
     let transaction = db.transaction_with_behavior(TransactionBehavior::Immediate)?;

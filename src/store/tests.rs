@@ -1,4 +1,5 @@
-//! A store loads what was committed, and never changes a file that it cannot open.
+//! Tests that a store, the SQLite file with a broker's state, loads the changes (records) that were
+//! committed to it. The helpers at the top also serve the submodules, which test what goes wrong.
 
 mod crash;
 mod damage;
@@ -44,12 +45,13 @@ fn message(id: u64, name: &str, payload: &[u8]) -> Record {
 }
 
 fn delivery(id: u64, stage: Stage) -> StoredDelivery {
-    let (id, qos) = (MessageId(id), QoS::ExactlyOnce);
+    let id = MessageId(id);
+    let qos = QoS::ExactlyOnce;
     StoredDelivery { id, qos, retain: false, subscription_ids: Vec::new(), stage }
 }
 
 /// A message with properties and an expiry.
-fn message_5(id: u64, name: &str) -> Record {
+fn mqtt5_message(id: u64, name: &str) -> Record {
     let mut message = Message::new(topic(name), b"later".to_vec(), QoS::AtLeastOnce, false);
     let all = [Property::ContentType("text/plain"), Property::UserProperty("unit", "\u{b0}C")];
     message.properties = Properties::of(&all);
@@ -78,7 +80,7 @@ fn sample() -> Vec<Record> {
     delivery.subscription_ids = vec![268_435_455, 1];
     vec![
         message(1 << 40, "sensors/all", br#"{"sensor_1":true}"#),
-        message_5(2 << 40, "boards/1"),
+        mqtt5_message(2 << 40, "boards/1"),
         Record::Retain { topic: topic("sensors/all"), id: MessageId(1 << 40), origin: None },
         Record::OpenSession { client: client(), kind: SessionKind::Bridge },
         Record::Subscribe { client: client(), filter, options },

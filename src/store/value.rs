@@ -1,4 +1,6 @@
-//! Converts MQTT's values to columns (`encode_...`) and back. Does not depend on the tables.
+//! Converts MQTT's values to the columns of a broker's SQLite file (`encode_...`), and reads them
+//! back from a row. Reading checks the values, because the file may be damaged or edited. This file
+//! does not depend on the tables.
 //!
 //! SQLite's integers are signed: a `u64` is stored as the `i64` with the same bits. Times are whole
 //! milliseconds since 1970; fractions of a millisecond are lost.
@@ -13,7 +15,7 @@ use crate::broker::durable::{Digest, Expiry, Stage};
 use crate::broker::encode::{self, is_identifier};
 use crate::mqtt::{Filter, PacketId, Properties, QoS, Topic};
 
-/// A stage as the columns `stage` and `packet_id`.
+/// How far the delivery of a message has got, as the columns `stage` and `packet_id`.
 pub(super) fn encode_stage(stage: Stage) -> (&'static str, Option<PacketId>) {
     match stage {
         Stage::Queued => ("queued", None),

@@ -1,4 +1,7 @@
-//! A thread that writes to a store, so that the broker does not wait for the disk.
+//! Writes a broker's commits (batches of changes) to its SQLite store on a thread of its own, so
+//! that the broker does not wait for the disk. When it is idle, the thread cleans up: it flushes
+//! the table `log`, where commits go first, to the other tables, and gives free pages back to the
+//! disk.
 //!
 //! A commit that fails is tried again until it succeeds or the writer is stopped.
 
@@ -46,7 +49,8 @@ pub enum WriterEvent {
 /// The commits that could not be written before the writer stopped. None had been acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
-    "the broker's last {} could not be saved in {file}: {reason}. No client had received an acknowledgement of that; all acknowledged changes are saved",
+    "the broker's last {} could not be saved in {file}: {reason}. No client had received an \
+     acknowledgement of that; all acknowledged changes are saved",
     if numbers.len() == 1 { "change".to_owned() } else { format!("{} changes", numbers.len()) }
 )]
 pub struct UnsavedCommits {
@@ -138,6 +142,13 @@ enum StopMode {
     Abandon,
 }
 
+/// A commit that the thread had taken from its queue, but not written, when it was stopped.
+struct UnwrittenCommit {
+    commit: Commit,
+    /// Why its last try failed; empty if it was not tried.
+    reason: String,
+}
+
 struct WriterThread<F> {
     store: Store,
     incoming: Receiver<Commit>,
@@ -149,7 +160,8 @@ struct WriterThread<F> {
 
 impl<F: Fn(WriterEvent)> WriterThread<F> {
     fn run(mut self) -> Result<(), UnsavedCommits> {
-        let (mode, unwritten) = match catch_unwind(AssertUnwindSafe(|| self.work())) {
+        let (mode, unwritten) = match catch_unwind(AssertUnwindSafe(|| self.write_until_stopped()))
+        {
             Ok(ended) => ended,
             Err(panic) => {
                 // Otherwise the broker would wait for its commit for ever, and look healthy.
@@ -169,7 +181,7 @@ impl<F: Fn(WriterEvent)> WriterThread<F> {
 
     /// Writes commits until the writer is stopped. Returns the commit that was not written by then,
     /// with the reason of its failure.
-    fn work(&mut self) -> (StopMode, Option<(Commit, String)>) {
+    fn write_until_stopped(&mut self) -> (StopMode, Option<UnwrittenCommit>) {
         let mut can_clean_up = true;
         let space_checks = tick(SPACE_CHECK_INTERVAL);
         if self.store.is_short_of_space() {
@@ -205,11 +217,16 @@ impl<F: Fn(WriterEvent)> WriterThread<F> {
                 Ok(StopMode::Abandon) | Err(TryRecvError::Disconnected) => {
                     return (StopMode::Abandon, None);
                 }
-                Ok(StopMode::Stop) => return (StopMode::Stop, Some((commit, String::new()))),
+                Ok(StopMode::Stop) => {
+                    return (
+                        StopMode::Stop,
+                        Some(UnwrittenCommit { commit, reason: String::new() }),
+                    );
+                }
                 Err(TryRecvError::Empty) => {}
             }
-            if let Err((mode, reason)) = self.persist(&commit) {
-                return (mode, Some((commit, reason)));
+            if let Err((mode, reason)) = self.commit_with_retries(&commit) {
+                return (mode, Some(UnwrittenCommit { commit, reason }));
             }
             (self.report)(WriterEvent::Committed { number: commit.number });
             can_clean_up = true;
@@ -240,7 +257,7 @@ impl<F: Fn(WriterEvent)> WriterThread<F> {
 
     /// Tries a commit until it succeeds. The error says how the writer was stopped before, and why
     /// the commit had failed.
-    fn persist(&mut self, commit: &Commit) -> Result<(), (StopMode, String)> {
+    fn commit_with_retries(&mut self, commit: &Commit) -> Result<(), (StopMode, String)> {
         let mut wait = FIRST_RETRY;
         let mut reported = String::new();
         while let Err(error) = self.store.commit(&commit.records) {
@@ -265,26 +282,29 @@ impl<F: Fn(WriterEvent)> WriterThread<F> {
     }
 
     /// Writes the remaining commits, with a few tries if they fail, and closes the store.
-    fn stop(mut self, unwritten: Option<(Commit, String)>) -> Result<(), UnsavedCommits> {
-        let (first, mut reason) = unwritten.unzip();
+    fn stop(mut self, unwritten: Option<UnwrittenCommit>) -> Result<(), UnsavedCommits> {
+        let (first, mut reason) = match unwritten {
+            Some(UnwrittenCommit { commit, reason }) => (Some(commit), Some(reason)),
+            None => (None, None),
+        };
         // The handle waits for this thread, so it cannot submit more commits.
         let incoming = self.incoming.clone();
         let mut tries = TRIES_AT_STOP;
-        let mut numbers = Vec::new();
+        let mut unsaved = Vec::new();
         for commit in first.into_iter().chain(incoming.try_iter()) {
             // Commits are written in order: after one that failed, no later one may be written.
-            if numbers.is_empty() && self.commit_at_stop(&commit, &mut tries, &mut reason) {
+            if unsaved.is_empty() && self.commit_at_stop(&commit, &mut tries, &mut reason) {
                 (self.report)(WriterEvent::Committed { number: commit.number });
             } else {
-                numbers.push(commit.number);
+                unsaved.push(commit.number);
             }
         }
         let file = self.store.path().display().to_string();
         drop(self.store);
-        if numbers.is_empty() {
+        if unsaved.is_empty() {
             return Ok(());
         }
-        Err(UnsavedCommits { file, numbers, reason: reason.unwrap_or_default() })
+        Err(UnsavedCommits { file, numbers: unsaved, reason: reason.unwrap_or_default() })
     }
 
     /// Returns whether the commit was written. `tries` and `reason` are shared by all commits.

@@ -1,4 +1,6 @@
-//! What a process has committed is still there after `kill -9` at any moment.
+//! Tests that what a process has committed to a broker's SQLite store is still there after `kill
+//! -9` at any moment, or after a write that was cut short. The test program starts a copy of itself
+//! as the process to kill.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
@@ -23,7 +25,8 @@ fn child() {
     let mut out = std::io::stdout();
     for count in 0.. {
         let number = MessageId::first(state.role.start_count).0 + count;
-        let (client, delivery) = (client.clone(), delivery(number, Stage::Queued));
+        let client = client.clone();
+        let delivery = delivery(number, Stage::Queued);
         let records =
             [message(number, "ledger", &vec![7; 300]), Record::Queue { client, number, delivery }];
         store.commit(&records).expect("a commit");
@@ -52,11 +55,11 @@ fn read(out: &mut impl BufRead, max: usize) -> Vec<u64> {
 #[test]
 fn commits_of_a_killed_process_are_loaded() {
     let (_folder, path) = new_path();
-    let mut ledger = Vec::new();
+    let mut committed = Vec::new();
     for round in 1..=5u32 {
         let mut child = start(&path);
         let mut out = BufReader::new(child.stdout.take().expect("a pipe"));
-        ledger.extend(read(&mut out, 20 * round as usize));
+        committed.extend(read(&mut out, 20 * round as usize));
         if cfg!(unix) {
             let error = Store::open(&path).expect_err("the child has it");
             let StoreError::InUse { holder, .. } = error else { panic!("{error}") };
@@ -64,16 +67,16 @@ fn commits_of_a_killed_process_are_loaded() {
         }
         child.kill().expect("a child to kill");
         child.wait().expect("its end");
-        ledger.extend(read(&mut out, usize::MAX));
-        assert!(ledger.len() >= 20 * round as usize, "the child wrote: {ledger:?}");
+        committed.extend(read(&mut out, usize::MAX));
+        assert!(committed.len() >= 20 * round as usize, "the child wrote: {committed:?}");
         let (store, state) = open(&path);
         let session = &state.sessions[&ClientId::new("child")];
-        for number in &ledger {
+        for number in &committed {
             assert!(session.deliveries.contains_key(number), "{number} was lost");
             assert!(state.messages.contains_key(&MessageId(*number)), "{number} has no message");
         }
         // Each round may have one more commit, which the child did not print before it was killed.
-        let unprinted = session.deliveries.len() - ledger.len();
+        let unprinted = session.deliveries.len() - committed.len();
         assert!(unprinted <= round as usize, "{unprinted} commits were never printed");
         assert_eq!(
             (state.role.start_count, session.deliveries.len()),

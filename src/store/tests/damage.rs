@@ -1,4 +1,5 @@
-//! A file that is not a store, or is damaged, gives an error that names it, and is not changed.
+//! Tests opening a store, the SQLite file with a broker's state, that is damaged or is some other
+//! file. The error must name the file, and the file must stay unchanged.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -56,7 +57,7 @@ fn check(expected: &str, damage: impl FnOnce(&Path)) {
     assert!(text.contains(expected), "{expected:?} is not in: {text}");
 }
 
-/// Does the same with SQL, once in the database and once in its WAL.
+/// Runs [`check`] with damage by an SQL statement, once in the database and once in its WAL.
 fn check_sql(expected: &str, sql: &str) {
     for keep_log in [false, true] {
         check(expected, |path| {
@@ -98,14 +99,14 @@ fn other_files_are_not_changed() {
 fn a_store_of_another_format_is_refused() {
     for format in [1, 4] {
         let expected = format!(
-            "has format {format}, but this Twinboard reads format 3; it was not changed. Start with an empty store \
-             with --fresh"
+            "has format {format}, but this Twinboard reads format 3; it was not changed. Start \
+             with an empty store with --fresh"
         );
         check_sql(&expected, &format!("PRAGMA user_version = {format}"));
     }
 }
 
-/// It had no columns for peers and standbys.
+/// Format 2 had no columns for peers and standbys.
 #[test]
 fn a_store_of_the_format_before_is_updated() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -216,7 +217,11 @@ fn invalid_records_in_the_log_are_refused() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: sample::count(60), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: sample::count(60),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     /// Records with random bytes are refused, or are valid by chance.
     #[test]
@@ -273,7 +278,11 @@ fn the_error_of_a_folder_that_cannot_be_created_names_the_store() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 30, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 30,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     /// Random damage is found, or is in bytes that SQLite does not check. It never causes a panic,
     /// and a refused file is never changed.

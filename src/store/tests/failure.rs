@@ -1,4 +1,6 @@
-//! Commits that fail, and a writer that is stopped while they fail.
+//! Tests commits to a broker's SQLite store that fail: on a full disk, on a locked file, or because
+//! a change (record) contradicts the stored state. It also tests how the [`Writer`] thread retries
+//! them, and what it reports when it is stopped meanwhile.
 
 use crossbeam_channel::{Receiver, unbounded};
 
@@ -41,7 +43,8 @@ fn a_commit_succeeds_when_a_full_disk_has_space_again() {
             assert!(error.to_string().contains("full"), "{error}");
         }
         // Nothing was written, so the session still exists.
-        let (client, filter) = (ClientId::new("card1_monitor"), Filter::parse("#").expect("#"));
+        let client = ClientId::new("card1_monitor");
+        let filter = Filter::parse("#").expect("#");
         let unsubscribe = Record::Unsubscribe { client, filter };
         store.commit(&[unsubscribe]).expect("a commit that needs no space");
         set_disk_full(&store, false);
@@ -127,30 +130,31 @@ fn a_commit_with_an_inconsistent_record_is_refused_as_a_whole() {
 
 /// Records that contradict the state after [`sample`].
 fn inconsistent_records() -> Vec<Record> {
-    let [known, unknown] = ["card1_monitor", "unknown"].map(ClientId::new);
+    let [existing, unknown] = ["card1_monitor", "unknown"].map(ClientId::new);
     let queued = |id| delivery(id, Stage::Queued);
     let filter = Filter::parse("#").expect("a filter");
     let identifier = Some(268_435_456);
     let options = Subscription { identifier, ..Subscription::default() };
     let marked = StoredDelivery { subscription_ids: vec![0], ..queued(99) };
     let will = |id| Some(StoredWill { id: MessageId(id), delay_s: 0, expiry_s: None, due: None });
-    let (expiry, ends_at) = (Expiry::Never, None);
+    let expiry = Expiry::Never;
+    let ends_at = None;
     vec![
         message(1 << 40, "again", b""),
         Record::DropMessage { id: MessageId(5) },
         Record::Retain { topic: topic("a"), id: MessageId(5), origin: None },
-        Record::OpenSession { client: known.clone(), kind: SessionKind::Client },
+        Record::OpenSession { client: existing.clone(), kind: SessionKind::Client },
         Record::DropSession { client: unknown.clone() },
-        Record::Subscribe { client: known.clone(), filter, options },
-        Record::Queue { client: known.clone(), number: 8, delivery: queued(5) },
-        Record::Queue { client: known.clone(), number: 7, delivery: queued(99) },
-        Record::Queue { client: known.clone(), number: 8, delivery: marked },
-        Record::Advance { client: known.clone(), number: 8, stage: Stage::Queued },
-        Record::Dequeue { client: known.clone(), number: 8 },
+        Record::Subscribe { client: existing.clone(), filter, options },
+        Record::Queue { client: existing.clone(), number: 8, delivery: queued(5) },
+        Record::Queue { client: existing.clone(), number: 7, delivery: queued(99) },
+        Record::Queue { client: existing.clone(), number: 8, delivery: marked },
+        Record::Advance { client: existing.clone(), number: 8, stage: Stage::Queued },
+        Record::Dequeue { client: existing.clone(), number: 8 },
         Record::BridgeRetainedSent { client: unknown.clone(), rules: None },
         Record::MissedRetained { client: unknown.clone(), missed: true },
         Record::SessionExpiry { client: unknown.clone(), expiry, ends_at },
-        Record::Will { client: known, will: will(5) },
+        Record::Will { client: existing, will: will(5) },
         Record::Will { client: unknown.clone(), will: None },
         Record::Release { client: unknown, packet_id: packet_id(1) },
     ]

@@ -1,5 +1,6 @@
-//! Random valid records, in random commits, with random restarts between them: the store loads the
-//! state that the records give.
+//! Compares a broker's SQLite store with a model, [`StoredState`] in memory. Both get the same
+//! random changes (records), with commits, flushes, restarts and crashes at random points. After
+//! each start, the store must load exactly what was committed.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -44,7 +45,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn pick<T: Clone>(from: impl Iterator<Item = T>, by: usize) -> Option<T> {
     let all: Vec<T> = from.collect();
-    (!all.is_empty()).then(|| all[by % all.len()].clone())
+    if all.is_empty() { None } else { Some(all[by % all.len()].clone()) }
 }
 
 fn small(c: u64) -> u32 {
@@ -53,10 +54,20 @@ fn small(c: u64) -> u32 {
 
 /// `None` or a time in whole milliseconds, as a store keeps it.
 fn time(c: u64) -> Option<Duration> {
-    (!c.is_multiple_of(3)).then(|| Duration::from_millis(c >> 20))
+    if c.is_multiple_of(3) { None } else { Some(Duration::from_millis(c >> 20)) }
 }
 
-/// A record that fits `current`; `None` if there is none of that kind.
+/// Whether a message is retained, queued, or a will.
+fn is_referenced(state: &StoredState, id: MessageId) -> bool {
+    state.retained.values().any(|retained| retained.id == id)
+        || state.sessions.values().any(|session| {
+            session.deliveries.values().any(|delivery| delivery.id == id)
+                || session.will.is_some_and(|will| will.id == id)
+        })
+}
+
+/// A record that fits `current`; `None` if there is none of that kind. `a`, `b` and `c` are random
+/// numbers from which its fields are chosen. The kinds from 5 on need a session.
 fn record(current: &StoredState, kind: u8, a: usize, b: usize, c: u64) -> Option<Record> {
     let client = ClientId::new(CLIENTS[a % CLIENTS.len()]);
     let topic = topic(TOPICS[b % TOPICS.len()]);
@@ -75,30 +86,19 @@ fn record(current: &StoredState, kind: u8, a: usize, b: usize, c: u64) -> Option
     }
     match kind {
         0..=1 => {
-            let (id, retain) = (MessageId(c), b.is_multiple_of(2));
+            let id = MessageId(c);
+            let retain = b.is_multiple_of(2);
             let mut message = Message::new(topic, c.to_le_bytes()[..a % 9].to_vec(), qos, retain);
             let all = [Property::ResponseTopic("back/to"), Property::UserProperty("ü", "")];
             message.properties = Properties::of(&all[..b % 3]);
             message.expires_at = time(c);
             let message = Arc::new(message);
-            (!current.messages.contains_key(&id)).then_some(Record::Message { id, message })
+            if current.messages.contains_key(&id) {
+                return None;
+            }
+            Some(Record::Message { id, message })
         }
-        2 => {
-            let used = |id: &MessageId| {
-                let delivers = |session: &crate::broker::durable::StoredSession| {
-                    session.deliveries.values().any(|delivery| delivery.id == *id)
-                };
-                let has_will = |session: &crate::broker::durable::StoredSession| {
-                    session.will.is_some_and(|will| will.id == *id)
-                };
-                current.retained.values().any(|retained| retained.id == *id)
-                    || current
-                        .sessions
-                        .values()
-                        .any(|session| delivers(session) || has_will(session))
-            };
-            id.filter(|id| !used(id)).map(|id| Record::DropMessage { id })
-        }
+        2 => id.filter(|id| !is_referenced(current, *id)).map(|id| Record::DropMessage { id }),
         3 => {
             let origin = a.is_multiple_of(2).then_some(client);
             id.map(|id| Record::Retain { topic, id, origin })
@@ -106,18 +106,22 @@ fn record(current: &StoredState, kind: u8, a: usize, b: usize, c: u64) -> Option
         4 => Some(Record::ClearRetained { topic }),
         5 => Some(Record::DropSession { client }),
         6 => {
-            let (no_local, retain_as_published) = (b.is_multiple_of(2), c.is_multiple_of(2));
+            let no_local = b.is_multiple_of(2);
+            let retain_as_published = c.is_multiple_of(2);
             let identifier = (c > 99).then_some(small(c) + 1);
             let options = Subscription { qos, no_local, retain_as_published, identifier };
             Some(Record::Subscribe { client, filter, options })
         }
         7 => Some(Record::Unsubscribe { client, filter }),
         8..=9 => {
-            let free = !session?.deliveries.contains_key(&c);
-            let (id, retain) = (id?, b.is_multiple_of(2));
+            if session?.deliveries.contains_key(&c) {
+                return None;
+            }
+            let id = id?;
+            let retain = b.is_multiple_of(2);
             let subscription_ids = (0..small(c) % 3).map(|id| id * 77 + 1).collect();
             let delivery = StoredDelivery { id, qos, retain, subscription_ids, stage };
-            free.then_some(Record::Queue { client, number: c, delivery })
+            Some(Record::Queue { client, number: c, delivery })
         }
         10 => number.map(|number| Record::Advance { client, number, stage }),
         11 => number.map(|number| Record::Dequeue { client, number }),
@@ -133,7 +137,8 @@ fn record(current: &StoredState, kind: u8, a: usize, b: usize, c: u64) -> Option
             Some(Record::SessionExpiry { client, expiry, ends_at: time(c) })
         }
         _ => {
-            let (delay_s, expiry_s) = (small(c), a.is_multiple_of(2).then_some(u32::MAX));
+            let delay_s = small(c);
+            let expiry_s = a.is_multiple_of(2).then_some(u32::MAX);
             let will = |id| StoredWill { id, delay_s, expiry_s, due: time(c) };
             let will = if c.is_multiple_of(4) { None } else { Some(will(id?)) };
             Some(Record::Will { client, will })
@@ -180,9 +185,8 @@ fn replay(steps: &[Step]) {
             }
         }
         committed.role.start_count += 1;
-        let (again, loaded) = open(&path);
-        assert_eq!(loaded, committed);
-        (store, state) = (again, loaded);
+        (store, state) = open(&path);
+        assert_eq!(state, committed);
     }
     drop(store);
     committed.role.start_count += 1;
@@ -190,7 +194,11 @@ fn replay(steps: &[Step]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: sample::count(60), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: sample::count(60),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn a_store_loads_the_state_that_its_records_give(steps in vec(step(), 1..120)) {
