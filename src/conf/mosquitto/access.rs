@@ -1,4 +1,7 @@
-//! Parses the options about who may connect and use which topics.
+//! Parses the options of `mosquitto.conf` that say who may connect and who may use which topics.
+//!
+//! [`read`] collects the lines by the listener above them. [`finish`] then reads the password and
+//! ACL files, builds the broker's [`AccessRules`], and warns if no client could connect.
 //!
 //! ```text
 //! allow_anonymous, password_file, acl_file --+-- of each listener, with per_listener_settings
@@ -13,7 +16,8 @@ use std::sync::Arc;
 use self::files::{parse_acl, parse_users};
 use super::DEFAULT_PORT;
 use super::line::Line;
-use super::reader::Reader;
+use super::listener::TcpListenerRef;
+use super::reader::ConfReader;
 use crate::broker::acl::Acl;
 use crate::broker::password::Users;
 use crate::broker::{Access, AccessRules};
@@ -26,26 +30,39 @@ use crate::text::listed;
 /// How many users a message names.
 const MAX_NAMES: usize = 8;
 
-/// The options so far.
+const MISSING_PASSWORDS_HELP: &str = "correct the path or the volume; if there is no such file \
+                                      yet, create it with `mosquitto_passwd -c FILE USER`";
+const MISSING_ACL_HELP: &str =
+    "correct the path, or create the file; without an ACL, each client may use all topics";
+
+/// The access options that have been read so far.
 #[derive(Default)]
 pub(super) struct AccessOptions<'a> {
-    /// By the number of their listener, counted from 1; 0 for those above the first one of a file.
-    sections: BTreeMap<usize, Section<'a>>,
+    /// The key is the index of the listener above the options, plus 1. The key 0 is for options
+    /// above the first listener of a file.
+    sections: BTreeMap<usize, AccessSection<'a>>,
 }
 
-/// The options between two listeners.
+/// An `allow_anonymous` or `listener_allow_anonymous` line.
+#[derive(Clone, Copy)]
+struct Anonymous<'a> {
+    is_allowed: bool,
+    line: Line<'a>,
+}
+
+/// The access options between two `listener` lines.
 #[derive(Default, Clone)]
-struct Section<'a> {
-    anonymous: Option<(bool, Line<'a>)>,
+struct AccessSection<'a> {
+    anonymous: Option<Anonymous<'a>>,
     /// `listener_allow_anonymous`: replaces `allow_anonymous` for this listener only.
-    listener_anonymous: Option<(bool, Line<'a>)>,
+    listener_anonymous: Option<Anonymous<'a>>,
     password_file: Option<Line<'a>>,
     acl_file: Option<Line<'a>>,
 }
 
-/// Reads the line if it is one of these options.
-pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> bool {
-    // [mosquitto 2.0.21, `src/conf.c`]
+/// Reads the line if it has one of this module's options, and returns whether it does.
+pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> bool {
+    // Before 2.1, such a line opens the default listener. [mosquitto 2.0.21, `src/conf.c`]
     if line.option == "password_file"
         && reader.config.is_before_2_1()
         && reader.order.sections.per_listener
@@ -56,12 +73,16 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> bool {
     let above = reader.listeners.current.map_or(0, |listener| listener + 1);
     let section = reader.access.sections.entry(above).or_default();
     match line.option {
-        "allow_anonymous" => section.anonymous = Some((line.flag(), *line)),
-        "listener_allow_anonymous" => section.listener_anonymous = Some((line.flag(), *line)),
+        "allow_anonymous" => {
+            section.anonymous = Some(Anonymous { is_allowed: line.flag(), line: *line });
+        }
+        "listener_allow_anonymous" => {
+            section.listener_anonymous = Some(Anonymous { is_allowed: line.flag(), line: *line });
+        }
         "per_listener_settings" if line.flag() => {
             reader.config.origins.per_listener = Some(line.number);
         }
-        // It changes to which sections the lines belong.
+        // `Order` keeps track of the value, because it decides to which sections lines belong.
         "per_listener_settings" => {}
         "password_file" => section.password_file = Some(*line),
         "acl_file" => section.acl_file = Some(*line),
@@ -72,21 +93,27 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> bool {
 
 /// Parses the file that a line names; none if it cannot be read.
 fn read_file<T>(
-    reader: &mut Reader<'_>,
+    reader: &mut ConfReader<'_>,
     line: &Line<'_>,
     parse: fn(&str) -> (T, Vec<Mistake>),
     help: &str,
 ) -> Option<T> {
     let path = line.value;
-    let text = reader.others.text(path).map_err(|why| {
-        let mistake = Mistake::new(unreadable(format_args!("`{path}`"), why)).with_help(help);
-        reader.stop_twinboard(reader.mistake(line, mistake.with_cause(first_odd(line.text))));
-    });
-    let (parsed, found) = parse(&text.ok()?);
+    let text = match reader.others.text(path) {
+        Ok(text) => text,
+        Err(why) => {
+            let mistake = Mistake::new(unreadable(format_args!("`{path}`"), why)).with_help(help);
+            reader.reject_unless_for_mosquitto(
+                reader.mistake(line, mistake.with_cause(first_odd(line.text))),
+            );
+            return None;
+        }
+    };
+    let (parsed, found) = parse(&text);
     let file = reader.others.shown(path);
     for mistake in found.into_iter().map(|mistake| Mistake { file: file.clone(), ..mistake }) {
         if mistake.kind == MistakeKind::Invalid {
-            reader.stop_twinboard(mistake);
+            reader.reject_unless_for_mosquitto(mistake);
         } else {
             reader.config.notes.push(mistake);
         }
@@ -95,27 +122,28 @@ fn read_file<T>(
 }
 
 /// The remarks about users who are in only one of the two files.
-fn compare(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
-    let strangers: Vec<_> =
+fn unmatched_users(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
+    let without_password: Vec<_> =
         acl.users.keys().filter(|user| !users.contains_key(*user)).cloned().collect();
-    let idle: Vec<_> = users
+    let without_rules: Vec<_> = users
         .keys()
         .filter(|user| acl.patterns.is_empty() && !acl.users.contains_key(*user))
         .cloned()
         .collect();
-    // The file may have the users of other brokers, too.
-    let idle = if idle.len() == users.len() { idle } else { Vec::new() };
+    // The password file may serve other brokers, too. So this is reported only if no user has a
+    // rule.
+    let without_rules = if without_rules.len() == users.len() { without_rules } else { Vec::new() };
     let remarks = [
         (
-            strangers,
+            without_password,
             "have ACL rules but are not in the password file, so they cannot log in",
             "add them with `mosquitto_passwd FILE USER`, or correct their names",
         ),
         (
-            idle,
+            without_rules,
             "have a password but no ACL rule, so they cannot use any topic",
-            "add `user NAME` and its `topic` lines: rules above the first `user` apply only to clients without a \
-             user name",
+            "add `user NAME` and its `topic` lines: rules above the first `user` apply only to \
+             clients without a user name",
         ),
     ];
     remarks.into_iter().filter(|(names, ..)| !names.is_empty()).map(|(names, what, help)| {
@@ -123,88 +151,117 @@ fn compare(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
     })
 }
 
-/// Puts the options together, and tells when a listener refuses all clients.
-pub(super) fn finish(reader: &mut Reader<'_>) {
+/// Builds the broker's access rules from the collected lines.
+pub(super) fn finish(reader: &mut ConfReader<'_>) {
     let per_listener = reader.order.sections.per_listener;
     let mut sections = std::mem::take(&mut reader.access.sections);
-    if per_listener && reader.config.is_before_2_1() && reader.listeners.places().next().is_some() {
-        give_to_default_listener(reader, &mut sections);
-    }
-    let listeners: Vec<_> = reader.listeners.places().collect();
-    for section in sections.values_mut().filter(|_| per_listener) {
-        section.anonymous = section.listener_anonymous.or(section.anonymous);
-    }
-    if !per_listener || listeners.is_empty() {
-        let own = |index: usize| sections.get(&(index + 1))?.listener_anonymous;
-        let own: Vec<_> = listeners.iter().map(|(index, port, _)| (*port, own(*index))).collect();
-        let all = sections.into_values().fold(Section::default(), |all, next| all.with(&next));
-        let listeners: Vec<_> = listeners.into_iter().map(|(.., line)| line).collect();
-        // In a lab, clients come in through cables, and have the rules of the first listener.
-        let first = own.first().and_then(|(_, anonymous)| *anonymous);
-        let general = all.anonymous.map(|(allowed, _)| allowed);
-        let all = Section { anonymous: first.or(all.anonymous), ..all };
-        let is_open =
-            |own: Option<(bool, _)>| own.map(|(allowed, _)| allowed).or(general) == Some(true);
-        let has_open = own.iter().any(|(_, anonymous)| is_open(*anonymous));
-        let common = all.into_access(reader, &listeners, has_open);
-        let of_listeners = listeners
-            .iter()
-            .zip(&own)
-            .filter_map(|(listener, (_, own))| Some((*listener, own.as_ref()?.1.number)));
-        reader.config.origins.logins.extend(of_listeners);
-        let mut by_port = BTreeMap::new();
-        if own.iter().any(|(_, anonymous)| anonymous.is_some()) {
-            for (line, (port, anonymous)) in listeners.iter().zip(own) {
-                let access = Access { allow_anonymous: is_open(anonymous), ..common.clone() };
-                add_port(reader, &mut by_port, (port, *line), access);
-            }
+    if per_listener {
+        if reader.config.is_before_2_1() && reader.listeners.on_tcp().next().is_some() {
+            give_to_default_listener(reader, &mut sections);
         }
-        reader.config.settings.access = Arc::new(AccessRules { common, by_port });
-        return;
+        for section in sections.values_mut() {
+            section.anonymous = section.listener_anonymous.or(section.anonymous);
+        }
     }
+    let listeners: Vec<_> = reader.listeners.on_tcp().collect();
+    let rules = if per_listener && !listeners.is_empty() {
+        rules_per_listener(reader, sections, &listeners)
+    } else {
+        shared_rules(reader, sections, &listeners)
+    };
+    reader.config.settings.access = Arc::new(rules);
+}
+
+/// The rules with `per_listener_settings true`: each listener has the options of its section.
+fn rules_per_listener(
+    reader: &mut ConfReader<'_>,
+    mut sections: BTreeMap<usize, AccessSection<'_>>,
+    listeners: &[TcpListenerRef],
+) -> AccessRules {
     let mut rules = AccessRules::default();
     let has_others = listeners.len() > 1;
-    for (index, port, line) in listeners {
-        let section = sections.remove(&(index + 1)).unwrap_or_default();
-        let access = section.into_access(reader, &[line], has_others);
+    for listener in listeners {
+        let section = sections.remove(&(listener.index + 1)).unwrap_or_default();
+        let access = section.into_access(reader, &[listener.line], has_others);
         if rules.by_port.is_empty() {
-            // In a lab, clients come in through cables and not at the ports of the file.
+            // In the lab, clients connect through proxies, and not to the ports of the file. They
+            // get the rules of the first listener.
             rules.common = access.clone();
         }
-        add_port(reader, &mut rules.by_port, (port, line), access);
+        add_port(reader, &mut rules.by_port, listener, access);
     }
-    reader.config.settings.access = Arc::new(rules);
+    rules
+}
+
+/// The rules without `per_listener_settings`: the last line of each option holds for all listeners.
+/// Only `listener_allow_anonymous` can override that for one listener.
+fn shared_rules(
+    reader: &mut ConfReader<'_>,
+    sections: BTreeMap<usize, AccessSection<'_>>,
+    listeners: &[TcpListenerRef],
+) -> AccessRules {
+    let overrides: Vec<Option<Anonymous<'_>>> = listeners
+        .iter()
+        .map(|listener| sections.get(&(listener.index + 1))?.listener_anonymous)
+        .collect();
+    let mut merged = sections
+        .into_values()
+        .fold(AccessSection::default(), |merged, next| merged.merged_with(&next));
+    let is_open_by_default = merged.anonymous.is_some_and(|anonymous| anonymous.is_allowed);
+    let is_open = |anonymous: &Option<Anonymous<'_>>| {
+        anonymous.map_or(is_open_by_default, |anonymous| anonymous.is_allowed)
+    };
+    // As in `rules_per_listener`, the common rules are those of the first listener.
+    if let Some(Some(first)) = overrides.first() {
+        merged.anonymous = Some(*first);
+    }
+    let lines: Vec<_> = listeners.iter().map(|listener| listener.line).collect();
+    let common = merged.into_access(reader, &lines, overrides.iter().any(is_open));
+
+    let mut by_port = BTreeMap::new();
+    if overrides.iter().any(Option::is_some) {
+        for (listener, anonymous) in listeners.iter().zip(&overrides) {
+            if let Some(anonymous) = anonymous {
+                reader.config.origins.logins.insert(listener.line, anonymous.line.number);
+            }
+            let access = Access { allow_anonymous: is_open(anonymous), ..common.clone() };
+            add_port(reader, &mut by_port, listener, access);
+        }
+    }
+    AccessRules { common, by_port }
 }
 
 /// Before mosquitto 2.1, the options above the first listener are those of the default listener.
 fn give_to_default_listener<'a>(
-    reader: &mut Reader<'a>,
-    sections: &mut BTreeMap<usize, Section<'a>>,
+    reader: &mut ConfReader<'a>,
+    sections: &mut BTreeMap<usize, AccessSection<'a>>,
 ) {
-    let (early, help) = (
-        sections.remove(&0).unwrap_or_default(),
-        "move it below each `listener` line; it then decides who may use that port",
-    );
+    let early = sections.remove(&0).unwrap_or_default();
+    let help = "move it below each `listener` line; it then decides who may use that port";
     let Some(default) = reader.listeners.default else {
-        let what = "with `per_listener_settings true`, this option has no effect above the first `listener`";
-        for line in [early.anonymous.map(|(_, line)| line), early.acl_file].iter().flatten() {
+        let what = "with `per_listener_settings true`, this option has no effect above the first \
+                    `listener`";
+        for line in
+            [early.anonymous.map(|anonymous| anonymous.line), early.acl_file].iter().flatten()
+        {
             reader.config.notes.push(reader.mistake(line, Mistake::misleading(what, help)));
         }
         return;
     };
-    let mut own = early.with(&sections.remove(&(default + 1)).unwrap_or_default());
+    let mut section = early.merged_with(&sections.remove(&(default + 1)).unwrap_or_default());
     let others: Vec<_> =
-        reader.listeners.places().filter(|(index, ..)| *index != default).collect();
-    let is_unmeant = reader.order.sections.default_listener.is_none() && !others.is_empty();
+        reader.listeners.on_tcp().filter(|listener| listener.index != default).collect();
+    let is_opened_by_accident =
+        reader.order.sections.default_listener.is_none() && !others.is_empty();
     let mut owner = default;
-    if let Some(line) = own.password_file.filter(|_| is_unmeant) {
-        let what = "this option does not apply to the `listener` below it: mosquitto opens another listener for it, on \
-                    port 1883";
-        let note = match others.iter().find(|(_, port, _)| *port == DEFAULT_PORT) {
+    if is_opened_by_accident && let Some(line) = section.password_file {
+        let what = "this option does not apply to the `listener` below it: mosquitto opens \
+                    another listener for it, on port 1883";
+        let note = match others.iter().find(|other| other.port == DEFAULT_PORT) {
             // The rest is read as it is meant, so that the mistake causes no further ones.
-            Some((index, ..)) => {
-                (owner, own) =
-                    (*index, own.with(&sections.remove(&(index + 1)).unwrap_or_default()));
+            Some(meant) => {
+                owner = meant.index;
+                section = section.merged_with(&sections.remove(&(owner + 1)).unwrap_or_default());
                 reader.listeners.leave_out_default();
                 Mistake::refused(format!("{what}, which is then in use"), help)
             }
@@ -212,123 +269,157 @@ fn give_to_default_listener<'a>(
         };
         reader.config.notes.push(reader.mistake(&line, note));
     }
-    sections.insert(owner + 1, own);
+    sections.insert(owner + 1, section);
 }
 
-/// Adds the rules of the listener in a line. The broker finds rules by the port, so a second listener on that port would
-/// replace those of the first one.
+/// Adds the rules of one listener. The broker finds rules by the port, so a second listener on that
+/// port would replace those of the first one.
 fn add_port(
-    reader: &mut Reader<'_>,
+    reader: &mut ConfReader<'_>,
     by_port: &mut BTreeMap<u16, Access>,
-    (port, line): (u16, usize),
+    listener: &TcpListenerRef,
     access: Access,
 ) {
-    if by_port.get(&port).is_some_and(|other| *other != access) && !reader.for_mosquitto {
+    if by_port.get(&listener.port).is_some_and(|other| *other != access) && !reader.for_mosquitto {
         let what =
             "Twinboard does not support different logins or ACLs for two listeners on one port";
         let mistake = Mistake::new(what).with_help("give this listener another port");
-        reader.add_mistake(&reader.line(line), mistake.with_kind(MistakeKind::Unsupported));
+        reader
+            .add_mistake(&reader.line(listener.line), mistake.with_kind(MistakeKind::Unsupported));
     }
-    by_port.insert(port, access);
+    by_port.insert(listener.port, access);
 }
 
-fn last<'a>(one: Option<Line<'a>>, other: Option<Line<'a>>) -> Option<Line<'a>> {
+fn later_line<'a>(one: Option<Line<'a>>, other: Option<Line<'a>>) -> Option<Line<'a>> {
     one.into_iter().chain(other).max_by_key(|line| line.number)
 }
 
-impl Section<'_> {
+impl AccessSection<'_> {
     /// The last line of each option in the two sections, without `listener_allow_anonymous`.
-    fn with(&self, next: &Self) -> Self {
+    fn merged_with(&self, next: &Self) -> Self {
         let anonymous = self.anonymous.into_iter().chain(next.anonymous);
         Self {
-            anonymous: anonymous.max_by_key(|(_, line)| line.number),
+            anonymous: anonymous.max_by_key(|anonymous| anonymous.line.number),
             listener_anonymous: None,
-            password_file: last(self.password_file, next.password_file),
-            acl_file: last(self.acl_file, next.acl_file),
+            password_file: later_line(self.password_file, next.password_file),
+            acl_file: later_line(self.acl_file, next.acl_file),
         }
     }
 
-    /// `listeners` are the lines of its listeners; without one, only this machine can connect. `has_others`
-    /// says whether the broker has listeners with other rules.
-    fn into_access(self, reader: &mut Reader<'_>, listeners: &[usize], has_others: bool) -> Access {
-        // [mosquitto 1.6.15, `src/conf.c`]
-        let by_default = if reader.config.image() == Some(Image::V1) {
+    /// Reads the password and ACL files of this section, and warns if its rules keep clients out.
+    ///
+    /// `listeners` are the line numbers of the listeners that get these rules. `has_others` says
+    /// whether the broker also has listeners with other rules.
+    fn into_access(
+        self,
+        reader: &mut ConfReader<'_>,
+        listeners: &[usize],
+        has_others: bool,
+    ) -> Access {
+        let allow_anonymous = self.allows_anonymous(reader, listeners);
+        // Without an `allow_anonymous` line, it is the `listener` line that sets the default.
+        let anonymous_line = match self.anonymous {
+            Some(anonymous) => Some(anonymous.line),
+            None => listeners.first().map(|number| reader.line(*number)),
+        };
+        let login_line =
+            if allow_anonymous { anonymous_line } else { self.password_file.or(anonymous_line) };
+        if let Some(login_line) = login_line {
+            // 0 stands for a missing `listener` line.
+            for listener in listeners.iter().chain(&[0]) {
+                reader.config.origins.logins.insert(*listener, login_line.number);
+            }
+        }
+        let (by_certificate, mut by_password): (Vec<usize>, Vec<usize>) =
+            listeners.iter().partition(|line| reader.listeners.certificates_name_users(**line));
+        // A listener that lacks its certificate or its key does not open, whatever its logins are.
+        by_password.retain(|line| !reader.listeners.has_half_certificate(*line));
+
+        let reported_before = reader.mistakes.len() + reader.config.notes.len();
+        let users = self.password_file.map(|line| {
+            read_file(reader, &line, parse_users, MISSING_PASSWORDS_HELP).unwrap_or_default()
+        });
+        let has_bad_password_file =
+            reader.mistakes.len() + reader.config.notes.len() > reported_before;
+        let acl =
+            self.acl_file.and_then(|line| read_file(reader, &line, parse_acl, MISSING_ACL_HELP));
+        // The warnings below would repeat that mistake, or overlook another way to log in.
+        if has_bad_password_file || reader.has_auth_option {
+            return Access { allow_anonymous, users, acl };
+        }
+
+        let may_share_files =
+            reader.order.sections.per_listener && reader.listeners.on_tcp().nth(1).is_some();
+        let has_other_users =
+            reader.config.has_security_plugin() || !by_certificate.is_empty() || may_share_files;
+        if !has_other_users
+            && let (Some(users), Some(acl), Some(line)) = (&users, &acl, self.acl_file)
+        {
+            for remark in unmatched_users(users, acl) {
+                reader.config.notes.push(reader.mistake(&line, remark));
+            }
+        }
+        if let Some(line) = anonymous_line
+            && !allow_anonymous
+            && users.as_ref().is_none_or(Users::is_empty)
+            && (listeners.is_empty() || !by_password.is_empty())
+        {
+            let only_at = if has_others || !by_certificate.is_empty() {
+                reader
+                    .listeners
+                    .on_tcp()
+                    .find(|listener| by_password.first() == Some(&listener.line))
+            } else {
+                None
+            };
+            let note = self.refusal_of_all_clients(reader, only_at);
+            reader.config.notes.push(reader.mistake(&line, note));
+        }
+        Access { allow_anonymous, users, acl }
+    }
+
+    /// The value of `allow_anonymous`, or its default in the broker's version of mosquitto.
+    fn allows_anonymous(&self, reader: &ConfReader<'_>, listeners: &[usize]) -> bool {
+        if let Some(anonymous) = self.anonymous {
+            anonymous.is_allowed
+        } else if reader.config.image() == Some(Image::V1) {
+            // [mosquitto 1.6.15, `src/conf.c`]
             self.password_file.is_none()
                 && !reader.has_auth_option
                 && !reader.config.has_security_plugin()
         } else {
+            // Without a listener, only clients on the broker's machine can connect.
             listeners.is_empty()
+        }
+    }
+
+    /// The note that nobody can log in, either at one listener or at the whole broker.
+    fn refusal_of_all_clients(
+        &self,
+        reader: &ConfReader<'_>,
+        only_at: Option<TcpListenerRef>,
+    ) -> Mistake {
+        if reader.config.has_security_plugin() {
+            let what =
+                "the authentication plugin is ignored, so Twinboard's broker refuses all clients";
+            let help = "to try the file here, add a `password_file`";
+            return Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported);
+        }
+        let subject = match only_at {
+            Some(listener) => format!("port {}", listener.port),
+            None => "the broker".to_owned(),
         };
-        let allow_anonymous = self.anonymous.map_or(by_default, |(allowed, _)| allowed);
-        let line = self.anonymous.map(|(_, line)| line);
-        let line = line.or_else(|| Some(reader.line(*listeners.first()?)));
-        if let Some(decides) = self.password_file.filter(|_| !allow_anonymous).or(line) {
-            // 0 stands for a missing `listener` line.
-            reader
-                .config
-                .origins
-                .logins
-                .extend(listeners.iter().chain(&[0]).map(|listener| (*listener, decides.number)));
-        }
-        let (certified, mut uncertified): (Vec<usize>, Vec<usize>) =
-            listeners.iter().partition(|line| reader.listeners.certificates_name_users(**line));
-        // Such a listener does not open, whatever its logins are.
-        uncertified.retain(|line| !reader.listeners.has_half_certificate(*line));
-        let help = "correct the path or the volume; if there is no such file yet, create it with `mosquitto_passwd -c FILE USER`";
-        let found = reader.mistakes.len() + reader.config.notes.len();
-        let users = self
-            .password_file
-            .map(|line| read_file(reader, &line, parse_users, help).unwrap_or_default());
-        // A mistake in the password file has a message of its own.
-        let is_explained = reader.mistakes.len() + reader.config.notes.len() > found;
-        let acl = self.acl_file.and_then(|line| {
-            read_file(reader, &line, parse_acl, "correct the path, or create the file; without an ACL, each client may use all topics")
-        });
-        let has_other_users =
-            reader.has_auth_option || reader.config.has_security_plugin() || !certified.is_empty();
-        // Listeners may share one of the two files.
-        let has_other_users = has_other_users
-            || (reader.order.sections.per_listener && reader.listeners.places().nth(1).is_some());
-        if let (Some(users), Some(acl), Some(line), false) =
-            (&users, &acl, self.acl_file, is_explained || has_other_users)
-        {
-            for remark in compare(users, acl) {
-                reader.config.notes.push(reader.mistake(&line, remark));
-            }
-        }
-        if let Some(line) = line
-            && !allow_anonymous
-            && users.as_ref().is_none_or(Users::is_empty)
-            && !is_explained
-            && !reader.has_auth_option
-            && (listeners.is_empty() || !uncertified.is_empty())
-        {
-            let note = if reader.config.has_security_plugin() {
-                let what = "the authentication plugin is ignored, so Twinboard's broker refuses all clients";
-                let help = "to try the file here, add a `password_file`";
-                Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported)
-            } else {
-                let port =
-                    reader.listeners.places().find(|(.., line)| uncertified.first() == Some(line));
-                let subject = match port.filter(|_| has_others || !certified.is_empty()) {
-                    Some((_, port, _)) => format!("port {port}"),
-                    None => "the broker".to_owned(),
-                };
-                let what = format!(
-                    "{subject} refuses every client: with a listener, only clients with a password are \
-                     accepted, and there are no passwords"
-                );
-                let help = if users.is_some() {
-                    "add a user to the password file: `mosquitto_passwd FILE USER`"
-                } else {
-                    "add a `password_file` below this line, or write `allow_anonymous true`, which lets everybody in"
-                };
-                Mistake::new(what).with_help(help).with_kind(MistakeKind::RefusesAll)
-            };
-            let note = reader.mistake(&line, note);
-            reader.config.notes.push(note);
-        }
-        Access { allow_anonymous, users, acl }
+        let what = format!(
+            "{subject} refuses every client: with a listener, only clients with a password are \
+             accepted, and there are no passwords"
+        );
+        let help = if self.password_file.is_some() {
+            "add a user to the password file: `mosquitto_passwd FILE USER`"
+        } else {
+            "add a `password_file` below this line, or write `allow_anonymous true`, which lets \
+             everybody in"
+        };
+        Mistake::new(what).with_help(help).with_kind(MistakeKind::RefusesAll)
     }
 }
 

@@ -1,4 +1,8 @@
-//! Parses `host[:port]`, the address of a bridge.
+//! Parses `host[:port]`, the address of a broker. There are three parsers:
+//!
+//! - [`address`] forgives what people type or paste, such as `MQTT://Hub:1883/`.
+//! - [`parse`] is strict, and serves the options that only Twinboard has.
+//! - [`of_bridge`] reads an `address` line as mosquitto does, and warns of surprises.
 
 use super::value::{Remarks, loose_number, parse_in_range};
 use crate::broker::Address;
@@ -14,14 +18,14 @@ const PORTS: std::ops::RangeInclusive<i64> = 1..=65_535;
 /// # Errors
 /// What is wrong with it, in words.
 pub fn address(text: &str) -> Result<Address, String> {
-    typed(text).map_err(|error| match error.help {
+    parse_leniently(text).map_err(|error| match error.help {
         Some(help) => format!("{}; {help}", error.message),
         None => error.message,
     })
 }
 
 /// Parses an address as people type or paste it: in any letter case, with blanks, or as a URL.
-fn typed(text: &str) -> Result<Address, Mistake> {
+fn parse_leniently(text: &str) -> Result<Address, Mistake> {
     let plain =
         text.trim_matches(|c: char| c.is_whitespace() || "\"'<>".contains(c)).to_lowercase();
     let rest = match plain.split_once("://") {
@@ -36,18 +40,18 @@ fn typed(text: &str) -> Result<Address, Mistake> {
         return Err(Mistake::new("an address must not contain a user name or a password")
             .with_help("write HOST:PORT"));
     }
+    // Both `hub : 1883` and `hub 1883` become `hub:1883`.
     let parts: Vec<_> = rest
         .trim_end_matches('/')
         .split(':')
         .map(|part| part.split_whitespace().collect::<Vec<_>>().join(":"))
         .collect();
     let address = parse(&parts.join(":")).map_err(|mistake| mistake.with_cause(first_odd(text)))?;
-    let wrong = || {
-        Mistake::new(format!("`{}` is not a valid host", text.trim().escape_debug()))
-            .with_help("write HOST:PORT")
-            .with_cause(first_odd(text))
-    };
-    is_host(&address.host).then_some(address).ok_or_else(wrong)
+    if !is_host(&address.host) {
+        let what = format!("`{}` is not a valid host", text.trim().escape_debug());
+        return Err(Mistake::new(what).with_help("write HOST:PORT").with_cause(first_odd(text)));
+    }
+    Ok(address)
 }
 
 /// Parses `host`, `host:port`, `[ipv6]`, `[ipv6]:port` and mosquitto's own form `ipv6:port`.
@@ -55,9 +59,9 @@ pub(super) fn parse(text: &str) -> Result<Address, Mistake> {
     parse_with(text, DEFAULT_PORT)
 }
 
-/// Parses the same forms with another default port.
+/// Like [`parse`], with another default port.
 pub(super) fn parse_with(text: &str, default_port: u16) -> Result<Address, Mistake> {
-    let (host, port) = split(text)?;
+    let (host, port) = split_host_and_port(text)?;
     if host.is_empty() {
         return Err(Mistake::new(format!("`{text}` names no host")));
     }
@@ -68,7 +72,8 @@ pub(super) fn parse_with(text: &str, default_port: u16) -> Result<Address, Mista
     Ok(Address { host: host.to_ascii_lowercase(), port })
 }
 
-/// Parses a word of an `address` line as mosquitto does: the digits after the last colon are the port.
+/// Parses a word of an `address` line as mosquitto does: the digits after the last colon are the
+/// port.
 pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mistake> {
     if word.starts_with('[')
         && let Ok(address) = parse(word)
@@ -109,7 +114,7 @@ pub(crate) fn is_host(text: &str) -> bool {
             .is_some_and(|address| address.parse::<core::net::Ipv6Addr>().is_ok())
 }
 
-fn split(text: &str) -> Result<(&str, Option<&str>), Mistake> {
+fn split_host_and_port(text: &str) -> Result<(&str, Option<&str>), Mistake> {
     if let Some(rest) = text.strip_prefix('[') {
         let Some((host, after)) = rest.split_once(']') else {
             return Err(Mistake::new(format!("`{text}` has no closing bracket")));

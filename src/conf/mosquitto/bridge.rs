@@ -1,14 +1,18 @@
-//! Parses bridges. A `connection` line begins a bridge; bridge options belong to the last one in the same file.
+//! Parses the bridges of a `mosquitto.conf`. A `connection` line begins a bridge, and each bridge
+//! option belongs to the last such line in the same file.
+//!
+//! [`begin`] and [`read`] collect the lines of each bridge. At the end of the text, [`finish`]
+//! checks each bridge as a whole, and fills in the defaults that depend on other options.
 
 use core::num::NonZeroU16;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::line::Line;
-use super::log::not_for_mosquitto;
-use super::reader::Reader;
+use super::reader::{ConfReader, not_for_mosquitto};
 use super::transport::TransportOptions;
-use super::value::{Remarks, ignored, loose_number};
+use super::value::{Remarks, extra_word_remark, loose_number};
 use super::{address, is_bridge_option, topic};
 use crate::broker::BridgeSettings;
 use crate::broker::settings::{Restart, StartType};
@@ -23,7 +27,7 @@ const V31_NOTE: &str = "MQTT 3.1 does not say whether the remote broker kept the
                         may arrive twice";
 
 /// A bridge of which some lines have been read.
-pub(super) struct Section<'a> {
+pub(super) struct BridgeSection<'a> {
     settings: BridgeSettings,
     rules: Vec<BridgeRule>,
     pub(super) lines: BridgeLineNumbers,
@@ -40,7 +44,7 @@ pub(super) struct Section<'a> {
 }
 
 /// Reads the line if it is an option of bridges.
-pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
+pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
     if !is_bridge_option(line.option) {
         return Ok(line.option == "connection");
     }
@@ -50,22 +54,21 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
     if line.option.starts_with("bridge_") {
         section.tls.read(line, line.mistake(&reader.config.file, Mistake::default()))?;
     }
-    text_option(section, line, &mut reader.remarks)?;
-    plain_option(section, line, &mut reader.remarks)?;
+    read_address_or_name(section, line, &mut reader.remarks)?;
+    read_behaviour(section, line, &mut reader.remarks)?;
     Ok(true)
 }
 
 /// Begins a bridge, also if its line has a mistake: then the lines below are not reported as well.
-pub(super) fn begin<'a>(reader: &mut Reader<'a>, line: &Line<'a>) {
+pub(super) fn begin<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) {
     let text = line.all_words().next().unwrap_or_default();
     reader.current_bridge = Some(reader.bridges.len());
-    reader.bridges.push(Section {
+    reader.bridges.push(BridgeSection {
         settings: BridgeSettings::new(text, reader.host),
         rules: Vec::new(),
         lines: BridgeLineNumbers { connection: line.number, ..BridgeLineNumbers::default() },
         local_clientid: None,
         local_cleansession: None,
-
         level: None,
         connection: *line,
         password: None,
@@ -74,12 +77,15 @@ pub(super) fn begin<'a>(reader: &mut Reader<'a>, line: &Line<'a>) {
     });
 }
 
-fn text_option<'a>(
-    section: &mut Section<'a>,
+/// Reads the options for the remote addresses, the client ids, the login and the notification
+/// topic.
+fn read_address_or_name<'a>(
+    section: &mut BridgeSection<'a>,
     line: &Line<'a>,
     remarks: &mut Remarks,
 ) -> Result<(), Mistake> {
-    let (settings, value) = (&mut section.settings, line.value);
+    let settings = &mut section.settings;
+    let value = line.value;
     match line.option {
         "address" => {
             settings.addresses = line
@@ -118,8 +124,9 @@ fn text_option<'a>(
     Ok(())
 }
 
-fn plain_option<'a>(
-    section: &mut Section<'a>,
+/// Reads the options that say what the bridge forwards, and how it connects and reconnects.
+fn read_behaviour<'a>(
+    section: &mut BridgeSection<'a>,
     line: &Line<'a>,
     remarks: &mut Remarks,
 ) -> Result<(), Mistake> {
@@ -146,7 +153,7 @@ fn plain_option<'a>(
         "bridge_receive_maximum" => settings.receive_maximum = NonZeroU16::new(line.number()),
         "bridge_max_packet_size" => {
             let most: usize = line.number();
-            settings.max_packet_size = (most > 0).then_some(most);
+            settings.max_packet_size = if most > 0 { Some(most) } else { None };
         }
         "bridge_max_topic_alias" => settings.max_topic_alias = line.number(),
         "threshold" => settings.threshold = line.number(),
@@ -171,7 +178,7 @@ fn plain_option<'a>(
         }
         "keepalive_interval" => {
             settings.keepalive_interval =
-                clamp("a keepalive interval", line.number(), (5, i64::MAX), remarks);
+                clamp("a keepalive interval", line.number(), 5..=i64::MAX, remarks);
         }
         "restart_timeout" => settings.restart = restart_timeout(line, settings.restart, remarks)?,
         _ => {}
@@ -179,9 +186,14 @@ fn plain_option<'a>(
     Ok(())
 }
 
-/// Mosquitto changes a time to the nearest possible one.
-fn clamp(what: &str, seconds: i64, (least, most): (i64, i64), remarks: &mut Remarks) -> Duration {
-    let used = seconds.clamp(least, most);
+/// Moves a time into its allowed range, as mosquitto does, with a remark if that changes it.
+fn clamp(
+    what: &str,
+    seconds: i64,
+    allowed: RangeInclusive<i64>,
+    remarks: &mut Remarks,
+) -> Duration {
+    let used = seconds.clamp(*allowed.start(), *allowed.end());
     if used != seconds {
         let what = format!("{what} of {seconds} seconds is not possible: {used} seconds are used");
         remarks.push(Mistake::misleading(what, format!("write {used}")));
@@ -189,6 +201,7 @@ fn clamp(what: &str, seconds: i64, (least, most): (i64, i64), remarks: &mut Rema
     Duration::from_secs(used.unsigned_abs())
 }
 
+/// Parses `restart_timeout BASE [CAP [STABLE]]`. Without STABLE, that of `before` stays.
 fn restart_timeout(
     line: &Line<'_>,
     before: Restart,
@@ -200,16 +213,18 @@ fn restart_timeout(
             .map(|word| loose_number::<i64>(line.option, word, &(least..=i64::MAX), remarks))
             .transpose()
     };
-    let (base, cap, stable) = (number(0, i64::MIN)?, number(1, 0)?, number(2, 0)?);
+    let base = number(0, i64::MIN)?;
+    let cap = number(1, 0)?;
+    let stable = number(2, 0)?;
     if cap.is_none() && line.all_words().nth(1).is_some() {
         remarks.push(Mistake::refused(
             "the comment is read as the second value, which is the longest wait",
             "give the comment a line of its own",
         ));
     }
-    remarks.extend(ignored(line.words().nth(3)));
-    let base = clamp("a restart timeout", base.unwrap_or(0), (1, 3600), remarks);
-    let cap = cap.map_or(base, |cap| clamp("a maximum wait", cap, (0, 7200), remarks));
+    remarks.extend(extra_word_remark(line.words().nth(3)));
+    let base = clamp("a restart timeout", base.unwrap_or(0), 1..=3600, remarks);
+    let cap = cap.map_or(base, |cap| clamp("a maximum wait", cap, 0..=7200, remarks));
     if cap < base {
         return Err(Mistake::new(
             "the second value of `restart_timeout` (the longest wait) is below the first one \
@@ -224,7 +239,7 @@ fn restart_timeout(
     })
 }
 
-/// The remote client id is a part of the notification topic.
+/// Checks that a remote client id can be a part of the bridge's notification topic.
 fn check_remote_clientid(id: &str) -> Result<(), Mistake> {
     Topic::parse(&format!("$SYS/broker/connection/{id}/state")).map(drop).map_err(|why| {
         Mistake::new(format!("`{id}` cannot be used in the bridge's notification topic: {why}"))
@@ -233,7 +248,8 @@ fn check_remote_clientid(id: &str) -> Result<(), Mistake> {
     })
 }
 
-/// Checks a bridge between peers. It needs MQTT 5, which is then its default.
+/// Checks a bridge with `peer true`, Twinboard's option for brokers that share all messages without
+/// a loop. Such a bridge needs MQTT 5, which becomes its default here.
 fn check_peer(
     settings: &mut BridgeSettings,
     has_level: bool,
@@ -262,51 +278,90 @@ fn check_peer(
     Ok(())
 }
 
-/// Moves the bridges into the result, and checks each bridge as a whole.
-pub(super) fn finish(reader: &mut Reader<'_>) {
-    let (mut names, mut local_ids) = (BTreeSet::new(), BTreeMap::new());
-    for section in std::mem::take(&mut reader.bridges) {
-        let mut settings = section.settings;
-        settings.rules = BridgeRules::new(section.rules, settings.attempt_unsubscribe);
-        let name = settings.name.clone();
+/// Checks each bridge as a whole, and moves it into the configuration.
+pub(super) fn finish(reader: &mut ConfReader<'_>) {
+    let mut names = BTreeSet::new();
+    let mut names_by_local_id = BTreeMap::new();
+    for mut section in std::mem::take(&mut reader.bridges) {
+        let rules = std::mem::take(&mut section.rules);
+        section.settings.rules = BridgeRules::new(rules, section.settings.attempt_unsubscribe);
+        let name = section.settings.name.clone();
         if !names.insert(name.clone()) {
             let error = Mistake::new(format!("there is already a bridge `{name}`"))
                 .with_help("give each `connection` a name of its own");
             reader.add_mistake(&section.connection, error);
         }
-        if let Some(line) = section.level.filter(|_| settings.level == ProtocolLevel::V31) {
-            reader.note(&line, V31_NOTE.to_owned());
+        section.check_required_options(reader);
+        section.check_login(reader);
+        section.check_protocol_version(reader);
+
+        let mut settings = section.settings;
+        match section.tls.bridge() {
+            Ok(tls) => settings.tls = tls,
+            Err(mistake) => reader.reject_unless_for_mosquitto(mistake),
         }
-        if !section.lines.options.contains_key("address") {
-            let error = Mistake::new(format!("the bridge `{name}` has no address"))
-                .with_help("add the remote broker: `address HOST:PORT`");
-            reader.add_mistake(&section.connection, error);
+        settings.local_cleansession = section.local_cleansession.unwrap_or(settings.cleansession);
+        settings.local_clientid = section
+            .local_clientid
+            .unwrap_or_else(|| ClientId::new(&format!("local.{}", settings.remote_clientid)));
+        let id = &settings.local_clientid;
+        if let Some(other) = names_by_local_id.insert(id.clone(), name.clone())
+            && other != name
+        {
+            let what = format!("`{name}` and `{other}` have the same local client id `{id}`");
+            let help = "give one of them a `local_clientid` or a `remote_clientid` of its own";
+            reader.add_mistake(&section.connection, Mistake::new(what).with_help(help));
         }
-        if !section.lines.options.contains_key("topic") {
-            let error = Mistake::new(format!(
-                "the bridge `{name}` has no topic, so it would forward nothing"
-            ))
-            .with_help("add the topics to forward: `topic PATTERN in|out|both QOS`");
-            reader.add_mistake(&section.connection, error);
+        reader.config.settings.bridges.push(settings);
+        reader.config.lines.bridges.push(section.lines);
+    }
+}
+
+impl BridgeSection<'_> {
+    fn check_required_options(&self, reader: &mut ConfReader<'_>) {
+        let name = &self.settings.name;
+        if !self.lines.options.contains_key("address") {
+            let what = format!("the bridge `{name}` has no address");
+            let help = "add the remote broker: `address HOST:PORT`";
+            reader.add_mistake(&self.connection, Mistake::new(what).with_help(help));
         }
-        if let Err(error) = check_remote_clientid(settings.remote_clientid.as_str()) {
-            settings.remote_clientid = ClientId::new(
-                &settings.remote_clientid.as_str().replace(|c: char| !c.is_alphanumeric(), "_"),
-            );
-            reader.add_mistake(&section.connection, error);
+        if !self.lines.options.contains_key("topic") {
+            let what = format!("the bridge `{name}` has no topic, so it would forward nothing");
+            let help = "add the topics to forward: `topic PATTERN in|out|both QOS`";
+            reader.add_mistake(&self.connection, Mistake::new(what).with_help(help));
         }
-        if let (Some(line), None) = (&section.password, &settings.remote_username) {
+    }
+
+    /// Checks the remote client id and password. An invalid id is replaced, so that the settings
+    /// stay usable for further checks.
+    fn check_login(&mut self, reader: &mut ConfReader<'_>) {
+        let id = &mut self.settings.remote_clientid;
+        if let Err(error) = check_remote_clientid(id.as_str()) {
+            *id = ClientId::new(&id.as_str().replace(|c: char| !c.is_alphanumeric(), "_"));
+            reader.add_mistake(&self.connection, error);
+        }
+        if let Some(line) = &self.password
+            && self.settings.remote_username.is_none()
+        {
             // [MQTT-3.1.2-22]
-            let error = Mistake::new("a password needs a user name")
-                .with_help("add `remote_username NAME`, or remove this line if the remote broker needs no login")
-                .with_kind(MistakeKind::Misleading);
-            reader.add_mistake(line, error);
+            let help = "add `remote_username NAME`, or remove this line if the remote broker \
+                        needs no login";
+            reader.add_mistake(line, Mistake::misleading("a password needs a user name", help));
         }
-        if let Some(line) = section.peer.filter(|_| settings.peer)
-            && let Err(error) =
-                check_peer(&mut settings, section.level.is_some(), reader.for_mosquitto)
+    }
+
+    /// Checks what a peer needs, and warns if the MQTT version can duplicate or lose messages.
+    fn check_protocol_version(&mut self, reader: &mut ConfReader<'_>) {
+        let settings = &mut self.settings;
+        if settings.peer
+            && let Some(line) = self.peer
+            && let Err(error) = check_peer(settings, self.level.is_some(), reader.for_mosquitto)
         {
             reader.add_mistake(&line, error);
+        }
+        let Some(line) = self.level else { return };
+        if settings.level == ProtocolLevel::V31 {
+            reader.note(&line, V31_NOTE.to_owned());
         }
         let loses_session = settings.level == ProtocolLevel::V5
             && !(settings.peer || settings.cleansession || settings.session_expiry_s > 0)
@@ -314,38 +369,20 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
                 .rules
                 .subscribing(Direction::In)
                 .any(|(_, rule)| rule.qos() > QoS::AtMostOnce);
-        if let Some(line) = section.level.filter(|_| loses_session) {
-            let what = "with MQTT 5, the remote broker keeps no session of this bridge, although `cleansession` \
-                        is false: messages that are published there while it is disconnected are lost";
+        if loses_session {
+            let what = "with MQTT 5, the remote broker keeps no session of this bridge, although \
+                        `cleansession` is false: messages that are published there while it is \
+                        disconnected are lost";
             let older = "write `bridge_protocol_version mqttv311`";
             let help = if reader.config.may_know("bridge_session_expiry_interval") {
                 format!(
-                    "{older}, or add `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1"
+                    "{older}, or add `bridge_session_expiry_interval 86400`, which needs \
+                     mosquitto 2.1"
                 )
             } else {
                 older.to_owned()
             };
             reader.config.notes.push(reader.mistake(&line, Mistake::misleading(what, help)));
         }
-        match section.tls.bridge() {
-            Ok(tls) => settings.tls = tls,
-            Err(mistake) => reader.stop_twinboard(mistake),
-        }
-        settings.local_cleansession = section.local_cleansession.unwrap_or(settings.cleansession);
-        settings.local_clientid = section
-            .local_clientid
-            .unwrap_or_else(|| ClientId::new(&format!("local.{}", settings.remote_clientid)));
-        let id = settings.local_clientid.clone();
-        if let Some(other) =
-            local_ids.insert(id.clone(), name.clone()).filter(|other| *other != name)
-        {
-            let error = Mistake::new(format!(
-                "`{name}` and `{other}` have the same local client id `{id}`"
-            ))
-            .with_help("give one of them a `local_clientid` or a `remote_clientid` of its own");
-            reader.add_mistake(&section.connection, error);
-        }
-        reader.config.settings.bridges.push(settings);
-        reader.config.lines.bridges.push(section.lines);
     }
 }

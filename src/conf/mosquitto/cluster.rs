@@ -1,4 +1,5 @@
-//! Parses the options of a broker that is a node of a cluster. They are Twinboard's own.
+//! Parses the config options of a broker that is a node of a cluster: a group of brokers that find
+//! each other and forward messages to each other's clients. Mosquitto does not know these options.
 //!
 //! ```text
 //! cluster_node NAME                this broker's name in the cluster; default: that of the machine
@@ -11,8 +12,7 @@
 
 use super::line::Line;
 use super::listener::port_and_address;
-use super::log::not_for_mosquitto;
-use super::reader::Reader;
+use super::reader::{ConfReader, not_for_mosquitto};
 use super::{Listener, address};
 use crate::broker::{Address, Cluster};
 use crate::conf::error::Mistake;
@@ -28,19 +28,19 @@ pub struct Discovery {
     pub seeds: Vec<Address>,
 }
 
-/// The options so far.
+/// The cluster options that have been read so far.
 #[derive(Default)]
 pub(super) struct ClusterOptions<'a> {
     node: Option<String>,
     secret: Option<String>,
     seeds: Vec<Address>,
     listener: Option<Listener>,
-    /// The line of the first option.
+    /// The first line with a cluster option. Mistakes of the cluster as a whole point to it.
     first: Option<Line<'a>>,
 }
 
-/// Reads the line if it is one of these options.
-pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
+/// Reads the line if it has one of this module's options, and returns whether it does.
+pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
     let options = &mut reader.cluster;
     match line.option {
         "cluster_node" => {
@@ -72,8 +72,8 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
     Ok(true)
 }
 
-/// Puts the options together, and checks them.
-pub(super) fn finish(reader: &mut Reader<'_>) {
+/// Checks that the collected options fit together, and moves them into the configuration.
+pub(super) fn finish(reader: &mut ConfReader<'_>) {
     let options = std::mem::take(&mut reader.cluster);
     let Some(line) = options.first else { return };
     if reader.for_mosquitto {
@@ -87,7 +87,8 @@ pub(super) fn finish(reader: &mut Reader<'_>) {
     let access = &reader.config.settings.access.common;
     let is_restricted = !access.allow_anonymous || access.acl.is_some();
     if options.secret.is_none() && is_restricted {
-        let what = "this node refuses the other nodes: without a `cluster_secret`, they count as ordinary clients";
+        let what = "this node refuses the other nodes: without a `cluster_secret`, they count as \
+                    ordinary clients";
         let help = "add the same `cluster_secret TEXT` at all nodes";
         reader.add_mistake(&line, Mistake::new(what).with_help(help));
     } else if options.secret.is_none() {

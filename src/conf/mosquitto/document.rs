@@ -1,5 +1,9 @@
-//! A conf file as a document that can be changed. Comments, order, blanks and line ends stay, byte for byte, and each
-//! line knows its option and its section. It reads no other file, and finds no mistakes.
+//! A config file as a document that can be edited, for fixes, the editor, and the copies that the
+//! lab runs. What is not edited stays byte for byte: comments, order, blanks and line ends.
+//!
+//! A [`Row`] is any line of the text. An [`Entry`] is a line with an option, and knows its
+//! *section*: the listener, bridge or plugin to which it belongs. This module reads no other file,
+//! and reports no mistakes.
 
 use std::fmt;
 
@@ -11,10 +15,9 @@ use crate::conf::characters::MARK;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Document {
-    has_mark: bool,
+    has_byte_order_mark: bool,
     rows: Vec<Row>,
-    /// Whether the last line has no line end.
-    is_open: bool,
+    lacks_final_newline: bool,
     /// Whether new lines end with CRLF, as the first one does.
     has_crlf: bool,
 }
@@ -33,7 +36,8 @@ pub(crate) struct Entry<'a> {
     pub line: Line<'a>,
     /// None if the option is not known.
     pub option: Option<&'static ConfOption>,
-    /// The number of the line that begins its listener, bridge or plugin; none if it belongs to the whole broker.
+    /// The number of the line that begins its listener, bridge or plugin; none if it belongs to the
+    /// whole broker.
     pub section: Option<usize>,
     /// The line with the spaces around it.
     pub raw: &'a str,
@@ -44,22 +48,25 @@ pub(crate) type Edit = Option<Vec<String>>;
 
 impl Document {
     pub(crate) fn new(text: &str) -> Self {
-        let (has_mark, text) = text.strip_prefix(MARK).map_or((false, text), |rest| (true, rest));
-        let usual = text.split_inclusive('\n').next().is_some_and(|first| first.ends_with("\r\n"));
+        let (has_byte_order_mark, text) =
+            text.strip_prefix(MARK).map_or((false, text), |rest| (true, rest));
+        let first_has_crlf =
+            text.split_inclusive('\n').next().is_some_and(|first| first.ends_with("\r\n"));
         let rows =
             text.lines().zip(text.split_inclusive('\n')).zip(1..).map(|((text, whole), number)| {
-                let has_crlf = if whole.ends_with('\n') { whole.ends_with("\r\n") } else { usual };
+                let has_crlf =
+                    if whole.ends_with('\n') { whole.ends_with("\r\n") } else { first_has_crlf };
                 Row { text: text.to_owned(), has_crlf, origin: Some(number) }
             });
         Self {
-            has_mark,
+            has_byte_order_mark,
             rows: rows.collect(),
-            is_open: !text.is_empty() && !text.ends_with('\n'),
-            has_crlf: usual,
+            lacks_final_newline: !text.is_empty() && !text.ends_with('\n'),
+            has_crlf: first_has_crlf,
         }
     }
 
-    /// The same without byte order marks, which mosquitto refuses.
+    /// Like [`Self::new`], but removes all byte order marks, which mosquitto refuses.
     pub(crate) fn without_marks(text: &str) -> Self {
         Self::new(&text.replace(MARK, ""))
     }
@@ -88,14 +95,15 @@ impl Document {
         self.all(name).next().is_some()
     }
 
-    /// Asks for each line with an option what becomes of it.
+    /// Calls `change` for each line with an option, and applies the edits that it returns.
     pub(crate) fn edit(&mut self, mut change: impl FnMut(&Entry<'_>) -> Edit) {
         let edits: Vec<_> =
             self.entries().filter_map(|entry| Some((entry.line.number, change(&entry)?))).collect();
         self.replace(edits);
     }
 
-    /// Replaces lines, by their rising numbers. The first new line counts as the old one.
+    /// Replaces lines by their numbers, which must be in ascending order. The first line of each
+    /// replacement inherits the origin of the old line.
     pub(crate) fn replace(&mut self, edits: impl IntoIterator<Item = (usize, Vec<String>)>) {
         let mut edits = edits.into_iter().peekable();
         for (mut row, number) in std::mem::take(&mut self.rows).into_iter().zip(1..) {
@@ -115,24 +123,30 @@ impl Document {
         }
     }
 
-    /// Lets a text that is joined of several files mean the same as one file. A line of the main file whose section begins
-    /// above an included file moves up to the end of that section.
+    /// Reorders a text that was joined from several files, so that it means the same as one file.
+    ///
+    /// A section of the main file continues after an `include_dir`. In one file, its later lines
+    /// would belong to the last included section instead. So they move up, above the included
+    /// lines.
     pub(crate) fn join_sections(&mut self, origins: &Origins) {
-        let main = origins.locate("", usize::MAX / 2).0;
-        let (mut sections, mut breaks) = (Sections::default(), Vec::new());
-        let keys = self.rows.iter().zip(1..).map(|(row, number)| {
-            if !["", main].contains(&origins.locate("", number).0) {
-                breaks.push(number);
+        // The end of a joined text always belongs to the main file.
+        let (main, _) = origins.locate("", usize::MAX / 2);
+        let mut sections = Sections::default();
+        let mut included_lines = Vec::new();
+        let sort_keys = self.rows.iter().zip(1..).map(|(row, number)| {
+            let (file, _) = origins.locate("", number);
+            if !file.is_empty() && file != main {
+                included_lines.push(number);
                 return number;
             }
             let section = Line::parse(number, &row.text)
                 .and_then(|line| sections.enter(&line, options::find(line.option)?));
-            section
-                .and_then(|start| breaks.get(breaks.partition_point(|at| *at < start)))
-                .map_or(number, |at| at - 1)
+            let Some(section_start) = section else { return number };
+            let next = included_lines.partition_point(|included| *included < section_start);
+            included_lines.get(next).map_or(number, |included| included - 1)
         });
-        let keys: Vec<_> = keys.collect();
-        self.rows.sort_by_key(|row| row.origin.map(|number| keys[number - 1]));
+        let sort_keys: Vec<_> = sort_keys.collect();
+        self.rows.sort_by_key(|row| row.origin.map(|number| sort_keys[number - 1]));
     }
 
     /// Adds lines below the line with this number; with 0, at the top.
@@ -147,7 +161,7 @@ impl Document {
 }
 
 impl Row {
-    /// A name or a title in `text` cannot begin another line.
+    /// Line breaks in `text` become spaces, so that a name or a title cannot inject an option.
     fn new(text: &str, has_crlf: bool, origin: Option<usize>) -> Self {
         Self { text: text.replace(['\n', '\r', '\0'], " "), has_crlf, origin }
     }
@@ -155,12 +169,12 @@ impl Row {
 
 impl fmt::Display for Document {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.has_mark {
+        if self.has_byte_order_mark {
             write!(f, "{MARK}")?;
         }
         for (row, number) in self.rows.iter().zip(1..) {
             f.write_str(&row.text)?;
-            if !(self.is_open && number == self.rows.len()) {
+            if !(self.lacks_final_newline && number == self.rows.len()) {
                 f.write_str(if row.has_crlf { "\r\n" } else { "\n" })?;
             }
         }
@@ -169,7 +183,7 @@ impl fmt::Display for Document {
 }
 
 impl<'a> Entry<'a> {
-    /// The option's name of today; empty if it is not known.
+    /// The option's current name, even if the line uses an old one; empty for an unknown option.
     pub(crate) fn name(&self) -> &'static str {
         self.option.map_or("", |option| option.name)
     }
@@ -195,8 +209,8 @@ impl<'a> Entry<'a> {
 
     /// The TCP port of a `listener` or `port` line.
     pub(crate) fn port(&self) -> Option<u16> {
-        Some(self.line.number())
-            .filter(|port| *port > 0 && matches!(self.name(), "listener" | "port"))
+        let port = self.line.number();
+        if port > 0 && matches!(self.name(), "listener" | "port") { Some(port) } else { None }
     }
 
     /// The line with another value, and the same blanks around it.
@@ -206,7 +220,9 @@ impl<'a> Entry<'a> {
         format!("{}{gap}{value}{}", &self.raw[..end - self.line.value.len()], &self.raw[end..])
     }
 
-    /// The line with other words, by their indexes. Blanks and a comment stay. An empty word is removed.
+    /// The line with some words of its value replaced. `change` gets the index and the text of each
+    /// word, and returns `None` to keep it, or an empty text to remove it. Blanks and a comment
+    /// stay.
     pub(crate) fn with_words(
         &self,
         mut change: impl FnMut(usize, &str) -> Option<String>,
@@ -215,7 +231,8 @@ impl<'a> Entry<'a> {
         let parts = self.line.value.split(' ').filter_map(|part| {
             let index = if part.is_empty() { None } else { indexes.next() };
             match index.and_then(|index| change(index, part)) {
-                Some(new) => Some(new).filter(|new| !new.is_empty()),
+                Some(new) if new.is_empty() => None,
+                Some(new) => Some(new),
                 None => Some(part.to_owned()),
             }
         });
@@ -242,7 +259,10 @@ mod tests {
             let mut document = Document::new(&text);
             let mut expected: Vec<_> = text.split_inclusive('\n').map(str::to_owned).collect();
             document.edit(|entry| {
-                let old = expected.get_mut(number - 1).filter(|old| entry.line.number == number && old.ends_with('\n'))?;
+                let old = expected.get_mut(number - 1)?;
+                if entry.line.number != number || !old.ends_with('\n') {
+                    return None;
+                }
                 *old = if old.ends_with("\r\n") { "a b\r\n" } else { "a b\n" }.repeat(count);
                 Some(vec!["a\nb".to_owned(); count])
             });

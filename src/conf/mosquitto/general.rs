@@ -1,26 +1,28 @@
-//! Parses the options that apply to the whole broker.
+//! Parses the options of `mosquitto.conf` that apply to the whole broker: its limits, its
+//! persistence, and how closely it imitates mosquitto. The form and range of most values have
+//! already been checked against the table in `options.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::line::Line;
 use super::log;
-use super::reader::Reader;
-use super::value::{Remarks, first_digits, ignored, loose_number};
+use super::reader::ConfReader;
+use super::value::{Remarks, extra_word_remark, first_digits, loose_number};
 use crate::broker::Limits;
 use crate::conf::error::{Mistake, MistakeKind};
 
-/// Mosquitto needs more bytes than these for its start.
+/// With a `memory_limit` below this number of bytes, mosquitto does not start.
 const MIN_MEMORY: usize = 10_000;
 
 /// Reads the line if it is an option of the whole broker.
-pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
-    Ok(limit_option(&mut reader.config.settings.limits, line)
-        || broker_option(reader, line)?
+pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
+    Ok(read_limit_option(&mut reader.config.settings.limits, line)
+        || read_broker_option(reader, line)?
         || log::read(reader, line)?)
 }
 
-fn limit_option(limits: &mut Limits, line: &Line<'_>) -> bool {
+fn read_limit_option(limits: &mut Limits, line: &Line<'_>) -> bool {
     match line.option {
         "max_inflight_messages" => {
             // For mosquitto, numbers below 0 mean no limit. 65,535 is the most that MQTT allows.
@@ -57,7 +59,9 @@ fn limit_option(limits: &mut Limits, line: &Line<'_>) -> bool {
     true
 }
 
-fn like_mosquitto(reader: &mut Reader<'_>, line: &Line<'_>) {
+/// Reads `like_mosquitto`, with which Twinboard's broker behaves as mosquitto does. The value is a
+/// boolean, or a version such as `2.0`.
+fn read_like_mosquitto(reader: &mut ConfReader<'_>, line: &Line<'_>) {
     let limits = &mut reader.config.settings.limits;
     limits.like_mosquitto = line.flag() || line.value.contains('.');
     limits.wait_for_subscribers &= !limits.like_mosquitto;
@@ -67,9 +71,10 @@ fn like_mosquitto(reader: &mut Reader<'_>, line: &Line<'_>) {
 }
 
 impl super::Config {
-    /// Chooses that version, with its defaults for the options that no line has set.
+    /// Imitates mosquitto 2.0, with that version's defaults for the options that no line has set.
     pub(crate) fn set_mosquitto_2_0(&mut self) {
-        let (limits, given) = (&mut self.settings.limits, &self.lines.options);
+        let limits = &mut self.settings.limits;
+        let given = &self.lines.options;
         limits.mosquitto_version = crate::broker::MosquittoVersion::V2_0;
         limits.allow_duplicate_messages &= given.contains_key("allow_duplicate_messages");
         if !given.contains_key("max_packet_size") {
@@ -78,7 +83,7 @@ impl super::Config {
     }
 }
 
-fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
+fn read_broker_option(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
     match line.option {
         "persistent_client_expiration" => {
             reader.config.settings.limits.persistent_client_expiration_s =
@@ -97,10 +102,10 @@ fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mista
         "persistence" => {
             reader.config.settings.persistence = line.flag();
         }
-        // Unless it does what mosquitto does, Twinboard saves a message before it acknowledges it.
+        // Without `like_mosquitto`, Twinboard's broker saves a message before it acknowledges it.
         "autosave_interval" => reader.config.settings.autosave.interval = line.number(),
         "autosave_on_changes" => reader.config.settings.autosave.on_changes = line.flag(),
-        "like_mosquitto" => like_mosquitto(reader, line),
+        "like_mosquitto" => read_like_mosquitto(reader, line),
         "persistence_location" => {
             let location = PathBuf::from(line.value);
             reader.config.persistence_location = Some(location);
@@ -120,7 +125,7 @@ fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mista
             let interval = Duration::from_secs(line.number());
             reader.config.settings.sys_interval = interval;
         }
-        // Those of the main file are replaced by the files that they name.
+        // `include::join` has replaced the `include_dir` lines of the main file.
         "include_dir" => {
             let what = "an included file cannot include others";
             reader
@@ -138,7 +143,7 @@ fn broker_option(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mista
 fn expiration_s(line: &Line<'_>, remarks: &mut Remarks) -> Result<u32, Mistake> {
     const DAY_S: i64 = 24 * 60 * 60;
     let word = line.all_words().next().unwrap_or_default();
-    remarks.extend(ignored(line.words().nth(1)));
+    remarks.extend(extra_word_remark(line.words().nth(1)));
     let mistake = || {
         Mistake::new(format!("`persistent_client_expiration` does not accept `{word}`")).with_help(
             "it takes a number and one of s h d w m y (second, hour, day, week, month of 30 days, \

@@ -1,7 +1,11 @@
-//! Joins a conf file with the files that it includes, and remembers where each line comes from.
+//! Joins a config file and the files that it includes into one text, which the parser then reads.
 //!
 //! As in mosquitto, only the main file may have `include_dir` lines. The included lines take the
-//! place of such a line.
+//! place of such a line. [`Origins`] maps each line of the joined text back to its file, for
+//! messages.
+//!
+//! All files are read through [`OtherFiles`], because they may be on the disk, in memory, or at
+//! another path than the one that they have on the broker's machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -10,7 +14,7 @@ use std::sync::Arc;
 
 use super::line::Line;
 use super::plugin::Plugin;
-use super::value::{Kind, more_than};
+use super::value::{Kind, surplus_text_remark};
 use crate::compat::markers::unreadable;
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
@@ -67,15 +71,16 @@ impl OtherFiles for Disk {
     }
 
     fn names_in(&self, folder: &str) -> Result<Vec<String>, String> {
-        let folder = Some(self.0.join(folder)).filter(|path| !path.as_os_str().is_empty());
-        let entries = std::fs::read_dir(folder.as_deref().unwrap_or(Path::new(".")));
+        let path = self.0.join(folder);
+        let folder = if path.as_os_str().is_empty() { Path::new(".") } else { path.as_path() };
+        let entries = std::fs::read_dir(folder);
         let names = entries.and_then(|entries| {
             entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
         });
         names.map_err(|why: std::io::Error| why.to_string())
     }
 
-    /// Only opens it: a certificate may have letters that are no UTF-8.
+    /// Opens the file without reading it, because a certificate need not be valid UTF-8.
     fn check(&self, path: &str) -> Result<(), String> {
         let path = self.0.join(path);
         // Opening a pipe would wait for its writer.
@@ -91,19 +96,21 @@ impl OtherFiles for Disk {
     fn lossy_text(&self, path: &str) -> Option<String> {
         let path = self.0.join(path);
         if !path.is_file() {
-            return path.is_dir().then(String::new);
+            return if path.is_dir() { Some(String::new()) } else { None };
         }
         let bytes = File::open(path).and_then(text_file::bytes).ok()?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
 
-/// Files on the disk that a conf file names. The file may come from another machine, so they are looked for in its
-/// folder first: `/etc/mosquitto/certs/a.crt` may be `certs/a.crt` or `a.crt` there.
+/// Files on the disk that a config file names. The file may come from another machine, so they are
+/// looked for in its folder first: `/etc/mosquitto/certs/a.crt` may be `certs/a.crt` or `a.crt`
+/// there.
 #[derive(Debug, Clone)]
 pub struct Beside(pub PathBuf);
 
 impl Beside {
+    /// The longest tail of `path` that exists in the folder, or else `path` itself.
     fn find(&self, path: &str) -> String {
         let parts: Vec<_> = Path::new(path).iter().filter(|part| *part != "/").collect();
         let ends =
@@ -135,7 +142,8 @@ impl OtherFiles for Beside {
     }
 }
 
-/// The files of a scenario by their names, and then those on the disk, if it has a folder there.
+/// The files of a scenario, in memory by their names. Other files are looked for on the disk, if
+/// the scenario has a folder there or their path is absolute.
 pub(crate) struct ScenarioFiles<'a> {
     pub files: &'a BTreeMap<String, String>,
     pub folder: Option<&'a Path>,
@@ -143,9 +151,11 @@ pub(crate) struct ScenarioFiles<'a> {
 
 impl ScenarioFiles<'_> {
     fn disk(&self, path: &str) -> Result<Disk, String> {
-        let anywhere = Path::new(path).has_root().then_some(Path::new(""));
-        let folder = self.folder.or(anywhere).ok_or("it is not among the files of the scenario")?;
-        Ok(Disk(folder.to_owned()))
+        match self.folder {
+            Some(folder) => Ok(Disk(folder.to_owned())),
+            None if Path::new(path).has_root() => Ok(Disk::default()),
+            None => Err("it is not among the files of the scenario".to_owned()),
+        }
     }
 }
 
@@ -170,11 +180,13 @@ impl OtherFiles for ScenarioFiles<'_> {
     }
 }
 
-/// Where a configuration comes from: the file and the line of each line of a joined text, and the real machine.
+/// Where a configuration comes from: the file and the line behind each line of the joined text.
+///
+/// It also carries the facts about a broker for which `Config` has no public field.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Origins {
     parts: Vec<Part>,
-    /// The one line for all of a text that no file has as it is.
+    /// If the text is not a file of its own, the line at which all its mistakes are reported.
     only_line: Option<usize>,
     /// The line that decides how clients log in, by the line of their listener.
     pub(crate) logins: BTreeMap<usize, usize>,
@@ -182,17 +194,20 @@ pub struct Origins {
     pub(crate) per_listener: Option<usize>,
     /// The listeners with `protocol text`, by their indexes in the configuration.
     pub(crate) text_listeners: BTreeSet<usize>,
-    /// Whether their clients can connect while the broker is a standby.
+    /// Whether the clients of text listeners can connect while the broker is a standby.
     pub(crate) holds_text_clients: bool,
-    /// The line of a certificate without its key, or of a key without its certificate, by the line of their listener.
+    /// The line of a certificate without its key, or of a key without its certificate, by the line
+    /// of their listener.
     pub(crate) half_certificates: BTreeMap<usize, usize>,
     pub(crate) plugins: Vec<Plugin>,
     /// The `include_dir` lines whose files cannot be read.
     pub(crate) unread_includes: Vec<usize>,
     /// The mosquitto of the real broker's container; none if it has no container, or another image.
     pub(crate) image: Option<Image>,
+    /// Where the user's real broker runs; none for the broker of a scenario.
     pub(crate) site: Option<Arc<Site>>,
-    /// The name of the real broker, if it is neither Twinboard's nor mosquitto. Its failures cannot be simulated.
+    /// The name of the real broker, if it is neither Twinboard's nor mosquitto. Its failures cannot
+    /// be simulated.
     pub(crate) other_broker: Option<&'static str>,
     /// The lines of that broker's config file that are not read, each with the name of its option.
     pub(crate) unexamined: Vec<(usize, String)>,
@@ -204,14 +219,16 @@ pub struct Origins {
     pub(crate) unsaved: BTreeMap<String, String>,
     /// The user name and the port with which each program of a scenario connects.
     pub(crate) programs: BTreeMap<String, (Option<String>, u16)>,
-    /// Those among them that are the user's own programs. What they publish is not known.
+    /// The names of the programs that the user has written. What they publish is not known.
     pub(crate) commands: Vec<String>,
 }
 
+/// Consecutive lines of the joined text that come from one file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Part {
-    /// Its first line in the joined text, and in its file.
+    /// The number of the part's first line in the joined text.
     first: usize,
+    /// The number of the same line in `file`.
     first_in_file: usize,
     file: String,
 }
@@ -219,8 +236,8 @@ struct Part {
 impl Origins {
     /// Whether both have the same text listeners, with the same behaviour.
     pub(crate) fn has_same_text(&self, other: &Self) -> bool {
-        (&self.text_listeners, self.holds_text_clients)
-            == (&other.text_listeners, other.holds_text_clients)
+        self.text_listeners == other.text_listeners
+            && self.holds_text_clients == other.holds_text_clients
     }
 
     /// The file and the line from which a line of the joined text comes. `main` is the main file.
@@ -237,7 +254,7 @@ impl Origins {
         self.parts.iter().map(|part| part.file.as_str())
     }
 
-    /// Gives the lines of the text these files and numbers, in their order.
+    /// Sets the file and the line number of each line of the text, from the first line on.
     pub(crate) fn point_to(&mut self, lines: impl IntoIterator<Item = (String, usize)>) {
         let parts = lines.into_iter().zip(1..).map(|((file, first_in_file), first)| Part {
             first,
@@ -247,7 +264,7 @@ impl Origins {
         self.parts = parts.collect();
     }
 
-    /// Lets all lines of the main file count as one of it.
+    /// Makes messages about any line of the main file point to `line`.
     pub(crate) fn place_all(&mut self, line: usize) {
         self.only_line = Some(line);
     }
@@ -256,7 +273,8 @@ impl Origins {
     pub(crate) fn place(&self, mistake: &mut Mistake) {
         if let Some(line) = mistake.line {
             let (file, line) = self.locate(&mistake.file, line);
-            (mistake.file, mistake.line) = (file.to_owned(), Some(line));
+            mistake.file = file.to_owned();
+            mistake.line = Some(line);
         }
     }
 }
@@ -273,7 +291,7 @@ pub(crate) struct Joined {
 }
 
 impl Joined {
-    /// A text of which each line has the number of the one from which it was made.
+    /// A text that was translated from another format. Each line comes with its number in `file`.
     fn of_lines(file: &str, lines: &[(usize, String)]) -> Self {
         let mut origins = Origins::default();
         origins.point_to(lines.iter().map(|(line, _)| (file.to_owned(), *line)));
@@ -292,24 +310,27 @@ pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
         return joined;
     }
     let mut lines = Vec::new();
-    let mut part = |first: usize, first_in_file, file: &str| {
+    let mut begin_part = |first: usize, first_in_file, file: &str| {
         joined.origins.parts.push(Part { first, first_in_file, file: file.to_owned() });
     };
     for (index, raw) in text.split('\n').enumerate() {
         let line = Line::parse(lines.len() + 1, raw);
-        let Some(line) = line.filter(|line| line.option == "include_dir") else {
+        let Some(line @ Line { option: "include_dir", .. }) = line else {
             lines.push(raw.to_owned());
             continue;
         };
         let (mark, raw) = raw.split_at(raw.len() - raw.trim_start_matches(MARK).len());
         lines.push(format!("{mark}# {raw}"));
-        let blanks = more_than(raw.trim_end_matches('\r'), line.option, line.value)
-            .filter(|_| !line.value.is_empty());
-        joined.mistakes.extend(blanks.map(|note| line.mistake(file, note)));
-        match included(&line, others) {
+        if !line.value.is_empty()
+            && let Some(note) =
+                surplus_text_remark(raw.trim_end_matches('\r'), line.option, line.value)
+        {
+            joined.mistakes.push(line.mistake(file, note));
+        }
+        match read_included(&line, others) {
             Ok(files) => {
                 for (name, text) in files {
-                    part(lines.len() + 1, 1, &others.shown(&name));
+                    begin_part(lines.len() + 1, 1, &others.shown(&name));
                     lines.extend(text.split('\n').map(str::to_owned));
                     joined.included.push((name, text));
                 }
@@ -319,21 +340,24 @@ pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
                 joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))));
             }
         }
-        part(lines.len() + 1, index + 2, file);
+        begin_part(lines.len() + 1, index + 2, file);
     }
     joined.text = lines.join("\n");
     joined
 }
 
 /// The names and texts of the files that a line includes, in mosquitto's order.
-fn included(line: &Line<'_>, others: &dyn OtherFiles) -> Result<Vec<(String, String)>, Mistake> {
+fn read_included(
+    line: &Line<'_>,
+    others: &dyn OtherFiles,
+) -> Result<Vec<(String, String)>, Mistake> {
     let folder = Kind::Words("a folder").read(line, line.text, &mut Vec::new())?;
     let mut names = others.names_in(folder).map_err(|why| {
         Mistake::new(unreadable(format_args!("the folder `{folder}`"), why))
             .with_help("create the folder, or remove this line")
     })?;
     names.retain(|name| Path::new(name).extension().is_some_and(|end| end == "conf"));
-    names.sort_by_cached_key(|name| order(name));
+    names.sort_by_cached_key(|name| sort_key(name));
     let read = |name: String| {
         let path = format!("{}/{name}", folder.trim_end_matches('/'));
         let text = others.text(&path).map_err(|why| {
@@ -346,7 +370,7 @@ fn included(line: &Line<'_>, others: &dyn OtherFiles) -> Result<Vec<(String, Str
 }
 
 /// Sorts names as mosquitto does: A before a, and a before B.
-fn order(name: &str) -> Vec<(u8, u8)> {
+fn sort_key(name: &str) -> Vec<(u8, u8)> {
     name.bytes().map(|byte| (byte.to_ascii_uppercase(), byte)).collect()
 }
 
@@ -376,7 +400,7 @@ mod tests {
     #[test]
     fn files_are_sorted_as_in_mosquitto() {
         let mut names = ["b.conf", "A.conf", "01.conf", "a.conf", "B.conf", "00.conf"];
-        names.sort_by_cached_key(|name| order(name));
+        names.sort_by_cached_key(|name| sort_key(name));
         assert_eq!(names, ["00.conf", "01.conf", "A.conf", "a.conf", "B.conf", "b.conf"]);
     }
 

@@ -1,4 +1,6 @@
-//! One line of a `mosquitto.conf`: the name of the option, and the words of its value.
+//! Splits one line of a `mosquitto.conf` into the name of its option and the words of its value:
+//! `listener 1883 ::1` has the option `listener`, and the words `1883` and `::1`. Whether the value
+//! fits the option is checked in `value.rs`.
 
 use super::options;
 use super::value::whole_number;
@@ -39,12 +41,13 @@ impl<'a> Line<'a> {
     /// Adds the file and the line to an error. Of a password, only the option's name is shown.
     pub(crate) fn mistake(&self, file: &str, error: Mistake) -> Mistake {
         let shown = if self.is_secret() { self.name() } else { self.text };
-        let (file, text) =
-            (file.to_owned(), shown.split('\r').next().unwrap_or_default().to_owned());
+        let file = file.to_owned();
+        let text = shown.split('\r').next().unwrap_or_default().to_owned();
         Mistake { file, line: Some(self.number), text, ..error }
     }
 
-    /// The option without what follows a tab, `=` or another sign that does not separate words: it may be a secret.
+    /// The option's name, safe to show. In `password=abc`, the first word includes the secret, so
+    /// the name ends at the first character that no option has.
     pub(crate) fn name(&self) -> &'a str {
         let mut parts = self.text.split(|c: char| !(c.is_alphanumeric() || "_.-".contains(c)));
         parts.find(|part| !part.is_empty()).unwrap_or(self.option)
@@ -67,7 +70,8 @@ impl<'a> Line<'a> {
         self.all_words().take_while(|word| !word.starts_with('#'))
     }
 
-    /// As in mosquitto, only spaces separate words.
+    /// The words of the value, including those of a comment. As in mosquitto, only spaces separate
+    /// words.
     pub(super) fn all_words(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.value.split(' ').filter(|word| !word.is_empty())
     }
@@ -82,7 +86,8 @@ impl<'a> Line<'a> {
         T::try_from(whole_number(self.words().next()?)?).ok()
     }
 
-    /// The value as a number of clients. 0 and less mean no limit. [mosquitto 2.1.2, `src/net.c`, `src/handle_connect.c`]
+    /// The value as a number of clients. 0 and less mean no limit.
+    /// [mosquitto 2.1.2, `src/net.c`, `src/handle_connect.c`]
     pub(super) fn limit(&self) -> Option<usize> {
         self.optional_number().filter(|most| *most > 0)
     }

@@ -1,11 +1,13 @@
-//! The line numbers of options and bridges in a conf file, for messages. Lines count from 1.
+//! Remembers in which line of a config file each option, bridge and `topic` rule stands. The
+//! broker's settings have no line numbers, but findings and fixes must point to a line. Lines count
+//! from 1.
 
 use std::collections::BTreeMap;
 
 /// The line numbers of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LineNumbers {
-    /// Of the whole broker.
+    /// The options that belong to no bridge.
     pub options: OptionLines,
     /// In the order of the bridges in the settings.
     pub bridges: Vec<BridgeLineNumbers>,
@@ -20,6 +22,7 @@ pub struct BridgeLineNumbers {
     pub options: OptionLines,
 }
 
+/// A `topic` line of a bridge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RuleLine {
     /// Counted from 1.

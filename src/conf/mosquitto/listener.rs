@@ -1,4 +1,10 @@
-//! Parses listeners: `listener`, the older `port` and `bind_address`, and options of listeners.
+//! Parses the listeners of a `mosquitto.conf`. A `listener` line begins one, and the listener
+//! options below it belong to it. [`read`] collects the lines, and [`Listeners::finish`] checks the
+//! listeners together, for example for two on one port.
+//!
+//! The *default listener* is mosquitto's older form, without a `listener` line: `port` and
+//! `bind_address` describe it. A *text listener* has Twinboard's `protocol text`, and speaks lines
+//! of text in place of MQTT packets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,9 +12,9 @@ use std::sync::Arc;
 use super::Listener;
 use super::address::{DEFAULT_PORT, TLS_PORT, is_host};
 use super::line::Line;
-use super::reader::Reader;
+use super::reader::ConfReader;
 use super::transport::{self, TransportOptions};
-use super::value::{ignored, parse_in_range};
+use super::value::{Remarks, extra_word_remark, parse_in_range};
 use crate::broker::transport::Protocol;
 use crate::broker::{Limits, Settings};
 use crate::conf::engine::Engine;
@@ -29,24 +35,36 @@ const PARTNER_OPTIONS: [&str; 6] = [
 /// The listeners that have been read so far.
 #[derive(Default)]
 pub(super) struct Listeners {
-    /// Those on Unix sockets have the port 0, and are left out at the end.
+    /// The listeners in the order of their lines. Those on Unix sockets have the port 0, and are
+    /// left out at the end.
     found: Vec<Listener>,
-    /// The index of the last one in this file: the next options belong to it.
+    /// The index of the last listener in the current file: the next options belong to it.
     pub(super) current: Option<usize>,
     /// The index of the listener that `port` and `bind_address` describe.
     pub(super) default: Option<usize>,
-    /// The options of each listener, by its index; none for those above the first one. They are checked when all listeners are known.
+    /// The limits of each listener, by its index; the key `None` is for those above the first
+    /// listener. They are applied at the end, on top of the limits of the whole broker.
     options: BTreeMap<Option<usize>, Vec<ListenerOption>>,
     /// For each listener, the options for TLS and WebSocket. `None` stands for those before the
     /// first listener: they belong to the one that `port` describes.
     transports: BTreeMap<Option<usize>, TransportOptions>,
 }
 
+/// Identifies a listener that has a TCP port, and not a Unix socket.
+#[derive(Clone, Copy)]
+pub(super) struct TcpListenerRef {
+    /// The index among all listeners, in the order of their lines.
+    pub index: usize,
+    pub port: u16,
+    /// The number of the line that begins the listener.
+    pub line: usize,
+}
+
 /// Sets the value of an option that holds for one listener.
 type ListenerOption = Box<dyn Fn(&mut Limits)>;
 
 /// Reads the line if it is an option of listeners.
-pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
+pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
     match line.option {
         "listener" => add_listener(reader, line)?,
         "port" => {
@@ -57,7 +75,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
         }
         "bind_address" => {
             let address = line.value.to_owned();
-            reader.remarks.extend(no_host(&address));
+            reader.remarks.extend(invalid_host_remark(&address));
             let listener = reader.listeners.default_listener(line.number);
             listener.bind_address = Some(address);
             let better = "`bind_address` is an old option: write `listener PORT ADDRESS` instead";
@@ -80,21 +98,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
             add_option(reader, move |limits| limits.max_topic_alias_broker = most);
         }
         "accept_protocol_versions" => {
-            let words = line.value.split([',', ' ', '\t']).filter(|word| !word.is_empty());
-            let levels = words.filter_map(|word| match word {
-                "3" => Some(ProtocolLevel::V31),
-                "4" => Some(ProtocolLevel::V311),
-                "5" => Some(ProtocolLevel::V5),
-                other => {
-                    let help = "it takes 3 for MQTT 3.1, 4 for 3.1.1 and 5: `4,5`";
-                    reader.remarks.push(Mistake::misleading(
-                        format!("`{other}` is not an MQTT version, and is ignored"),
-                        help,
-                    ));
-                    None
-                }
-            });
-            let levels: Vec<_> = levels.collect();
+            let levels = protocol_levels(line, &mut reader.remarks);
             add_option(reader, move |limits| limits.levels.clone_from(&levels));
         }
         "use_username_as_clientid" => {
@@ -114,7 +118,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
         }
         "protocol" => {
             let transport = reader.listeners.transport();
-            transport.text_line = line.is_text_protocol().then_some(line.number);
+            transport.text_line = if line.is_text_protocol() { Some(line.number) } else { None };
             transport.protocol = match line.value {
                 "websockets" => Protocol::WebSockets,
                 "http_api" => Protocol::Http,
@@ -132,6 +136,23 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
     Ok(true)
 }
 
+/// Parses the value of `accept_protocol_versions`, such as `4,5`.
+fn protocol_levels(line: &Line<'_>, remarks: &mut Remarks) -> Vec<ProtocolLevel> {
+    let mut levels = Vec::new();
+    for word in line.value.split([',', ' ', '\t']).filter(|word| !word.is_empty()) {
+        match word {
+            "3" => levels.push(ProtocolLevel::V31),
+            "4" => levels.push(ProtocolLevel::V311),
+            "5" => levels.push(ProtocolLevel::V5),
+            other => remarks.push(Mistake::misleading(
+                format!("`{other}` is not an MQTT version, and is ignored"),
+                "it takes 3 for MQTT 3.1, 4 for 3.1.1 and 5: `4,5`",
+            )),
+        }
+    }
+    levels
+}
+
 /// Parses `PORT [ADDRESS]`.
 pub(super) fn port_and_address(line: &Line<'_>) -> Result<(u16, Option<String>), Mistake> {
     let mut words = line.words();
@@ -139,13 +160,12 @@ pub(super) fn port_and_address(line: &Line<'_>) -> Result<(u16, Option<String>),
     Ok((port, words.next().map(str::to_owned)))
 }
 
-fn no_host(address: &str) -> Option<Mistake> {
-    (!is_host(address)).then(|| {
-        Mistake::refused(
-            format!("`{address}` is not a valid address for a listener"),
-            "write only an IP address or a host name",
-        )
-    })
+fn invalid_host_remark(address: &str) -> Option<Mistake> {
+    if is_host(address) {
+        return None;
+    }
+    let what = format!("`{address}` is not a valid address for a listener");
+    Some(Mistake::refused(what, "write only an IP address or a host name"))
 }
 
 /// Whether two listeners with these addresses cannot have the same port.
@@ -160,7 +180,7 @@ fn overlap(one: Option<&str>, other: Option<&str>) -> bool {
     one == other || covers(one, other) || covers(other, one)
 }
 
-fn add_listener(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<(), Mistake> {
+fn add_listener(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<(), Mistake> {
     if line.is_for_socket() && line.words().count() >= 2 {
         if !reader.for_mosquitto {
             let what = "this listener is left out: Twinboard does not support Unix sockets";
@@ -170,27 +190,32 @@ fn add_listener(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<(), Mistake>
         reader.listeners.push(Listener::new(0, None, line.number));
         return Ok(());
     }
-    let (number, address) = port_and_address(line)?;
-    reader
-        .remarks
-        .extend(address.as_deref().and_then(no_host).or_else(|| ignored(line.words().nth(2))));
-    let listener = Listener::new(number, address, line.number);
+    let (port, address) = port_and_address(line)?;
+    if let Some(remark) = address
+        .as_deref()
+        .and_then(invalid_host_remark)
+        .or_else(|| extra_word_remark(line.words().nth(2)))
+    {
+        reader.remarks.push(remark);
+    }
+    let listener = Listener::new(port, address, line.number);
     reader.listeners.push(listener);
     Ok(())
 }
 
-fn add_option(reader: &mut Reader<'_>, set: impl Fn(&mut Limits) + 'static) {
+fn add_option(reader: &mut ConfReader<'_>, set: impl Fn(&mut Limits) + 'static) {
     reader.listeners.options.entry(reader.listeners.current).or_default().push(Box::new(set));
 }
 
 impl Listeners {
-    /// The listener that `port` and `bind_address` describe together.
+    /// Makes the default listener the current one. If there is none yet, it begins at `line`.
     pub(super) fn default_listener(&mut self, line: usize) -> &mut Listener {
         let index = self.default.unwrap_or_else(|| {
             self.push(Listener::new(DEFAULT_PORT, None, line));
             self.found.len() - 1
         });
-        (self.default, self.current) = (Some(index), Some(index));
+        self.default = Some(index);
+        self.current = Some(index);
         &mut self.found[index]
     }
 
@@ -210,10 +235,14 @@ impl Listeners {
         self.found.get_mut(self.current?)
     }
 
-    /// The index, the port and the line of each listener with a port.
-    pub(super) fn places(&self) -> impl Iterator<Item = (usize, u16, usize)> {
+    /// The listeners that have a TCP port.
+    pub(super) fn on_tcp(&self) -> impl Iterator<Item = TcpListenerRef> {
         let all = self.found.iter().enumerate().filter(|(_, listener)| listener.port != 0);
-        all.map(|(index, listener)| (index, listener.port, listener.line))
+        all.map(|(index, listener)| TcpListenerRef {
+            index,
+            port: listener.port,
+            line: listener.line,
+        })
     }
 
     /// The options of the last listener for TLS and WebSocket.
@@ -230,38 +259,42 @@ impl Listeners {
     /// Whether the listener in this line lacks its certificate or its key.
     pub(super) fn has_half_certificate(&self, line: usize) -> bool {
         let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
-        self.transports_of(index).any(|own| own.half_certificate().is_some())
+        self.transports_of(index).any(|options| options.half_certificate().is_some())
     }
 
-    /// The options of a listener for TLS and WebSocket: those below its line, then those above `port`.
+    /// The options of a listener for TLS and WebSocket: those below its line, then those above
+    /// `port`.
     fn transports_of(&self, index: Option<usize>) -> impl Iterator<Item = &TransportOptions> {
-        let early = self.transports.get(&None).filter(|_| self.default == index);
+        let early = if self.default == index { self.transports.get(&None) } else { None };
         self.transports.get(&index).into_iter().chain(early)
     }
 
     /// Gives each listener its transport, and reports the mistakes in the options.
-    fn finish_transports(&mut self, reader: &mut Reader<'_>) {
+    fn finish_transports(&mut self, reader: &mut ConfReader<'_>) {
         for (listener, options) in std::mem::take(&mut self.transports) {
             let mistake = match listener.or(self.default) {
                 None => options.without_listener(&mut reader.config.notes),
-                Some(listener) => {
-                    let half =
-                        options.half_certificate().map(|line| (self.found[listener].line, line));
-                    reader.config.origins.half_certificates.extend(half);
-                    let mistake;
-                    (self.found[listener].transport, mistake) = options.listener();
+                Some(index) => {
+                    let listener = &mut self.found[index];
+                    if let Some(line) = options.half_certificate() {
+                        reader.config.origins.half_certificates.insert(listener.line, line);
+                    }
+                    let (transport, mistake) = options.listener();
+                    listener.transport = transport;
                     mistake
                 }
             };
             if let Some(mistake) = mistake {
-                reader.stop_twinboard(mistake);
+                reader.reject_unless_for_mosquitto(mistake);
             }
         }
     }
 
-    /// The `listener` lines of those with `protocol text`. Reports where the option cannot work.
-    fn find_text_listeners(&self, reader: &mut Reader<'_>) -> BTreeSet<usize> {
-        let (mut found, mut last) = (BTreeSet::new(), None);
+    /// The numbers of the lines that begin text listeners. Reports where `protocol text` cannot
+    /// work.
+    fn find_text_listeners(&self, reader: &mut ConfReader<'_>) -> BTreeSet<usize> {
+        let mut found = BTreeSet::new();
+        let mut last = None;
         for (index, options) in &self.transports {
             let Some(line) = options.text_line.map(|number| reader.line(number)) else { continue };
             let Some(index) = index.or(self.default) else {
@@ -284,18 +317,23 @@ impl Listeners {
         }
         let has = |option| reader.config.lines.options.contains_key(option);
         let has_partner = PARTNER_OPTIONS.into_iter().any(has);
-        let has_only_text = self.places().all(|(.., line)| found.contains(&line));
-        if let Some(line) = last.filter(|_| has_partner && has_only_text) {
-            let what = "the other brokers cannot connect: they need MQTT, but all listeners have `protocol text`";
+        let has_only_text = self.on_tcp().all(|listener| found.contains(&listener.line));
+        if has_partner
+            && has_only_text
+            && let Some(line) = last
+        {
+            let what = "the other brokers cannot connect: they need MQTT, but all listeners have \
+                        `protocol text`";
             let help = "add a `listener` without `protocol text`";
             reader.add_mistake(&line, Mistake::new(what).with_help(help));
         }
         found
     }
 
-    /// Warns if port 8883 has no TLS and another listener has: the options may be below the wrong one.
-    fn check_tls_port(&self, reader: &mut Reader<'_>) {
-        let first_of =
+    /// Warns if port 8883 has no TLS and another listener has: the options may be below the wrong
+    /// one.
+    fn check_tls_port(&self, reader: &mut ConfReader<'_>) {
+        let first_tls_line =
             |index| self.transports_of(Some(index)).find_map(TransportOptions::first_line);
         let is_secured_otherwise = |index, line| {
             let is_default = self.default == Some(index);
@@ -304,14 +342,20 @@ impl Listeners {
             let has = |option| reader.order.last.contains_key(&(section, option));
             has("psk_hint") || has("enable_proxy_protocol")
         };
-        let plain = self.places().find(|(index, port, line)| {
-            *port == TLS_PORT && first_of(*index).is_none() && !is_secured_otherwise(*index, *line)
+        let plain = self.on_tcp().find(|listener| {
+            listener.port == TLS_PORT
+                && first_tls_line(listener.index).is_none()
+                && !is_secured_otherwise(listener.index, listener.line)
         });
-        let other = self.places().find_map(|(index, port, _)| Some((port, first_of(index)?)));
-        if let (Some((.., line)), Some((port, first))) = (plain, other) {
+        let with_tls = self
+            .on_tcp()
+            .find_map(|listener| Some((listener.port, first_tls_line(listener.index)?)));
+        if let Some(TcpListenerRef { line, .. }) = plain
+            && let Some((port, first)) = with_tls
+        {
             let what = format!(
-                "this is the usual port for TLS, but this listener has no TLS: the TLS options that begin in {} \
-                 apply only to port {port}",
+                "this is the usual port for TLS, but this listener has no TLS: the TLS options \
+                 that begin in {} apply only to port {port}",
                 reader.config.place(first, line)
             );
             let note = Mistake::misleading(
@@ -323,59 +367,68 @@ impl Listeners {
     }
 
     /// Moves the listeners and their limits into the result, and checks them.
-    pub(super) fn finish(mut self, reader: &mut Reader<'_>) {
+    pub(super) fn finish(mut self, reader: &mut ConfReader<'_>) {
         self.check_tls_port(reader);
-        let text = self.find_text_listeners(reader);
+        let text_listeners = self.find_text_listeners(reader);
         self.finish_transports(reader);
-        self.check_ports(reader);
+        self.check_port_conflicts(reader);
+        self.check_option_above_listeners(reader);
         self.set_limits(&mut reader.config.settings);
         self.found.retain(|listener| listener.port != 0);
         if !reader.for_mosquitto {
             // Other nodes of a cluster connect to the first listener.
             self.found.sort_by_key(|listener| {
-                (listener.transport.protocol == Protocol::Http, text.contains(&listener.line))
+                (
+                    listener.transport.protocol == Protocol::Http,
+                    text_listeners.contains(&listener.line),
+                )
             });
         }
-        let indexes = (0..self.found.len()).filter(|index| text.contains(&self.found[*index].line));
+        let indexes =
+            (0..self.found.len()).filter(|index| text_listeners.contains(&self.found[*index].line));
         reader.config.origins.text_listeners = indexes.collect();
         reader.config.listeners = self.found;
     }
 
-    /// Finds listeners that get in each other's way, and the one that an option above the first `listener` opens.
-    fn check_ports(&self, reader: &mut Reader<'_>) {
+    /// Reports listeners that need the same port on the same address.
+    fn check_port_conflicts(&self, reader: &mut ConfReader<'_>) {
         let mut by_port: BTreeMap<u16, Vec<&Listener>> = BTreeMap::new();
-        for (index, own) in self.found.iter().enumerate().filter(|(_, own)| own.port != 0) {
-            let others = by_port.entry(own.port).or_default();
-            let Some(other) = others
-                .iter()
-                .find(|other| overlap(own.bind_address.as_deref(), other.bind_address.as_deref()))
-            else {
-                others.push(own);
+        for (index, listener) in
+            self.found.iter().enumerate().filter(|(_, listener)| listener.port != 0)
+        {
+            let others = by_port.entry(listener.port).or_default();
+            let Some(other) = others.iter().find(|other| {
+                overlap(listener.bind_address.as_deref(), other.bind_address.as_deref())
+            }) else {
+                others.push(listener);
                 continue;
             };
             let what =
-                format!("{} already listens there", reader.config.place(other.line, own.line));
+                format!("{} already listens there", reader.config.place(other.line, listener.line));
             let mistake = reader.mistake(
-                &reader.line(own.line),
+                &reader.line(listener.line),
                 Mistake::new(what).with_help("keep one of the two listeners"),
             );
-            if other.bind_address == own.bind_address && self.default != Some(index) {
+            if other.bind_address == listener.bind_address && self.default != Some(index) {
                 reader.mistakes.push(mistake);
             } else {
                 reader.config.notes.push(mistake.only_in_mosquitto());
             }
         }
-        let early = reader
-            .order
-            .sections
-            .default_listener
-            .filter(|_| self.default.is_none() && !self.found.is_empty())
-            // A `port` line that opens no listener has a wrong value, and that is reported already.
-            .filter(|number| reader.line(*number).option != "port");
+    }
+
+    /// Warns of a listener option above the first `listener`, for which mosquitto opens the default
+    /// listener.
+    fn check_option_above_listeners(&self, reader: &mut ConfReader<'_>) {
+        let Some(early) = reader.order.sections.default_listener else { return };
+        // A `port` line that opens no listener has a wrong value, and that is reported already.
+        if self.default.is_some() || self.found.is_empty() || reader.line(early).option == "port" {
+            return;
+        }
         let what = "this option is before the `listener` that it belongs to";
-        let help = "move it below the `listener` line: here, mosquitto would open another listener on port 1883";
-        let Some(early) = early else { return };
-        let note = if by_port.contains_key(&DEFAULT_PORT) {
+        let help = "move it below the `listener` line: here, mosquitto would open another \
+                    listener on port 1883";
+        let note = if self.on_tcp().any(|listener| listener.port == DEFAULT_PORT) {
             Mistake::refused(what, help)
         } else {
             Mistake::misleading(what, help)
@@ -383,23 +436,22 @@ impl Listeners {
         reader.config.notes.push(reader.mistake(&reader.line(early), note));
     }
 
-    /// Gives each listener its limits. In a lab, clients come in through cables: they have those of the first one.
+    /// Gives each listener its limits. In the lab, clients connect through proxies, and not to
+    /// these ports: they get the limits of the first listener.
     fn set_limits(&self, settings: &mut Settings) {
         let common = settings.limits.clone();
         let limits_of = |listener: usize| {
             let mut limits = common.clone();
             let has_early = self.default == Some(listener) || self.found.is_empty();
-            let early = self.options.get(&None).filter(|_| has_early);
-            early
-                .into_iter()
-                .chain(self.options.get(&Some(listener)))
-                .flatten()
-                .for_each(|set| set(&mut limits));
+            let early = if has_early { self.options.get(&None) } else { None };
+            for set in early.into_iter().chain(self.options.get(&Some(listener))).flatten() {
+                set(&mut limits);
+            }
             limits
         };
-        // The topics of the lab's programs are those of the broker.
+        // The lab's programs see the broker's topics as they are, without a mount point.
         settings.limits = Limits { mount_point: None, ..limits_of(0) };
-        let by_port = self.places().map(|(listener, port, _)| (port, limits_of(listener)));
+        let by_port = self.on_tcp().map(|listener| (listener.port, limits_of(listener.index)));
         let by_port: BTreeMap<_, _> = by_port.collect();
         let has_limit = by_port.len() > 1 && settings.limits.max_connections.is_some();
         if has_limit || by_port.values().any(|limits| *limits != settings.limits) {

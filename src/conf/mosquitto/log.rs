@@ -1,5 +1,5 @@
-//! Parses the options of the log: `log_dest`, `log_type`, `log_timestamp`, its format, and
-//! `connection_messages`.
+//! Parses the options of `mosquitto.conf` that say where the broker logs, and what: `log_dest`,
+//! `log_type`, `log_timestamp`, `log_timestamp_format` and `connection_messages`.
 
 use std::path::PathBuf;
 
@@ -7,8 +7,8 @@ use time::format_description::parse_strftime_owned;
 
 use super::line::Line;
 use super::named_files;
-use super::reader::Reader;
-use super::value::{Content, decoration, ignored};
+use super::reader::{ConfReader, unsupported};
+use super::value::{Content, extra_word_remark, quotes_or_comment_remark};
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// The options of the log, with mosquitto's defaults.
@@ -141,54 +141,44 @@ impl LogReader {
         }
         let types = TYPES.iter().filter(|(name, _)| word == *name || word == "all");
         self.types_given = true;
-        for (_, found) in types {
-            if !self.log.types.contains(found) {
-                self.log.types.push(*found);
+        for (_, log_type) in types {
+            if !self.log.types.contains(log_type) {
+                self.log.types.push(*log_type);
             }
         }
     }
 }
 
 /// Reads the line if it is an option of the log.
-pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
+pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
     let is_known = reader.log.read(line)?;
     if line.option != "log_dest" {
         return Ok(is_known);
     }
-    let remark = match line.value.strip_prefix("file ").map(str::trim) {
-        Some(_) if std::mem::replace(&mut reader.log.has_file, true) => {
+    let file = line.value.strip_prefix("file ").map(str::trim);
+    let had_file = reader.log.has_file;
+    reader.log.has_file |= file.is_some();
+    let remark = match file {
+        Some(_) if had_file => {
             Some(Mistake::refused("`log_dest file` is given twice", "keep one of the two lines"))
         }
-        Some(path) => decoration(path).or_else(|| {
+        Some(path) => quotes_or_comment_remark(path).or_else(|| {
             let what = named_files::problem(reader.others, Content::OutputFile, path)?;
             Some(Mistake::misleading(
                 format!("{what}, so there is no log"),
                 named_files::CREATE_FOLDER,
             ))
         }),
-        None => ignored(line.words().nth(1)),
+        None => extra_word_remark(line.words().nth(1)),
     };
     reader.remarks.extend(remark);
     match line.words().next() {
-        Some("syslog") => reader.hint(
+        Some("syslog") => reader.note_difference(
             line,
             "the log goes to standard error instead: a service manager can take it from there",
         ),
-        Some("topic") => reader.hint(line, "the log is not published as messages"),
+        Some("topic") => reader.note_difference(line, "the log is not published as messages"),
         _ => {}
     }
     Ok(true)
-}
-
-/// The error for an option of Twinboard's own in the conf of a real mosquitto.
-pub(super) fn not_for_mosquitto(option: &str) -> Mistake {
-    Mistake::new(format!("`{option}` exists only in Twinboard: mosquitto does not know it"))
-        .with_help("run this board with Twinboard's broker: `engine = \"native\"`")
-        .with_kind(MistakeKind::Unsupported)
-}
-
-/// The error for an option, or a value, that mosquitto supports and Twinboard does not.
-pub(super) fn unsupported(option: &str) -> Mistake {
-    Mistake::new(format!("`{option}` is a mosquitto option that Twinboard does not support yet"))
-        .with_kind(MistakeKind::Unsupported)
 }

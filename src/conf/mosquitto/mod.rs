@@ -1,5 +1,5 @@
-//! Parses `mosquitto.conf`, the configuration of the boards' brokers. [mosquitto.conf manual,
-//! version 2.1]
+//! Parses `mosquitto.conf` into a [`Config`]. Every broker that Twinboard runs or checks is
+//! described in this format. [mosquitto.conf manual, version 2.1]
 //!
 //! ```text
 //! options    the table of all options
@@ -14,7 +14,12 @@
 //!                                           +-- standby, cluster, service    Twinboard's own
 //! ```
 //!
-//! With a mistake, Twinboard's broker does not start; with a note, it does. The kind of either says what mosquitto does.
+//! The parser reports two lists, both of the type [`Mistake`]. A *mistake* keeps Twinboard's broker
+//! from starting, and a *note* does not. The `kind` of each entry says what mosquitto would do with
+//! the line.
+//!
+//! Line numbers in a [`Config`] count through the main file and its included files as one text.
+//! [`Config::at`] turns such a number into a file and a line of that file.
 
 pub(crate) mod access;
 mod address;
@@ -81,8 +86,8 @@ pub struct Listener {
     pub bind_address: Option<String>,
     /// Counted from 1.
     pub line: usize,
-    /// With `protocol text`, it has [`Protocol::Mqtt`](crate::broker::transport::Protocol::Mqtt): the
-    /// lines become MQTT.
+    /// With `protocol text`, it has [`Protocol::Mqtt`](crate::broker::transport::Protocol::Mqtt):
+    /// the lines become MQTT.
     pub transport: Transport,
 }
 
@@ -143,7 +148,8 @@ impl Config {
         self.origins.locate(&self.file, line)
     }
 
-    /// A line in the words of a message about the line `from`.
+    /// How a message about the line `from` refers to `line`: as "line 7" within one file, and
+    /// otherwise as "other.conf:7".
     fn place(&self, line: usize, from: usize) -> String {
         match self.at(line) {
             (file, line) if file == self.at(from).0 => format!("line {line}"),
@@ -151,13 +157,13 @@ impl Config {
         }
     }
 
-    /// None for the broker of a scenario.
+    /// Where the user's real broker runs; none for the broker of a scenario.
     pub(crate) fn site(&self) -> Option<&Site> {
         self.origins.site.as_deref()
     }
 
-    /// Whether the main config file of the real broker is not among the user's files, so that its listeners and its
-    /// persistence are not known.
+    /// Whether the main config file of the real broker is not among the user's files, so that its
+    /// listeners and its persistence are not known.
     pub(crate) fn has_unseen_main_file(&self) -> bool {
         self.site().is_some_and(|site| site.is_part || site.source == Source::Unseen)
     }
@@ -169,12 +175,13 @@ impl Config {
             || self.origins.unexamined.iter().any(|(_, option)| option.starts_with("listener."))
     }
 
-    /// The files from which it has lines.
+    /// The names of the main file and the included files. A name may occur more than once.
     pub(crate) fn files(&self) -> impl Iterator<Item = &str> {
         self.origins.files().chain([self.file.as_str()])
     }
 
-    /// The first line that the user has written: the main file of Debian's package is not among the user's files.
+    /// The first line that the user has written: the main file of Debian's package is not among the
+    /// user's files.
     pub(crate) fn beginning(&self) -> (&str, usize) {
         match (self.site(), self.origins.files().next()) {
             (Some(site), Some(first)) if site.source == Source::Package => (first, 1),
@@ -182,7 +189,8 @@ impl Config {
         }
     }
 
-    /// The mosquitto of its container; none if it has no container, or another image.
+    /// The version of mosquitto in the broker's container; none if there is no container, or its
+    /// image is not mosquitto's.
     pub(crate) fn image(&self) -> Option<Image> {
         self.origins.image
     }
@@ -191,7 +199,8 @@ impl Config {
         self.image().is_some_and(|image| image != Image::V2_1)
     }
 
-    /// Whether advice may name an option: the broker's version has it, or the files do not show the version.
+    /// Whether advice may name an option: the broker's version has it, or the files do not show the
+    /// version.
     pub(crate) fn may_know(&self, option: &str) -> bool {
         match self.image() {
             Some(_) if is_own_option(option) => false,
@@ -205,7 +214,7 @@ impl Config {
     pub(crate) fn is_only_for_twinboard(&self) -> bool {
         let of_bridges = self.lines.bridges.iter().flat_map(|bridge| bridge.options.keys());
         let mut options = self.lines.options.keys().chain(of_bridges);
-        // This one asks for an answer about mosquitto.
+        // `like_mosquitto` does not count: who writes it wants an answer about mosquitto.
         options.any(|option| is_own_option(option) && *option != "like_mosquitto")
             || !self.origins.text_listeners.is_empty()
     }
@@ -225,13 +234,15 @@ impl Config {
     /// The listeners that expect MQTT or HTTP, not lines of text.
     pub(crate) fn listeners_without_text(&self) -> impl Iterator<Item = &Listener> {
         let all = self.listeners.iter().enumerate();
-        all.filter(|(index, _)| !self.origins.text_listeners.contains(index)).map(|(_, own)| own)
+        all.filter(|(index, _)| !self.origins.text_listeners.contains(index))
+            .map(|(_, listener)| listener)
     }
 
     /// Replaces the paths of certificates and keys by those of this machine.
     pub(crate) fn find_certificates(&mut self, find: impl Fn(&Path) -> PathBuf) {
-        let listeners = self.listeners.iter_mut().filter_map(|one| one.transport.tls.as_mut());
-        let bridges = self.settings.bridges.iter_mut().filter_map(|one| one.tls.as_mut());
+        let listeners =
+            self.listeners.iter_mut().filter_map(|listener| listener.transport.tls.as_mut());
+        let bridges = self.settings.bridges.iter_mut().filter_map(|bridge| bridge.tls.as_mut());
         let of_bridges = bridges.flat_map(BridgeTls::paths_mut);
         for path in listeners.flat_map(ListenerTls::paths_mut).chain(of_bridges) {
             *path = find(path);
@@ -256,15 +267,15 @@ impl Config {
         read_with(&Engine::Native, file, text, host, &Disk::default())
     }
 
-    /// The same for a file in a folder, where the files that it names may be.
+    /// Like [`Self::read`], but looks in `folder` first for the files that the text names.
     pub fn read_in(folder: &Path, file: &str, text: &str, host: &str) -> (Self, Vec<Mistake>) {
         let others = Beside(folder.to_owned());
-        let mut read = read_with(&Engine::Native, file, text, host, &others);
-        read.0.find_certificates(|path| others.shown(&path.to_string_lossy()).into());
-        read
+        let (mut config, mistakes) = read_with(&Engine::Native, file, text, host, &others);
+        config.find_certificates(|path| others.shown(&path.to_string_lossy()).into());
+        (config, mistakes)
     }
 
-    /// Reads and parses a file.
+    /// Reads and parses a `mosquitto.conf`, or the `.toml` file of a cluster node.
     ///
     /// # Errors
     /// When the file cannot be read, or all mistakes in it.
@@ -276,7 +287,7 @@ impl Config {
         let (text, warnings) =
             cluster_toml::as_conf(&name, &text, |name| std::env::var(name).ok())?;
         let (mut config, mut mistakes) = Self::read(&name, &text, host);
-        // Their lines are not those of the file.
+        // These line numbers refer to the translated text, which the user never sees.
         mistakes.iter_mut().chain(&mut config.notes).for_each(|mistake| mistake.line = None);
         let labelled =
             |note: Mistake| Mistake { message: format!("warning: {}", note.message), ..note };
@@ -322,14 +333,15 @@ pub(crate) fn replace_secrets(text: &str, mut new: impl FnMut(&str) -> String) -
     text.split('\n').map(&mut replaced).collect::<Vec<_>>().join("\n")
 }
 
-/// A word of an `address` line; none if it has a mistake.
+/// Parses one `HOST[:PORT]` of an `address` line; none if it has a mistake.
 pub(crate) fn bridge_address(word: &str) -> Option<Address> {
     address::of_bridge(word, &mut Vec::new()).ok()
 }
 
 /// The rule of a `topic` line; none if it has a mistake.
 pub(crate) fn rule(line: &Line<'_>) -> Option<BridgeRule> {
-    Some(topic::parse(line, &[], &mut Vec::new()).ok()??.0)
+    let (rule, _has_qos) = topic::parse(line, &[], &mut Vec::new()).ok().flatten()?;
+    Some(rule)
 }
 
 pub(crate) fn rule_line(rule: &BridgeRule) -> String {
@@ -338,7 +350,8 @@ pub(crate) fn rule_line(rule: &BridgeRule) -> String {
 
 /// The rule as mosquitto reads it: a pattern with spaces is in quotation marks.
 pub(crate) fn topic_value(rule: &BridgeRule) -> String {
-    let (text, pattern) = (rule.to_string().replacen("topic ", "", 1), rule.pattern());
+    let text = rule.to_string().replacen("topic ", "", 1);
+    let pattern = rule.pattern();
     if pattern.contains(' ') { text.replacen(pattern, &format!("\"{pattern}\""), 1) } else { text }
 }
 

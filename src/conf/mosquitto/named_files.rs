@@ -1,18 +1,19 @@
-//! Checks the files that the lines name: whether they are there, and whether they have what the line needs. Password
-//! files and access lists have readers of their own.
+//! Checks the files and folders that a config file names, such as `certfile` or
+//! `persistence_location`: whether they exist, and whether their content fits the option. Password
+//! files and ACL files are checked in `access.rs`.
 
 use std::path::Path;
 
 use super::include::OtherFiles;
 use super::line::Line;
 use super::options::{ConfOption, Section};
-use super::reader::Reader;
+use super::reader::ConfReader;
 use super::value::{Content, Kind};
 use crate::compat::markers::unreadable;
 use crate::conf::error::Mistake;
 
 /// Mosquitto's packages and images have these folders, also if this machine has not.
-const OF_PACKAGES: [&str; 10] = [
+const PACKAGE_FOLDERS: [&str; 10] = [
     "/mosquitto",
     "/mosquitto/data",
     "/mosquitto/log",
@@ -29,24 +30,24 @@ const OF_PACKAGES: [&str; 10] = [
 pub(super) const CREATE_FOLDER: &str = "create the folder; in a container, mount a volume there";
 
 /// Adds a note for each file that mosquitto cannot use.
-pub(super) fn check(reader: &mut Reader<'_>) {
+pub(super) fn check(reader: &mut ConfReader<'_>) {
     let last = &reader.order.last;
-    let found = last.iter().filter_map(|((section, name), (line, option))| {
+    for ((section, name), (line, option)) in last {
         let is_used = match *name {
             "password_file" | "acl_file" => false,
             "persistence_location" => reader.config.settings.persistence,
             "crlfile" => last.contains_key(&(*section, "certfile")),
-            // The reader checks each of them.
+            // There can be several plugins, so each is checked when its line is read.
             _ => !option.loads_plugin(),
         };
-        Some(reader.mistake(line, is_used.then(|| of_line(reader.others, line, option))??))
-    });
-    let found: Vec<_> = found.collect();
-    reader.config.notes.extend(found);
+        if is_used && let Some(note) = file_remark(reader.others, line, option) {
+            reader.config.notes.push(reader.mistake(line, note));
+        }
+    }
 }
 
 /// What is wrong with the file that a line names.
-pub(super) fn of_line(
+pub(super) fn file_remark(
     others: &dyn OtherFiles,
     line: &Line<'_>,
     option: &ConfOption,
@@ -56,7 +57,10 @@ pub(super) fn of_line(
         _ if option.loads_plugin() => (Content::Other, line.value.split_once(' ')?.1),
         _ => return None,
     };
-    let path = Some(path.trim_ascii()).filter(|path| !path.is_empty())?;
+    let path = path.trim_ascii();
+    if path.is_empty() {
+        return None;
+    }
     let what = problem(others, content, path)?;
     let help = "correct the path, or put the right file there";
     Some(match content {
@@ -72,7 +76,7 @@ pub(super) fn of_line(
     })
 }
 
-/// Why a path does not have this content.
+/// Why `path` cannot serve as this kind of content; none if nothing is known to be wrong.
 pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> Option<String> {
     let path =
         if content == Content::OutputFile { Path::new(path).parent()?.to_str()? } else { path };
@@ -80,7 +84,7 @@ pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> 
     if is_output
         && (path.is_empty()
             || others.exists(path)
-            || OF_PACKAGES.contains(&path.trim_end_matches('/')))
+            || PACKAGE_FOLDERS.contains(&path.trim_end_matches('/')))
     {
         return None;
     }
@@ -95,19 +99,22 @@ pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> 
             let is_hashed = |name: &String| {
                 name.rsplit_once('.').is_some_and(|(_, end)| end.parse::<u8>().is_ok())
             };
-            let has_none = !others.names_in(path).ok()?.iter().any(is_hashed);
-            return has_none.then(|| {
-                format!("the folder `{path}` has no certificate with the file name that `openssl rehash` gives it")
-            });
+            if others.names_in(path).ok()?.iter().any(is_hashed) {
+                return None;
+            }
+            return Some(format!(
+                "the folder `{path}` has no certificate with the file name that `openssl rehash` \
+                 gives it"
+            ));
         }
         Content::Other | Content::OutputFile | Content::OutputFolder => return None,
     };
     let text = others.lossy_text(path)?;
     if content == Content::Key && text.contains("ENCRYPTED") {
         return Some(format!(
-            "the key in `{path}` is protected by a password, which mosquitto cannot ask for when it \
-             runs as a service"
+            "the key in `{path}` is protected by a password, which mosquitto cannot ask for when \
+             it runs as a service"
         ));
     }
-    (!text.contains(label)).then(|| format!("`{path}` has no {name} in PEM format"))
+    if text.contains(label) { None } else { Some(format!("`{path}` has no {name} in PEM format")) }
 }

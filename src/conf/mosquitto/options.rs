@@ -1,5 +1,10 @@
-//! The table of all options: mosquitto's and Twinboard's own. It says what a line may hold and where it may stand,
-//! not what a broker does with it. [mosquitto 2.1.2 and 2.0.21, `src/conf.c`]
+//! The table of all config options, both mosquitto's and those that only Twinboard has. It says
+//! which value an option takes, where it may stand, and whether Twinboard's broker supports it. The
+//! parser checks each line against it. [mosquitto 2.1.2 and 2.0.21, `src/conf.c`]
+//!
+//! For example, `bridge("remote_password", Text).old_name("password").once().secret()` is an option
+//! of bridges that takes a text, is also called `password`, may occur once in a bridge, and has a
+//! value that messages must not show.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -25,7 +30,7 @@ pub(crate) struct ConfOption {
     /// An option that its section must have, too.
     pub(super) needs: Option<&'static str>,
     pub support: Support,
-    /// What mosquitto 2.0 does otherwise.
+    /// How mosquitto 2.0 differs from 2.1 for this option, in the words of the manual.
     pub in_2_0: Option<&'static str>,
     pub is_secret: bool,
     pub is_for_tls: bool,
@@ -39,9 +44,9 @@ pub(crate) enum Section {
     Security,
     /// A listener that a `listener` line begins.
     NamedListener,
-    /// Such a listener, or the default one.
+    /// A listener with a `listener` line, or the default listener, which `port` describes.
     Listener,
-    /// The same, and without a listener above it, the option opens the default one.
+    /// Like `Listener`, but without a listener above it, the option opens the default listener.
     AnyListener,
     Bridge,
     Plugin,
@@ -53,7 +58,7 @@ pub(super) enum Twice {
     Replaces,
     Adds,
     Refused,
-    /// Twinboard's broker takes the last one.
+    /// Mosquitto does not start, but Twinboard's broker uses the last line.
     RefusedByMosquitto,
 }
 
@@ -61,13 +66,14 @@ pub(super) enum Twice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Support {
     Yes,
-    /// Mosquitto does not know it.
+    /// Only Twinboard's broker has the option.
     Own,
-    /// Clients notice no difference, for this reason.
+    /// The option is ignored, and clients notice no difference. The text says why.
     NoEffect(&'static str),
-    /// Without it the broker does the same, or refuses more.
+    /// The option is ignored, which is safe: the broker does the same without it, or refuses more.
     Ignored,
-    /// Without it others could connect, or topics would differ. So the broker does not start.
+    /// The broker does not start, because ignoring the option would let others connect, or change
+    /// topics.
     No,
 }
 
@@ -77,12 +83,13 @@ const CIPHERS: &str = "the TLS library uses safe ciphers only, and chooses among
 const WEBSOCKETS: &str = "the WebSocket library decides";
 const MAX_INT: i64 = i32::MAX as i64;
 const MIN_INT: i64 = i32::MIN as i64;
-/// 0 or less means no limit.
+/// Any `int` of C. For a limit, 0 or less means no limit.
 const INT: Kind = Number(MIN_INT, MAX_INT);
 const SHORT: Kind = Number(0, 65_535);
 const PSK: &[&str] = &["bridge_identity", "bridge_psk"];
 const X509: &[&str] = &["bridge_cafile", "bridge_capath", "bridge_certfile", "bridge_keyfile"];
-/// Mosquitto 2.0 does not start if a section has one of these options twice. Mosquitto 2.1 takes the last one.
+/// Mosquitto 2.0 does not start if a section has one of these options twice. Mosquitto 2.1 takes
+/// the last one.
 const ONCE_IN_2_0: &[&str] = &[
     "acl_file",
     "bridge_keyfile",
@@ -376,7 +383,8 @@ impl ConfOption {
         ONCE_IN_2_0.contains(&self.name)
     }
 
-    /// Whether mosquitto loads a library for this line, and so executes its code. OpenSSL takes a path as the name of an engine.
+    /// Whether mosquitto loads a library for this line, and so executes its code. OpenSSL takes a
+    /// path as the name of an engine.
     #[cfg(feature = "live")]
     pub(crate) fn loads_code(&self) -> bool {
         self.loads_plugin() || self.name == "tls_engine"
@@ -393,6 +401,7 @@ pub(crate) fn find(name: &str) -> Option<&'static ConfOption> {
     static BY_NAME: LazyLock<BTreeMap<&str, &ConfOption>> = LazyLock::new(|| {
         OPTIONS.iter().flat_map(|option| option.names().map(move |name| (name, option))).collect()
     });
+    // All names such as `plugin_opt_host` share the entry `plugin_opt_`.
     let family = || BY_NAME.get(name.split_inclusive("_opt_").next()?);
     BY_NAME.get(name).or_else(family).copied()
 }
@@ -422,8 +431,8 @@ pub(crate) fn advice_for_2_0(option: &str) -> &'static str {
         // Without a replacement, the bridge would no longer use TLS.
         "bridge_tls_use_os_certs" => "write `bridge_capath /etc/ssl/certs` in place of this line",
         "listener_allow_anonymous" => {
-            "make `per_listener_settings true` the first line, and give each listener its own `allow_anonymous` and \
-             `password_file` in place of this line"
+            "make `per_listener_settings true` the first line, and give each listener its own \
+             `allow_anonymous` and `password_file` in place of this line"
         }
         _ => "remove this line",
     }
@@ -479,12 +488,13 @@ mod tests {
 
     #[test]
     fn the_manual_lists_the_differences() {
-        let ignored = list(|own| matches!(own.support, Support::NoEffect(_) | Support::Ignored));
-        let supported = list(|own| own.support == Support::Yes);
+        let ignored =
+            list(|option| matches!(option.support, Support::NoEffect(_) | Support::Ignored));
+        let supported = list(|option| option.support == Support::Yes);
         let once = list(ConfOption::is_once_in_2_0);
-        let refused = list(|own| own.support == Support::No);
+        let refused = list(|option| option.support == Support::No);
         let in_2_0: BTreeSet<_> = OPTIONS.iter().filter_map(|option| option.in_2_0).collect();
-        let row = |what| format!("| {} | {what} |", list(|own| own.in_2_0 == Some(what)));
+        let row = |what| format!("| {} | {what} |", list(|option| option.in_2_0 == Some(what)));
         let rows = in_2_0.into_iter().map(row).collect::<Vec<_>>().join("\n");
         let text = format!(
             "\n## What Twinboard's broker supports\n\nIt supports these options of mosquitto: {supported}.\n\n\

@@ -1,5 +1,10 @@
-//! The order of lines: to which section each belongs, what must stand above it, and which lines contradict each
-//! other. The rules are those of the table of options. [mosquitto 2.1.2, `src/conf.c`]
+//! Checks the order of the lines in a config file: what must stand above an option, and which lines
+//! repeat or contradict each other. The rules come from the table in `options.rs`.
+//! [mosquitto 2.1.2, `src/conf.c`]
+//!
+//! A *section* is a listener, a bridge or a plugin with its options, and is identified by the
+//! number of its first line. One section of each kind can be open at a time: a `max_qos` below a
+//! `connection` still belongs to the `listener` further up.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +15,14 @@ use super::value::{Kind, Remarks};
 use crate::conf::error::Mistake;
 use crate::conf::site::Image;
 
-const PER_LISTENER: &str = "for ports that differ, make `per_listener_settings true` the first line, and repeat \
-                            `allow_anonymous`, `password_file` and `acl_file` below each `listener`";
+const PER_LISTENER: &str = "for ports that differ, make `per_listener_settings true` the first \
+                            line, and repeat `allow_anonymous`, `password_file` and `acl_file` \
+                            below each `listener`";
 
 /// The sections to which the next lines belong, each by the number of its first line.
 #[derive(Debug, Default)]
 pub(super) struct Sections {
-    pub open: Open,
+    pub open: OpenSections,
     /// The listener of `port`, `bind_address`, and options above the first `listener`.
     pub default_listener: Option<usize>,
     pub per_listener: bool,
@@ -24,16 +30,17 @@ pub(super) struct Sections {
     last_bridge: Option<usize>,
 }
 
-/// Sections end with their file.
+/// The first lines of the sections that are open in one file. Sections end with their file.
 #[derive(Debug, Default, Clone, Copy)]
-pub(super) struct Open {
+pub(super) struct OpenSections {
     listener: Option<usize>,
     bridge: Option<usize>,
     plugin: Option<usize>,
 }
 
 impl Sections {
-    /// The section of the next line; none for the whole broker, and if its section is missing.
+    /// Takes the next line, which may begin a section, and returns the section to which it belongs.
+    /// That is none for an option of the whole broker, and if the needed section is missing.
     pub(crate) fn enter(&mut self, line: &Line<'_>, option: &ConfOption) -> Option<usize> {
         let open = &mut self.open;
         let opens_default = matches!(option.name, "port" | "bind_address")
@@ -41,7 +48,8 @@ impl Sections {
         match option.name {
             "listener" => open.listener = Some(line.number),
             "connection" => {
-                (open.bridge, self.last_bridge) = (Some(line.number), Some(line.number));
+                open.bridge = Some(line.number);
+                self.last_bridge = Some(line.number);
             }
             "per_listener_settings" => self.per_listener |= line.flag(),
             _ if option.loads_plugin() => open.plugin = Some(line.number),
@@ -51,11 +59,9 @@ impl Sections {
             _ => {}
         }
         match option.section {
-            Section::Broker => None,
-            Section::Security => open.listener.filter(|_| self.per_listener),
-            Section::NamedListener => {
-                open.listener.filter(|_| open.listener != self.default_listener)
-            }
+            Section::Security if self.per_listener => open.listener,
+            Section::NamedListener if open.listener != self.default_listener => open.listener,
+            Section::Broker | Section::Security | Section::NamedListener => None,
             Section::Listener | Section::AnyListener => open.listener,
             Section::Bridge => open.bridge,
             Section::Plugin => open.plugin,
@@ -63,7 +69,7 @@ impl Sections {
     }
 }
 
-/// The lines so far.
+/// What must be remembered of the earlier lines to check the place of the next one.
 #[derive(Default)]
 pub(super) struct Order<'a> {
     pub sections: Sections,
@@ -71,6 +77,7 @@ pub(super) struct Order<'a> {
     pub last: BTreeMap<(Option<usize>, &'static str), (Line<'a>, &'static ConfOption)>,
     /// The first line with an option of security.
     security: Option<usize>,
+    /// The names that `plugin_load` lines have defined.
     plugins: BTreeSet<&'a str>,
 }
 
@@ -85,18 +92,22 @@ impl<'a> Order<'a> {
     ) -> Result<(), Mistake> {
         let was_per_listener = self.sections.per_listener;
         let section = self.sections.enter(line, option);
-        let (name, place) = (option.name, |other: usize| config.place(other, line.number));
+        let name = option.name;
+        let place = |other: usize| config.place(other, line.number);
         if section.is_none() {
-            remarks.extend(self.without_section(line, option, config)?);
+            remarks.extend(self.check_without_section(line, option, config)?);
         }
         if option.section == Section::Security || name == "global_plugin" {
             self.security.get_or_insert(line.number);
         }
-        if let Some(first) =
-            self.security.filter(|_| self.sections.per_listener && !was_per_listener)
+        if self.sections.per_listener
+            && !was_per_listener
+            && let Some(first) = self.security
         {
             let what = format!("`{name}` comes after a security option, in {}", place(first));
-            remarks.push(Mistake::refused(what, "make it the first line, and repeat `allow_anonymous`, `password_file` and `acl_file` below each `listener`"));
+            let help = "make it the first line, and repeat `allow_anonymous`, `password_file` \
+                        and `acl_file` below each `listener`";
+            remarks.push(Mistake::refused(what, help));
         } else if name == "per_listener_settings" && was_per_listener && !line.flag() {
             remarks.push(Mistake::misleading(
                 "an earlier line has set this option to true, and it cannot be switched off again",
@@ -114,12 +125,27 @@ impl<'a> Order<'a> {
             );
             remarks.push(Mistake::refused(what, "use either certificates or a pre-shared key"));
         }
-        remarks.extend(self.plugin(line, name));
-        let Some((old, _)) = self.last.insert((section, name), (*line, option)) else {
-            return Ok(());
-        };
+        remarks.extend(self.check_plugin_name(line, name));
+        match self.last.insert((section, name), (*line, option)) {
+            Some((old, _)) => self.check_repeat(line, &old, option, section, config, remarks),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks a line whose option already stands in the line `old` of the same section.
+    fn check_repeat(
+        &self,
+        line: &Line<'_>,
+        old: &Line<'_>,
+        option: &ConfOption,
+        section: Option<usize>,
+        config: &Config,
+        remarks: &mut Remarks,
+    ) -> Result<(), Mistake> {
+        let name = option.name;
+        let old_place = || config.place(old.number, line.number);
         let twice = || {
-            Mistake::new(format!("`{name}` is given twice, also in {}", place(old.number)))
+            Mistake::new(format!("`{name}` is given twice, also in {}", old_place()))
                 .with_help("keep one of the two lines")
         };
         let differs = if option.kind == Kind::Flag {
@@ -127,15 +153,15 @@ impl<'a> Order<'a> {
         } else {
             !old.words().eq(line.words())
         };
-        let is_for_all = option.section == Section::Security && section.is_none();
+        let is_for_all_listeners = option.section == Section::Security && section.is_none();
         // An included file may be there to change a value.
-        let is_beside = config.at(old.number).0 == config.at(line.number).0;
+        let is_in_same_file = config.at(old.number).0 == config.at(line.number).0;
         // In mosquitto 2.0, each listener has its own `dhparamfile`.
         let is_same_place = name != "dhparamfile" || self.sections.open.listener < Some(old.number);
         let is_2_0 = config.is_before_2_1() && config.image() != Some(Image::V1);
         match option.twice {
             _ if is_2_0 && option.is_once_in_2_0() && is_same_place => {
-                let help = if differs && is_for_all {
+                let help = if differs && is_for_all_listeners {
                     format!("keep one of the two lines; {PER_LISTENER}")
                 } else {
                     "keep one of the two lines".to_owned()
@@ -144,14 +170,16 @@ impl<'a> Order<'a> {
             }
             Twice::Refused => return Err(twice()),
             Twice::RefusedByMosquitto => remarks.push(twice().only_in_mosquitto()),
-            Twice::Replaces if differs && is_for_all => remarks.push(Mistake::misleading(
-                format!("this line replaces {}, for all listeners", place(old.number)),
-                format!("remove {}, which has no effect; {PER_LISTENER}", place(old.number)),
-            )),
-            Twice::Replaces if differs && is_beside => {
+            Twice::Replaces if differs && is_for_all_listeners => {
                 remarks.push(Mistake::misleading(
-                    format!("this line replaces {}", place(old.number)),
-                    format!("remove {}, which has no effect", place(old.number)),
+                    format!("this line replaces {}, for all listeners", old_place()),
+                    format!("remove {}, which has no effect; {PER_LISTENER}", old_place()),
+                ));
+            }
+            Twice::Replaces if differs && is_in_same_file => {
+                remarks.push(Mistake::misleading(
+                    format!("this line replaces {}", old_place()),
+                    format!("remove {}, which has no effect", old_place()),
                 ));
             }
             Twice::Replaces | Twice::Adds => {}
@@ -159,7 +187,9 @@ impl<'a> Order<'a> {
         Ok(())
     }
 
-    fn without_section(
+    /// Checks a line that is in no section. Returns a remark if only mosquitto needs a section for
+    /// the option, and an error for a bridge option without a bridge.
+    fn check_without_section(
         &self,
         line: &Line<'_>,
         option: &ConfOption,
@@ -181,8 +211,10 @@ impl<'a> Order<'a> {
         Ok(match option.section {
             _ if config.is_before_2_1() && option.may_be_above_listener_in_2_0() => None,
             Section::Security if self.sections.per_listener => {
-                below("a listener because of `per_listener_settings`", "listener").map(|own| {
-                    own.with_help("move it below each `listener` line: it holds only for that port")
+                below("a listener because of `per_listener_settings`", "listener").map(|remark| {
+                    remark.with_help(
+                        "move it below each `listener` line: it holds only for that port",
+                    )
                 })
             }
             Section::Broker | Section::Security | Section::AnyListener => None,
@@ -191,18 +223,22 @@ impl<'a> Order<'a> {
             Section::Bridge => {
                 let help = match self.sections.last_bridge {
                     Some(other) => format!(
-                        "move it below its `connection` line; the bridge in {} does not continue in another file",
+                        "move it below its `connection` line; the bridge in {} does not continue \
+                         in another file",
                         config.place(other, line.number)
                     ),
-                    None => "remove this line, or, if it is meant for a bridge, put a line `connection NAME` above it".to_owned(),
+                    None => "remove this line, or, if it is meant for a bridge, \
+                             put a line `connection NAME` above it"
+                        .to_owned(),
                 };
                 return Err(missing("a bridge", "connection").with_help(help));
             }
         })
     }
 
-    /// Checks the names of plugins.
-    fn plugin(&mut self, line: &Line<'a>, name: &str) -> Option<Mistake> {
+    /// Remembers the name of a `plugin_load`. Returns a remark if a name is repeated, unknown, or
+    /// without a path.
+    fn check_plugin_name(&mut self, line: &Line<'a>, name: &str) -> Option<Mistake> {
         let mut words = line.all_words();
         let what = match name {
             "plugin_load" if !self.plugins.insert(words.next()?) => "another plugin has this name",
@@ -218,7 +254,7 @@ impl<'a> Order<'a> {
         ))
     }
 
-    /// The lines whose sections lack another line.
+    /// The lines whose option needs another option that their section lacks, each with its remark.
     pub(crate) fn incomplete(&self) -> impl Iterator<Item = (Line<'a>, Mistake)> {
         self.last.iter().filter_map(|((section, name), (line, option))| {
             let other =

@@ -1,10 +1,14 @@
-//! The plugins that a config file loads, and what their file names say about them. No plugin is opened here.
+//! Records the plugins that a config file loads, and guesses from their file names what they do.
+//!
+//! Twinboard's broker cannot load plugins, but two kinds matter. A persistence plugin counts as
+//! `persistence true`. Any plugin that is not known to be harmless may check logins, so a broker
+//! that runs without it must not be reachable from the network.
 
 use std::path::{Path, PathBuf};
 
 use super::Config;
 use super::line::Line;
-use super::reader::Reader;
+use super::reader::ConfReader;
 use crate::conf::error::Mistake;
 
 const SQLITE: &str = "mosquitto_persist_sqlite";
@@ -36,7 +40,8 @@ impl Plugin {
         HARMLESS.contains(&self.name.as_str())
     }
 
-    /// Whether it is made to save the broker's state. Mosquitto names such plugins `mosquitto_persist_…`.
+    /// Whether it is made to save the broker's state. Mosquitto names such plugins
+    /// `mosquitto_persist_…`.
     pub(crate) fn is_for_persistence(&self) -> bool {
         self.name.contains("persist")
     }
@@ -45,80 +50,91 @@ impl Plugin {
 impl Config {
     /// The line of a plugin that is made to save the broker's state, even if it is not active.
     pub(crate) fn persistence_plugin_line(&self) -> Option<usize> {
-        Some(self.origins.plugins.iter().find(|own| own.is_for_persistence())?.line)
+        Some(self.origins.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
     }
 
-    /// The plugin that saves the broker's state. The SQLite plugin stays inactive until it has a place for its file.
+    /// The plugin that saves the broker's state. The SQLite plugin stays inactive until it has a
+    /// place for its file.
     pub(crate) fn persistence_plugin(&self) -> Option<&Plugin> {
-        self.origins.plugins.iter().filter(|own| own.is_for_persistence()).find(|own| {
-            own.name != SQLITE || own.db_folder.is_some() || self.persistence_location.is_some()
+        self.origins.plugins.iter().filter(|plugin| plugin.is_for_persistence()).find(|plugin| {
+            plugin.name != SQLITE
+                || plugin.db_folder.is_some()
+                || self.persistence_location.is_some()
         })
     }
 
-    /// Lets such a plugin count as `persistence true`. It saves at intervals of its own.
+    /// Treats an active persistence plugin as `persistence true`. The `autosave_…` options are
+    /// reset, because the plugin has its own intervals.
     pub(crate) fn count_plugin_as_persistence(&mut self) {
-        let Some(folder) = self.persistence_plugin().map(|own| own.db_folder.clone()) else {
+        let Some(folder) = self.persistence_plugin().map(|plugin| plugin.db_folder.clone()) else {
             return;
         };
-        (self.settings.persistence, self.settings.autosave) =
-            (true, crate::broker::settings::Autosave::default());
+        self.settings.persistence = true;
+        self.settings.autosave = crate::broker::settings::Autosave::default();
         self.persistence_location = self.persistence_location.take().or(folder);
     }
 
     /// Whether a plugin may decide who can connect.
     pub(crate) fn has_security_plugin(&self) -> bool {
-        self.origins.plugins.iter().any(|own| !own.is_harmless())
+        self.origins.plugins.iter().any(|plugin| !plugin.is_harmless())
     }
 
-    /// Why Twinboard's broker must not be reachable from the network with this file; none if it may be.
+    /// Why Twinboard's broker must not be reachable from the network with this file; none if it may
+    /// be.
     pub(crate) fn unenforced_security(&self) -> Option<String> {
-        let plugin = self.origins.plugins.iter().find(|own| !own.is_harmless())?;
+        let plugin = self.origins.plugins.iter().find(|plugin| !plugin.is_harmless())?;
         let (file, line) = self.at(plugin.line);
         Some(format!(
-            "{file}:{line}: Twinboard cannot load the plugin `{}`, which may decide who can connect",
+            "{file}:{line}: Twinboard cannot load the plugin `{}`, which may decide who can \
+             connect",
             plugin.name
         ))
     }
 
-    /// Moves the listeners to the loopback if there is [such a reason](Self::unenforced_security), and says so.
+    /// Moves all listeners to the loopback if a plugin's checks
+    /// [are not enforced](Self::unenforced_security). Returns a message for the user if a listener
+    /// was moved.
     pub(crate) fn fail_closed(&mut self) -> Option<String> {
         let why = self.unenforced_security()?;
-        let is_local = |host: &str| crate::broker::is_loopback(host);
         let mut is_moved = false;
-        for own in self
-            .listeners
-            .iter_mut()
-            .filter(|own| !own.bind_address.as_deref().is_some_and(is_local))
-        {
-            let is_ipv6 = own.bind_address.as_ref().is_some_and(|host| host.contains(':'));
-            own.bind_address = Some(if is_ipv6 { "::1" } else { "127.0.0.1" }.to_owned());
+        for listener in &mut self.listeners {
+            if listener.bind_address.as_deref().is_some_and(crate::broker::is_loopback) {
+                continue;
+            }
+            let is_ipv6 = listener.bind_address.as_ref().is_some_and(|host| host.contains(':'));
+            listener.bind_address = Some(if is_ipv6 { "::1" } else { "127.0.0.1" }.to_owned());
             is_moved = true;
         }
-        is_moved.then(|| format!("{why}, so the broker listens only on the loopback"))
+        if !is_moved {
+            return None;
+        }
+        Some(format!("{why}, so the broker listens only on the loopback"))
     }
 }
 
 /// Notes a line that loads a plugin, or that gives it an option.
-pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>, loads_plugin: bool) {
+pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>, loads_plugin: bool) {
     let plugins = &mut reader.config.origins.plugins;
     if loads_plugin {
         let file = line.value.trim_ascii().rsplit(['/', '\\', ' ']).next().unwrap_or_default();
         let name = file.split('.').next().unwrap_or_default().to_owned();
         plugins.push(Plugin { line: line.number, name, db_folder: None });
-    } else if let Some(last) = plugins.last_mut().filter(|_| line.option.ends_with("_opt_db_file"))
+    } else if line.option.ends_with("_opt_db_file")
+        && let Some(last) = plugins.last_mut()
     {
         last.db_folder = Path::new(line.value.trim_ascii()).parent().map(Path::to_owned);
     }
 }
 
 /// Adds a note for a persistence plugin that stops mosquitto, or that saves nothing.
-pub(super) fn finish(reader: &mut Reader<'_>) {
+pub(super) fn finish(reader: &mut ConfReader<'_>) {
     let conf = &reader.config;
     let Some(first) = conf.persistence_plugin_line() else {
         return;
     };
-    let own_line = conf.lines.options.get("persistence").filter(|_| conf.settings.persistence);
-    let (line, note) = match (conf.persistence_plugin(), own_line) {
+    let persistence_line =
+        if conf.settings.persistence { conf.lines.options.get("persistence") } else { None };
+    let (line, note) = match (conf.persistence_plugin(), persistence_line) {
         (Some(plugin), Some(line)) => {
             let what = format!(
                 "`persistence true` cannot be used with the persistence plugin in {}",
@@ -175,12 +191,12 @@ mod tests {
             conf.count_plugin_as_persistence();
             assert_eq!(conf.settings.persistence, saves, "{more}");
             // The plugin's file is missing here, and Twinboard's broker ignores it.
-            conf.notes.retain(|own| {
-                own.kind != MistakeKind::Unsupported
-                    && !crate::compat::markers::is_about_unreadable(&own.message)
+            conf.notes.retain(|note| {
+                note.kind != MistakeKind::Unsupported
+                    && !crate::compat::markers::is_about_unreadable(&note.message)
             });
             let notes: Vec<_> =
-                conf.notes.iter().filter_map(|own| Some((own.line?, own.kind))).collect();
+                conf.notes.iter().filter_map(|note| Some((note.line?, note.kind))).collect();
             assert_eq!(notes, Vec::from_iter(note), "{more}");
         }
     }

@@ -1,16 +1,27 @@
-//! Reads a conf file line by line, then checks the file as a whole.
+//! The main loop of the `mosquitto.conf` parser. Each line is checked against the table of options,
+//! and then offered to the `read` function of each subject (listeners, bridges, and so on), until
+//! one returns `true`. At the end, the `finish` functions check the file as a whole.
+//!
+//! The parser goes on after a problem, and collects all of them:
+//!
+//! - A *mistake* keeps the broker from starting.
+//! - A *note* is only shown.
+//! - A *remark* is a note about the current line that does not have its file and line number yet.
+//!
+//! What counts as a mistake depends on the *engine*, the broker software that will run with the
+//! file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::access::AccessOptions;
-use super::bridge::Section;
+use super::bridge::BridgeSection;
 use super::cluster::ClusterOptions;
 use super::include::{self, Joined, OtherFiles};
 use super::line::Line;
 use super::listener::Listeners;
-use super::log::{self, unsupported};
+use super::log::LogReader;
 use super::options::{self, ConfOption, Support};
-use super::order::Order;
+use super::order::{OpenSections, Order};
 use super::standby::StandbyOptions;
 use super::value::{Kind, Remarks};
 use super::{
@@ -22,15 +33,15 @@ use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// The state while a file is read.
-pub(super) struct Reader<'a> {
+pub(super) struct ConfReader<'a> {
     file: &'a str,
     /// The machine's name, for bridges without a `remote_clientid`.
     pub(super) host: &'a str,
     pub(super) config: Config,
-    pub(super) log: log::LogReader,
+    pub(super) log: LogReader,
     pub(super) listeners: Listeners,
-    pub(super) bridges: Vec<Section<'a>>,
-    /// The index of the last one in this file: the next options belong to it.
+    pub(super) bridges: Vec<BridgeSection<'a>>,
+    /// The index of the last bridge in the current file: the next bridge options belong to it.
     pub(super) current_bridge: Option<usize>,
     pub(super) cluster: ClusterOptions<'a>,
     pub(super) standby: StandbyOptions<'a>,
@@ -46,10 +57,18 @@ pub(super) struct Reader<'a> {
     /// The engine that will run with the file.
     pub(super) engine: &'a Engine,
     pub(super) order: Order<'a>,
-    /// About the line that is being read.
+    /// The remarks about the line that is being read.
     pub(super) remarks: Remarks,
     /// All lines with an option so far.
     lines: Vec<Line<'a>>,
+}
+
+/// The sections of a file that stay open while another file is read.
+#[derive(Default, Clone, Copy)]
+struct PausedFile {
+    listener: Option<usize>,
+    bridge: Option<usize>,
+    sections: OpenSections,
 }
 
 /// Parses a conf file for the engine that will run with it, and the files that it names.
@@ -63,8 +82,7 @@ pub(crate) fn read_with(
     read_for(engine, file, &include::join(file, text, others), host, others)
 }
 
-/// The same for a file that is joined with the files that it includes. Options that only mosquitto
-/// supports are no mistake for mosquitto.
+/// Like [`read_with`], for a text that already contains its included files.
 pub(crate) fn read_for(
     engine: &Engine,
     file: &str,
@@ -72,14 +90,14 @@ pub(crate) fn read_for(
     host: &str,
     others: &dyn OtherFiles,
 ) -> (Config, Vec<Mistake>) {
-    let (file_name, origins) = (file.to_owned(), joined.origins.clone());
+    let origins = joined.origins.clone();
     let (notes, mistakes) =
         joined.mistakes.iter().cloned().partition(|mistake| mistake.kind == MistakeKind::Refused);
-    let mut reader = Reader {
+    let mut reader = ConfReader {
         file,
         host,
-        config: Config { file: file_name, origins, notes, ..Config::default() },
-        log: log::LogReader::default(),
+        config: Config { file: file.to_owned(), origins, notes, ..Config::default() },
+        log: LogReader::default(),
         listeners: Listeners::default(),
         bridges: Vec::new(),
         current_bridge: None,
@@ -97,16 +115,13 @@ pub(crate) fn read_for(
         lines: Vec::new(),
     };
     // Listeners and bridges do not continue in another file. [mosquitto 2.1.2, `src/conf.c`]
-    let (mut sections, mut current_file) = (BTreeMap::new(), file);
+    let mut paused_files = BTreeMap::new();
+    let mut current_file = file;
     for (raw, number) in joined.text.lines().zip(1..) {
         let (next, _) = joined.origins.locate(file, number);
         if next != current_file {
-            sections.insert(
-                current_file,
-                (reader.listeners.current, reader.current_bridge, reader.order.sections.open),
-            );
-            (reader.listeners.current, reader.current_bridge, reader.order.sections.open) =
-                sections.get(next).copied().unwrap_or_default();
+            let resumed = paused_files.get(next).copied().unwrap_or_default();
+            paused_files.insert(current_file, reader.switch_file(resumed));
             current_file = next;
         }
         reader.read_raw(number, raw.trim_end_matches('\r'));
@@ -118,25 +133,25 @@ pub(crate) fn read_for(
 const NEEDED_BY_OTHERS: [&str; 6] =
     ["listener", "allow_anonymous", "password_file", "connection", "address", "topic"];
 
-impl<'a> Reader<'a> {
+impl<'a> ConfReader<'a> {
+    /// Continues with the open sections of another file, and returns those of the current one.
+    fn switch_file(&mut self, resumed: PausedFile) -> PausedFile {
+        PausedFile {
+            listener: std::mem::replace(&mut self.listeners.current, resumed.listener),
+            bridge: std::mem::replace(&mut self.current_bridge, resumed.bridge),
+            sections: std::mem::replace(&mut self.order.sections.open, resumed.sections),
+        }
+    }
+
+    /// Reads any line of the text, and records its mistake and its remarks.
     fn read_raw(&mut self, number: usize, raw: &'a str) {
-        let whole = if raw.starts_with(MARK) {
-            Some(
-                Mistake::refused("the line does not begin with an option", "")
-                    .with_cause(first_odd(raw)),
-            )
-        } else {
-            let end = raw.find('\r').filter(|_| raw.starts_with(['#', '\r']));
-            end.map(|end| {
-                Mistake::misleading("the rest of this line is ignored", "")
-                    .with_cause(first_odd_in(raw, &raw[end..]))
-            })
-        };
-        self.config.notes.extend(whole.map(|note| Mistake {
-            file: self.file.to_owned(),
-            line: Some(number),
-            ..note
-        }));
+        if let Some(note) = hidden_option_remark(raw) {
+            self.config.notes.push(Mistake {
+                file: self.file.to_owned(),
+                line: Some(number),
+                ..note
+            });
+        }
         let raw = raw.trim_start_matches(MARK);
         let Some(line) = Line::parse(number, raw) else { return };
         self.lines.push(line);
@@ -154,11 +169,14 @@ impl<'a> Reader<'a> {
             }
             None => {
                 self.read_as_meant(&line);
-                Err(unknown(&line, &self.config))
+                Err(unknown_option(&line, &self.config))
             }
         };
-        let cause =
-            || first_odd(raw.split(" # ").next().filter(|_| line.option != "topic").unwrap_or(raw));
+        // An odd character in a comment causes nothing. In a `topic` line, `#` may be the pattern.
+        let cause = || match raw.split_once(" # ") {
+            Some((before_comment, _)) if line.option != "topic" => first_odd(before_comment),
+            _ => first_odd(raw),
+        };
         for remark in std::mem::take(&mut self.remarks) {
             self.config.notes.push(self.mistake(&line, remark.with_cause(cause())));
         }
@@ -171,33 +189,38 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a line with a typing mistake as the option that is meant, so that the mistake causes no further ones.
+    /// Reads a line with a typing mistake as the option that is meant, so that the mistake causes
+    /// no further ones.
     fn read_as_meant(&mut self, line: &Line<'a>) {
         let typed = line.name();
         let meant = options::find(typed).or_else(|| options::find(options::similar(typed)?));
-        let meant = meant.filter(|option| NEEDED_BY_OTHERS.contains(&option.name));
-        let (Some(option), Some((before, rest))) = (meant, line.text.split_once(typed)) else {
+        let Some(option) = meant.filter(|option| NEEDED_BY_OTHERS.contains(&option.name)) else {
             return;
         };
+        let Some((before, rest)) = line.text.split_once(typed) else { return };
         if before.contains(['#', ';', '/']) {
             return;
         }
         // A second `address` would be a mistake, so it only counts as being there.
-        if let Some(bridge) = self.current_bridge.filter(|_| option.name == "address") {
+        if option.name == "address"
+            && let Some(bridge) = self.current_bridge
+        {
             self.bridges[bridge].lines.options.entry(option.name).or_insert(line.number);
             return;
         }
         let value = rest
             .trim_start_matches(|c: char| c.is_whitespace() || matches!(c, '=' | ':'))
             .trim_end();
-        let (notes, line) = (self.config.notes.len(), Line { option: option.name, value, ..*line });
-        // Its other mistakes show when this one is corrected.
+        let notes_before = self.config.notes.len();
+        let line = Line { option: option.name, value, ..*line };
+        // Other mistakes in this line are reported once the name is corrected.
         drop(self.read_line(&line, option, line.text));
-        self.config.notes.truncate(notes);
+        self.config.notes.truncate(notes_before);
         self.remarks.clear();
     }
 
-    /// Checks a line by the table of options, and passes it on with only its value, under the option's name of today.
+    /// Checks the place and the value of a known option. Then passes the line on to its subject,
+    /// with the checked value and the option's current name.
     fn read_line(
         &mut self,
         line: &Line<'a>,
@@ -207,24 +230,28 @@ impl<'a> Reader<'a> {
         if option.name == "connection" {
             bridge::begin(self, line);
         }
-        let lines = match self.current_bridge.filter(|_| is_bridge_option(option.name)) {
-            Some(bridge) => &mut self.bridges[bridge].lines.options,
-            None => &mut self.config.lines.options,
+        let lines = match self.current_bridge {
+            Some(bridge) if is_bridge_option(option.name) => {
+                &mut self.bridges[bridge].lines.options
+            }
+            _ => &mut self.config.lines.options,
         };
         lines.insert(option.name, line.number);
         let placed = self.order.add(line, option, &self.config, &mut self.remarks);
         let value = placed.and_then(|()| option.kind.read(line, raw, &mut self.remarks));
         if !matches!(option.support, Support::Yes | Support::Own) {
-            self.remarks.extend(value.err().map(Mistake::only_in_mosquitto));
-            return self.skip(line, option);
+            if let Err(mistake) = value {
+                self.remarks.push(mistake.only_in_mosquitto());
+            }
+            return self.skip_unsupported(line, option);
         }
         let line = Line { option: option.name, value: value?, ..*line };
         let is_read = self.read_option(&line)?;
         debug_assert!(is_read, "no reader takes `{}`", option.name);
         let comment =
             if matches!(option.kind, Kind::Words(_)) { line.value.find(" #") } else { None };
-        let read = line.value[..comment.unwrap_or(line.value.len())].trim_ascii();
-        if self.remarks.is_empty() && option.support == Support::Yes && first_odd(read).is_some() {
+        let value = line.value[..comment.unwrap_or(line.value.len())].trim_ascii();
+        if self.remarks.is_empty() && option.support == Support::Yes && first_odd(value).is_some() {
             self.remarks.push(Mistake::misleading(
                 "the value contains a character that is not what it looks like",
                 "",
@@ -233,25 +260,26 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Says what becomes of a line that Twinboard's broker does not use.
-    fn skip(&mut self, line: &Line<'_>, option: &ConfOption) -> Result<(), Mistake> {
+    /// Handles an option that Twinboard's broker does not use: with a note if it can be ignored,
+    /// and otherwise with an error.
+    fn skip_unsupported(&mut self, line: &Line<'_>, option: &ConfOption) -> Result<(), Mistake> {
         plugin::read(self, line, option.loads_plugin());
         self.has_auth_option |=
             option.name == "psk_file" || (self.for_mosquitto && self.config.has_security_plugin());
         if option.loads_plugin() {
-            self.remarks.extend(named_files::of_line(self.others, line, option));
+            self.remarks.extend(named_files::file_remark(self.others, line, option));
         }
         match option.support {
             Support::NoEffect(why) => {
-                self.hint(line, &format!("`{}` has no effect here: {why}", line.option));
+                self.note_difference(line, &format!("`{}` has no effect here: {why}", line.option));
             }
             _ if self.for_mosquitto => {}
             // The note about the plugin covers its options.
             _ if option.section == options::Section::Plugin => {}
             Support::No if line.value != "false" => return Err(unsupported(line.option)),
             _ => {
-                let is_for_store = self.config.origins.plugins.last();
-                let is_for_store = is_for_store.is_some_and(plugin::Plugin::is_for_persistence);
+                let last_plugin = self.config.origins.plugins.last();
+                let is_for_store = last_plugin.is_some_and(plugin::Plugin::is_for_persistence);
                 let what = if option.loads_plugin() && is_for_store {
                     "Twinboard does not load this plugin, and saves the broker's state itself"
                         .to_owned()
@@ -267,6 +295,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
+    /// Offers the line to each subject in turn. Returns whether one of them took it.
     fn read_option(&mut self, line: &Line<'a>) -> Result<bool, Mistake> {
         Ok(general::read(self, line)?
             || access::read(self, line)
@@ -277,6 +306,7 @@ impl<'a> Reader<'a> {
             || service::read(self, line)?)
     }
 
+    /// Gives an error its file and line, without recording it.
     pub(super) fn mistake(&self, line: &Line<'_>, error: Mistake) -> Mistake {
         line.mistake(self.file, error)
     }
@@ -285,20 +315,22 @@ impl<'a> Reader<'a> {
         self.mistakes.push(line.mistake(self.file, error));
     }
 
-    /// Adds a hint about a line that has no mistake.
+    /// Adds a note about a line that has no mistake.
     pub(super) fn note(&mut self, line: &Line<'_>, what: String) {
         self.config.notes.push(line.mistake(self.file, Mistake::new(what)));
     }
 
-    /// The same about what Twinboard's broker does otherwise than mosquitto.
-    pub(super) fn hint(&mut self, line: &Line<'_>, what: &str) {
+    /// Adds a note on how Twinboard's broker differs from mosquitto, unless mosquitto runs the
+    /// file.
+    pub(super) fn note_difference(&mut self, line: &Line<'_>, what: &str) {
         if !self.for_mosquitto {
             self.note(line, what.to_owned());
         }
     }
 
-    /// Adds a mistake for Twinboard's broker. A real mosquitto decides for itself, so there it is a note.
-    pub(super) fn stop_twinboard(&mut self, mistake: Mistake) {
+    /// Adds a mistake for Twinboard's broker. A real mosquitto decides for itself, so there it is a
+    /// note.
+    pub(super) fn reject_unless_for_mosquitto(&mut self, mistake: Mistake) {
         if self.for_mosquitto {
             self.config.notes.push(mistake.only_in_mosquitto());
         } else {
@@ -312,7 +344,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The bridge to which the next option belongs.
-    pub(super) fn bridge(&mut self) -> Option<&mut Section<'a>> {
+    pub(super) fn bridge(&mut self) -> Option<&mut BridgeSection<'a>> {
         self.bridges.get_mut(self.current_bridge?)
     }
 
@@ -327,14 +359,21 @@ impl<'a> Reader<'a> {
         std::mem::take(&mut self.listeners).finish(&mut self);
         let limits = &mut self.config.settings.limits;
         limits.max_connections = match (limits.max_connections, self.global_max_connections) {
-            (Some(one), Some(other)) => Some(one.min(other)),
-            (one, other) => one.or(other),
+            (Some(of_listener), Some(global)) => Some(of_listener.min(global)),
+            (of_listener, global) => of_listener.or(global),
         };
         bridge::finish(&mut self);
         standby::finish(&mut self);
         cluster::finish(&mut self);
+        self.tidy_reports();
         self.config.log = self.log.finish();
-        // Listeners may share a file, and two rules may find the same.
+        (self.config, self.mistakes)
+    }
+
+    /// Sorts the mistakes and the notes, removes duplicates, and turns line numbers of the joined
+    /// text into those of the user's files.
+    fn tidy_reports(&mut self) {
+        // Listeners may share a file, and two checks may find the same problem.
         let mut seen = BTreeSet::new();
         for list in [&mut self.mistakes, &mut self.config.notes] {
             list.sort_by_key(|mistake| mistake.line);
@@ -343,16 +382,44 @@ impl<'a> Reader<'a> {
             });
         }
         let all = self.mistakes.iter_mut().chain(&mut self.config.notes);
-        // Others are in password files and access lists.
+        // Mistakes in password files and ACL files already have their own file and line.
         for mistake in all.filter(|mistake| mistake.file == self.file) {
             self.config.origins.place(mistake);
         }
-        (self.config, self.mistakes)
     }
 }
 
+/// The remark about a line in which an invisible character hides an option from mosquitto: a byte
+/// order mark before it, or a lone carriage return that only seems to end the line above.
+fn hidden_option_remark(raw: &str) -> Option<Mistake> {
+    if raw.starts_with(MARK) {
+        let remark = Mistake::refused("the line does not begin with an option", "");
+        Some(remark.with_cause(first_odd(raw)))
+    } else if raw.starts_with(['#', '\r'])
+        && let Some(end) = raw.find('\r')
+    {
+        let remark = Mistake::misleading("the rest of this line is ignored", "");
+        Some(remark.with_cause(first_odd_in(raw, &raw[end..])))
+    } else {
+        None
+    }
+}
+
+/// The error for an option that only Twinboard has, in a file for a real mosquitto.
+pub(super) fn not_for_mosquitto(option: &str) -> Mistake {
+    Mistake::new(format!("`{option}` exists only in Twinboard: mosquitto does not know it"))
+        .with_help("run this board with Twinboard's broker: `engine = \"native\"`")
+        .with_kind(MistakeKind::Unsupported)
+}
+
+/// The error for an option, or a value, that mosquitto supports and Twinboard does not.
+pub(super) fn unsupported(option: &str) -> Mistake {
+    Mistake::new(format!("`{option}` is a mosquitto option that Twinboard does not support yet"))
+        .with_kind(MistakeKind::Unsupported)
+}
+
 /// The error for a line without a known option.
-fn unknown(line: &Line<'_>, config: &Config) -> Mistake {
+fn unknown_option(line: &Line<'_>, config: &Config) -> Mistake {
     let option = line.option;
     if line.text.trim_start().starts_with('#') {
         return Mistake::new("a comment must have its `#` in the first column")

@@ -1,19 +1,20 @@
-//! Parses the options of a broker that stands for a public service. They are Twinboard's own.
+//! Parses the config options with which Twinboard's broker imitates the limits of a cloud service,
+//! so that a bridge to that service can be simulated. Mosquitto does not know these options.
 //!
 //! ```text
 //! service NAME                       this broker has the limits of a service, such as aws-iot-core
-//! service_client ID                  they hold for this client only, and those of the other such lines
-//! service_client ID because REASON   the same, and the broker closes the client's connections
+//! service_client ID                  the limits hold only for the clients that such lines name
+//! service_client ID because REASON   the broker also closes this client's connections
 //! ```
 //!
-//! `%h` in ID stands for the name of this machine, which mosquitto puts into the client ids of bridges.
+//! `%h` in ID stands for the name of this machine, which mosquitto puts into the client ids of
+//! bridges.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::line::Line;
-use super::log::not_for_mosquitto;
-use super::reader::Reader;
+use super::reader::{ConfReader, not_for_mosquitto};
 use crate::broker::service::{self, AsService};
 use crate::conf::error::Mistake;
 use crate::conf::nearest::nearest;
@@ -24,8 +25,8 @@ pub(crate) const HOST: &str = "%h";
 /// Stands between a client id, which may have blanks, and the reason.
 pub(crate) const BECAUSE: &str = " because ";
 
-/// Reads the line if it is one of these options.
-pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
+/// Reads the line if it has one of this module's options, and returns whether it does.
+pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
     if !matches!(line.option, "service" | "service_client") {
         return Ok(false);
     }
@@ -46,7 +47,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
         settings.limits.persistent_client_expiration_s = service.session_s;
         settings.service = Some(Arc::new(AsService { service, clients: BTreeMap::new() }));
     } else {
-        let Some(of) = settings.service.as_mut().map(Arc::make_mut) else {
+        let Some(as_service) = settings.service.as_mut().map(Arc::make_mut) else {
             let what = "`service_client` needs a `service` line above it";
             return Err(Mistake::new(what));
         };
@@ -54,7 +55,7 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
         let (id, reason) =
             text.split_once(BECAUSE).map_or((text, None), |(id, reason)| (id, Some(reason)));
         let id = id.replace(HOST, reader.host);
-        of.clients.insert(ClientId::new(&id), reason.map(str::to_owned));
+        as_service.clients.insert(ClientId::new(&id), reason.map(str::to_owned));
     }
     Ok(true)
 }

@@ -1,4 +1,6 @@
-//! Parses the options of a broker that has a standby, or is one. They are Twinboard's own.
+//! Parses the config options of a broker on two machines. The *primary* serves the clients. The
+//! *standby* keeps a copy of its state, and takes over when the primary falls silent. Mosquitto
+//! does not know these options.
 //!
 //! ```text
 //! standby HOST:PORT             the other machine is this broker's standby
@@ -10,23 +12,23 @@
 
 use super::address;
 use super::line::Line;
-use super::log::not_for_mosquitto;
-use super::reader::Reader;
+use super::reader::{ConfReader, not_for_mosquitto};
 use crate::broker::Standby;
 use crate::conf::error::Mistake;
 
-/// The options so far. The line is that of `standby` or `standby_of`.
+/// The standby options that have been read so far.
 #[derive(Default)]
 pub(super) struct StandbyOptions<'a> {
+    /// The other machine, and the `standby` or `standby_of` line that names it.
     other: Option<(Standby, Line<'a>)>,
     refuse_alone: bool,
     takeover_after_s: Option<u32>,
-    /// The first line of the other options.
+    /// The first line with an option that needs a `standby` or `standby_of` line.
     first: Option<Line<'a>>,
 }
 
-/// Reads the line if it is one of these options.
-pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
+/// Reads the line if it has one of this module's options, and returns whether it does.
+pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
     let options = &mut reader.standby;
     match line.option {
         "standby" | "standby_of" => {
@@ -61,8 +63,8 @@ pub(super) fn read<'a>(reader: &mut Reader<'a>, line: &Line<'a>) -> Result<bool,
     Ok(true)
 }
 
-/// Puts the options together, and checks them.
-pub(super) fn finish(reader: &mut Reader<'_>) {
+/// Checks that the collected options fit together, and moves them into the configuration.
+pub(super) fn finish(reader: &mut ConfReader<'_>) {
     let options = std::mem::take(&mut reader.standby);
     if reader.for_mosquitto {
         for line in options.other.iter().map(|(_, line)| line).chain(&options.first) {

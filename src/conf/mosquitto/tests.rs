@@ -29,6 +29,7 @@ fn parse(text: &str) -> Config {
     Config::parse("b.conf", text, "host").unwrap_or_else(|error| panic!("{text}\n{error}"))
 }
 
+/// The printed mistakes of a text that must have some.
 fn error(text: &str) -> String {
     match Config::parse("b.conf", text, "host") {
         Ok(config) => panic!("this is no mistake:\n{text}\n{config:?}"),
@@ -38,6 +39,7 @@ fn error(text: &str) -> String {
 
 const BRIDGE: &str = "connection far\naddress localhost\ntopic # in\n";
 
+/// The settings of [`BRIDGE`] with these further options.
 fn bridge(options: &str) -> BridgeSettings {
     let mut config = parse(&format!("{BRIDGE}{options}"));
     config.settings.bridges.pop().expect("a bridge")
@@ -74,7 +76,8 @@ fn every_limit() {
     check("max_inflight_bytes 7", &|limits| limits.max_inflight_bytes = 7);
     for (text, most) in [("max_queued_messages 7", 7), ("max_queued_messages -7", 0)] {
         check(text, &|limits| {
-            (limits.max_queued_messages, limits.max_queued_for_bridge) = (most, most);
+            limits.max_queued_messages = most;
+            limits.max_queued_for_bridge = most;
         });
     }
     check("max_queued_bytes 0x10", &|limits| limits.max_queued_bytes = 16);
@@ -111,8 +114,9 @@ fn every_limit() {
     check("memory_limit 0", &|limits| limits.memory_limit = 0);
     check("memory_limit 5000000000", &|limits| limits.memory_limit = 5_000_000_000);
     check("max_qos 0\nmax_topic_alias 1\nmax_topic_alias_broker 2", &|limits| {
-        (limits.max_qos, limits.max_topic_alias, limits.max_topic_alias_broker) =
-            (QoS::AtMostOnce, 1, 2);
+        limits.max_qos = QoS::AtMostOnce;
+        limits.max_topic_alias = 1;
+        limits.max_topic_alias_broker = 2;
     });
 }
 
@@ -210,17 +214,17 @@ fn options_without_effect_are_noted() {
     let notes =
         |text: &str| parse(text).notes.iter().map(|note| note.message.clone()).collect::<Vec<_>>();
     assert_eq!(notes("port 1\nallow_anonymous true").len(), 1);
-    let far = |option: &str| notes(&format!("{BRIDGE}{option}"));
+    let bridge_notes = |option: &str| notes(&format!("{BRIDGE}{option}"));
     assert_eq!(
-        far("keepalive_interval 1"),
+        bridge_notes("keepalive_interval 1"),
         ["a keepalive interval of 1 seconds is not possible: 5 \
                                               seconds are used"]
     );
     assert_eq!(
-        far("restart_timeout 4000"),
+        bridge_notes("restart_timeout 4000"),
         ["a restart timeout of 4000 seconds is not possible: 3600 seconds are used"]
     );
-    assert!(far("keepalive_interval 5").is_empty());
+    assert!(bridge_notes("keepalive_interval 5").is_empty());
 }
 
 #[test]
@@ -653,7 +657,8 @@ fn options_of_a_standby() {
 fn listeners_for_http() {
     let text = "listener 8080 127.0.0.1\nprotocol http_api\nlistener 1883\nallow_anonymous true\n";
     let config = Config::parse("b.conf", text, "host").expect("a correct file");
-    let found = config.listeners.iter().map(|own| (own.port, own.transport.protocol));
+    let found =
+        config.listeners.iter().map(|listener| (listener.port, listener.transport.protocol));
     assert_eq!(found.collect::<Vec<_>>(), [(1883, Protocol::Mqtt), (8080, Protocol::Http)]);
 }
 
@@ -697,8 +702,8 @@ fn transports_of_listeners() {
     let plain = Transport::default();
     let certificate = Certificate { chain: "c".into(), key: "k".into(), issuers: None };
     let tls = ListenerTls { certificate, oldest: TlsVersion::V12, clients: None };
-    let (oldest, authorities) = (TlsVersion::V13, Authorities::default());
-    let authorities = Authorities { file: Some("ca".into()), ..authorities };
+    let oldest = TlsVersion::V13;
+    let authorities = Authorities { file: Some("ca".into()), ..Authorities::default() };
     let clients = ClientCertificates {
         authorities,
         revoked: None,
@@ -707,19 +712,23 @@ fn transports_of_listeners() {
     let issuers = Some("ca".into());
     let certificate = Certificate { issuers, ..tls.certificate.clone() };
     let with_clients = ListenerTls { clients: Some(clients), oldest, certificate };
-    let of = |protocol, tls| Transport { protocol, tls };
-    let (mqtt, websockets) = (Protocol::Mqtt, Protocol::WebSockets);
-    check("listener 1\nprotocol websockets\nlistener 2", &[of(websockets, None), plain.clone()]);
+    let transport = |protocol, tls| Transport { protocol, tls };
+    let mqtt = Protocol::Mqtt;
+    let websockets = Protocol::WebSockets;
+    check(
+        "listener 1\nprotocol websockets\nlistener 2",
+        &[transport(websockets, None), plain.clone()],
+    );
     // An option belongs to the listener before it.
     check(
         "listener 1\nlistener 2\ncertfile c\nkeyfile k\nlistener 3\nciphers x",
-        &[plain.clone(), of(mqtt, Some(tls.clone())), plain.clone()],
+        &[plain.clone(), transport(mqtt, Some(tls.clone())), plain.clone()],
     );
-    check("certfile c\nkeyfile k\nport 1\nlistener 2", &[of(mqtt, Some(tls)), plain]);
+    check("certfile c\nkeyfile k\nport 1\nlistener 2", &[transport(mqtt, Some(tls)), plain]);
     check(
         "listener 1\nprotocol websockets\ncafile ca\ncertfile c\nkeyfile k\ntls_version tlsv1.3\n\
          require_certificate true\nuse_identity_as_username true",
-        &[of(websockets, Some(with_clients))],
+        &[transport(websockets, Some(with_clients))],
     );
 }
 

@@ -1,18 +1,21 @@
-//! Parses `topic pattern [[[out|in|both] qos] local-prefix remote-prefix]`.
+//! Parses the `topic` lines of a bridge, which say what it forwards:
+//! `topic pattern [[[out|in|both] qos] local-prefix remote-prefix]`. As in mosquitto, the defaults
+//! are `out` and QoS 0, and `""` stands for an empty pattern or prefix.
 
 use super::line::Line;
-use super::value::{Remarks, decoration, ignored, loose_number};
+use super::value::{Remarks, extra_word_remark, loose_number, quotes_or_comment_remark};
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::mqtt::rule::RuleError;
 use crate::mqtt::{BridgeRule, Direction, QoS};
 
-/// The rule of a `topic` line, and whether the line has a QoS; none if mosquitto skips it. `earlier` are the rules above it.
+/// The rule of a `topic` line, and whether the line has a QoS; none if mosquitto skips it.
+/// `earlier` are the rules above it.
 pub(super) fn parse(
     line: &Line<'_>,
     earlier: &[BridgeRule],
     remarks: &mut Remarks,
 ) -> Result<Option<(BridgeRule, bool)>, Mistake> {
-    let (pattern, rest) = pattern(line.value)?;
+    let (pattern, rest) = split_pattern(line.value)?;
     if line.value.starts_with('"') && !pattern.starts_with('"') && !pattern.contains(' ') {
         remarks.push(Mistake::refused(
             "only a pattern with a space may be in quotes",
@@ -23,13 +26,15 @@ pub(super) fn parse(
     // A `#` can be the pattern. After the direction, it begins a comment.
     let comment = words.iter().skip(1).position(|word| word.starts_with('#'));
     words.truncate(comment.map_or(words.len(), |found| found + 1));
-    remarks.extend(ignored(words.get(4).copied()));
-    let direction = words.first().map_or(Ok(Direction::Out), |word| direction(word))?;
+    remarks.extend(extra_word_remark(words.get(4).copied()));
+    let direction = words.first().map_or(Ok(Direction::Out), |word| parse_direction(word))?;
     let level = words.get(1).map_or(Ok(0), |word| loose_number("QoS", word, &(0..=2), remarks))?;
     let qos = QoS::from_level(level).unwrap_or(QoS::AtMostOnce);
-    let prefix = |index: usize| words.get(index).map_or("", |word| unquoted(word));
-    let (pattern, local, remote) = (unquoted(pattern), prefix(2), prefix(3));
-    remarks.extend([pattern, local, remote].into_iter().find_map(decoration));
+    let prefix = |index: usize| words.get(index).map_or("", |word| empty_if_two_quotes(word));
+    let pattern = empty_if_two_quotes(pattern);
+    let local = prefix(2);
+    let remote = prefix(3);
+    remarks.extend([pattern, local, remote].into_iter().find_map(quotes_or_comment_remark));
     let why = match BridgeRule::new(pattern, direction, qos, local, remote) {
         Ok(rule) => return Ok(Some((rule, words.len() > 1))),
         Err(why) => why,
@@ -45,32 +50,37 @@ pub(super) fn parse(
     }
     // At its start, mosquitto checks only the wildcards of filters with a prefix.
     let visible = |text: &str| text.replace(char::is_control, "_");
-    let starts = (local, remote) == ("", "")
+    let mosquitto_starts = (local, remote) == ("", "")
         || BridgeRule::new(&visible(pattern), direction, qos, &visible(local), &visible(remote))
             .is_ok();
     let kind = match why {
         RuleError::EmptyPattern => MistakeKind::EmptyPattern,
-        _ if starts => MistakeKind::Misleading,
+        _ if mosquitto_starts => MistakeKind::Misleading,
         _ => MistakeKind::Invalid,
     };
-    let lacks_slash = [local, remote].iter().any(|own| !own.is_empty() && !own.ends_with('/'))
-        && pattern.starts_with(['#', '+'])
-        && matches!(why, RuleError::Filter { .. });
-    let help = lacks_slash.then(|| "end each prefix with `/`".to_owned());
-    Err(Mistake { help, ..Mistake::new(why.to_string()).with_kind(kind) })
+    let lacks_slash =
+        [local, remote].iter().any(|prefix| !prefix.is_empty() && !prefix.ends_with('/'))
+            && pattern.starts_with(['#', '+'])
+            && matches!(why, RuleError::Filter { .. });
+    let mistake = Mistake::new(why.to_string()).with_kind(kind);
+    Err(if lacks_slash { mistake.with_help("end each prefix with `/`") } else { mistake })
 }
 
 /// The comment behind a rule, with the blank before it; empty if there is none.
 pub(crate) fn comment<'a>(line: &Line<'a>) -> &'a str {
-    let rest = pattern(line.value).map_or("", |(_, rest)| rest);
+    let rest = split_pattern(line.value).map_or("", |(_, rest)| rest);
     rest.find(" #").map_or("", |at| &rest[at..])
 }
 
-/// The value of a rule with another word in the place of its QoS; none if it has no such word.
+/// The value of a `topic` line with its QoS replaced or added. None if the line has no direction,
+/// or something other than a QoS follows the direction.
 pub(crate) fn with_qos(value: &str, qos: QoS) -> Option<String> {
-    let (_, rest) = pattern(value).ok()?;
+    let (_, rest) = split_pattern(value).ok()?;
     let Some((_direction, from_qos)) = rest.trim_start_matches(' ').split_once(' ') else {
-        return (!rest.trim().is_empty()).then(|| format!("{value} {}", qos.level()));
+        if rest.trim().is_empty() {
+            return None;
+        }
+        return Some(format!("{value} {}", qos.level()));
     };
     let from_qos = from_qos.trim_start_matches(' ');
     let after = from_qos.strip_prefix(['0', '1', '2'])?;
@@ -78,7 +88,7 @@ pub(crate) fn with_qos(value: &str, qos: QoS) -> Option<String> {
 }
 
 /// Splits the value into the pattern and the rest. A pattern with spaces is in quotation marks.
-fn pattern(value: &str) -> Result<(&str, &str), Mistake> {
+fn split_pattern(value: &str) -> Result<(&str, &str), Mistake> {
     let quoted = value.strip_prefix('"').filter(|rest| !rest.starts_with('"'));
     match quoted {
         Some(rest) => rest
@@ -88,18 +98,20 @@ fn pattern(value: &str) -> Result<(&str, &str), Mistake> {
     }
 }
 
-fn unquoted(word: &str) -> &str {
+fn empty_if_two_quotes(word: &str) -> &str {
     if word == "\"\"" { "" } else { word }
 }
 
-fn direction(word: &str) -> Result<Direction, Mistake> {
+fn parse_direction(word: &str) -> Result<Direction, Mistake> {
     match word.to_ascii_lowercase().as_str() {
         "out" => Ok(Direction::Out),
         "in" => Ok(Direction::In),
         "both" => Ok(Direction::Both),
-        _ => Err(Mistake::new(format!("`{word}` is not a direction")).with_help(
-            "`out` sends messages to the remote broker, `in` receives them from there, `both` does both",
-        )),
+        _ => {
+            let help = "`out` sends messages to the remote broker, `in` receives them from \
+                        there, `both` does both";
+            Err(Mistake::new(format!("`{word}` is not a direction")).with_help(help))
+        }
     }
 }
 

@@ -1,11 +1,15 @@
-//! Parses the options for TLS and WebSocket, of listeners and of bridges. Does not read the files
-//! that they name.
+//! Parses the TLS and WebSocket options of listeners and bridges. It does not read the files that
+//! they name.
+//!
+//! [`TransportOptions`] collects the lines of one listener or bridge. Only at the end can it tell
+//! whether they fit together, for example whether a certificate has its key. So it keeps some lines
+//! as a *place*: a [`Mistake`] that has its file and line, but no message yet.
 
 use std::path::PathBuf;
 
 use super::line::Line;
 use super::options::{self, Section};
-use super::reader::Reader;
+use super::reader::ConfReader;
 use crate::broker::Transport;
 use crate::broker::transport::{
     Authorities, BridgeTls, Certificate, ClientCertificates, ListenerTls, Protocol, TlsVersion,
@@ -14,8 +18,9 @@ use crate::broker::transport::{
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// How a bridge gets TLS, in every version of mosquitto.
-pub(crate) const ADD_TLS: &str = "add `bridge_cafile FILE`, with the authority that signed the remote broker's \
-                                  certificate, or on Linux `bridge_capath /etc/ssl/certs` for a well-known authority";
+pub(crate) const ADD_TLS: &str = "add `bridge_cafile FILE`, with the authority that signed the \
+                                  remote broker's certificate, or on Linux `bridge_capath \
+                                  /etc/ssl/certs` for a well-known authority";
 const VERSIONS: &str = "it takes tlsv1.2 or tlsv1.3";
 
 /// The options of one listener or bridge. Those of bridges begin with `bridge_`.
@@ -30,24 +35,25 @@ pub(super) struct TransportOptions {
     crlfile: Option<PathBuf>,
     oldest: TlsVersion,
     require_certificate: bool,
-    /// The line `use_identity_as_username true`, as a mistake without a message.
+    /// The place of `use_identity_as_username true`.
     use_identity: Option<Mistake>,
-    /// The same for `use_subject_as_username`.
+    /// The place of `use_subject_as_username true`.
     use_subject: Option<Mistake>,
+    /// `bridge_insecure`: the remote certificate need not match the host name.
     any_host: bool,
     alpn: Option<String>,
-    /// The first line that asks for TLS, as a mistake without a message.
+    /// The place of the first line that asks for TLS.
     first: Option<Mistake>,
-    /// The same for the line with the certificate or the key.
+    /// The place of the last line that names the certificate or the key.
     of_certificate: Option<Mistake>,
 }
 
-/// Reads the line if it is an option of listeners.
-pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
-    let option = options::find(line.option);
-    let Some(option) = option.filter(|own| own.is_for_tls && own.section != Section::Bridge) else {
+/// Reads the line if it is a TLS option of listeners. Warns if it seems to be meant for a bridge.
+pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool, Mistake> {
+    let Some(option) = options::find(line.option) else { return Ok(false) };
+    if !option.is_for_tls || option.section == Section::Bridge {
         return Ok(false);
-    };
+    }
     let place = reader.mistake(line, Mistake::default());
     let of_bridge = format!("bridge_{}", line.option);
     let listener = reader.listeners.current().map(|listener| listener.line);
@@ -55,14 +61,17 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
         && options::find(&of_bridge).is_some()
     {
         let help = format!(
-            "for the bridge, write `{of_bridge}`, but only if the remote port has TLS; for a listener, move the line \
-             directly below its `listener`; if neither has TLS, remove the line"
+            "for the bridge, write `{of_bridge}`, but only if the remote port has TLS; for a \
+             listener, move the line directly below its `listener`; if neither has TLS, remove \
+             the line"
         );
         // Options such as `certfile` need no `listener` line: they open the default listener.
         if listener.is_none() && option.section == Section::Listener {
             let what = format!("`{}` belongs to a listener, not to this bridge", line.option);
             reader.remarks.clear();
-            reader.stop_twinboard(reader.mistake(line, Mistake::new(what).with_help(help)));
+            reader.reject_unless_for_mosquitto(
+                reader.mistake(line, Mistake::new(what).with_help(help)),
+            );
             return Ok(true);
         }
         let what = format!("`{}` belongs to the listener above, not to this bridge", line.option);
@@ -72,8 +81,9 @@ pub(super) fn read(reader: &mut Reader<'_>, line: &Line<'_>) -> Result<bool, Mis
     Ok(true)
 }
 
-/// Adds a note for each version of TLS that mosquitto refuses when it opens a listener or dials.
-pub(super) fn check_versions(reader: &mut Reader<'_>) {
+/// Adds a note for each version of TLS that mosquitto refuses when it opens a listener or connects
+/// a bridge.
+pub(super) fn check_versions(reader: &mut ConfReader<'_>) {
     for ((section, name), (line, _)) in &reader.order.last {
         if name.ends_with("tls_version")
             && !matches!(line.value.trim_ascii(), "tlsv1.1" | "tlsv1.2" | "tlsv1.3")
@@ -109,11 +119,11 @@ impl TransportOptions {
             }
             // Without TLS, these two have no effect.
             "use_identity_as_username" => {
-                self.use_identity = line.flag().then_some(place);
+                self.use_identity = if line.flag() { Some(place) } else { None };
                 return Ok(());
             }
             "use_subject_as_username" => {
-                self.use_subject = line.flag().then_some(place);
+                self.use_subject = if line.flag() { Some(place) } else { None };
                 return Ok(());
             }
             "tls_use_os_certs" => {
@@ -155,10 +165,10 @@ impl TransportOptions {
 
     /// The line of a certificate without its key, or of a key without its certificate.
     pub(super) fn half_certificate(&self) -> Option<usize> {
-        self.of_certificate
-            .as_ref()
-            .filter(|_| self.certfile.is_some() != self.keyfile.is_some())?
-            .line
+        if self.certfile.is_some() == self.keyfile.is_some() {
+            return None;
+        }
+        self.of_certificate.as_ref()?.line
     }
 
     /// The first line that asks for TLS.
@@ -182,9 +192,11 @@ impl TransportOptions {
             let kind = if has_files { MistakeKind::Invalid } else { MistakeKind::Misleading };
             let what = "a listener with TLS needs a certificate and its key";
             let help = format!(
-                "if all clients of this port use TLS, add {missing}; otherwise, remove the listener's TLS options"
+                "if all clients of this port use TLS, add {missing}; otherwise, remove the \
+                 listener's TLS options"
             );
-            let mistake = fill(self.of_certificate.as_ref().unwrap_or(&first), what, &help);
+            let mistake =
+                misleading_at(self.of_certificate.as_ref().unwrap_or(&first), what, &help);
             return (plain, Some(mistake.with_kind(kind)));
         };
         let certificate = Certificate { chain, key, issuers: self.authorities.file.clone() };
@@ -192,18 +204,20 @@ impl TransportOptions {
         let user = self.use_identity.map(|place| (UserInCertificate::CommonName, place));
         let user = user.or(self.use_subject.map(|place| (UserInCertificate::Subject, place)));
         let mistake = match &user {
-            Some((_, place)) if !self.require_certificate => Some(fill(
+            Some((_, place)) if !self.require_certificate => Some(misleading_at(
                 place,
-                "no client could connect: the user name is to be taken from the client's certificate, but the \
-                 listener does not ask for a certificate",
-                "set `require_certificate` to `true`; without this line, clients need no certificate",
+                "no client could connect: the user name is to be taken from the client's \
+                 certificate, but the listener does not ask for a certificate",
+                "set `require_certificate` to `true`; without this line, clients need no \
+                 certificate",
             )),
             _ if self.require_certificate && self.authorities == Authorities::default() => {
-                Some(fill(
+                Some(misleading_at(
                     &first,
-                    "no client could connect: the listener requires certificates, but does not say which authority \
-                     must have signed them",
-                    "add `cafile FILE`, with the authority that signed the certificates of the clients",
+                    "no client could connect: the listener requires certificates, but does not \
+                     say which authority must have signed them",
+                    "add `cafile FILE`, with the authority that signed the certificates of the \
+                     clients",
                 ))
             }
             _ => None,
@@ -212,11 +226,11 @@ impl TransportOptions {
         let authorities =
             if self.require_certificate { self.authorities } else { Authorities::default() };
         let user = user.map(|(user, _)| user);
-        let clients = (self.require_certificate || user.is_some()).then_some(ClientCertificates {
-            authorities,
-            revoked: self.crlfile,
-            user,
-        });
+        let clients = if self.require_certificate || user.is_some() {
+            Some(ClientCertificates { authorities, revoked: self.crlfile, user })
+        } else {
+            None
+        };
         let tls = Some(ListenerTls { certificate, oldest: self.oldest, clients });
         (Transport { tls, ..plain }, mistake)
     }
@@ -225,11 +239,13 @@ impl TransportOptions {
     pub(super) fn bridge(self) -> Result<Option<BridgeTls>, Mistake> {
         let Some(first) = self.first else { return Ok(None) };
         if self.authorities == Authorities::default() {
-            return Err(fill(
+            return Err(misleading_at(
                 &first,
-                "the bridge would not use TLS, because no option says which certificate authority it trusts",
+                "the bridge would not use TLS, because no option says which certificate \
+                 authority it trusts",
                 &format!(
-                    "if the remote port has no TLS, remove the bridge's TLS options; if it has, {ADD_TLS}"
+                    "if the remote port has no TLS, remove the bridge's TLS options; if it has, \
+                     {ADD_TLS}"
                 ),
             ));
         }
@@ -239,7 +255,7 @@ impl TransportOptions {
             }
             (None, None) => None,
             _ => {
-                return Err(fill(
+                return Err(misleading_at(
                     self.of_certificate.as_ref().unwrap_or(&first),
                     "a certificate of the bridge needs a key, and a key needs a certificate",
                     "give both `bridge_certfile` and `bridge_keyfile`, or neither",
@@ -255,7 +271,8 @@ impl TransportOptions {
         }))
     }
 
-    /// The mistake of options before the first `listener`. It takes the place of mosquitto's refusal in `notes`.
+    /// The mistake for TLS options that belong to no listener. If `notes` already says that
+    /// mosquitto refuses the line, that note is removed.
     pub(super) fn without_listener(self, notes: &mut Vec<Mistake>) -> Option<Mistake> {
         let first = self.first.clone()?;
         let refusal = notes.iter().position(|note| {
@@ -266,12 +283,16 @@ impl TransportOptions {
             None => self.listener().1.map_or(MistakeKind::Misleading, |mistake| mistake.kind),
         };
         let what = "this option is before the `listener` that it belongs to";
-        Some(fill(&first, what, "move it below a `listener` line of this file").with_kind(kind))
+        Some(
+            misleading_at(&first, what, "move it below a `listener` line of this file")
+                .with_kind(kind),
+        )
     }
 }
 
-/// Mosquitto starts with such lines, and uses no TLS or lets no client in. Twinboard's broker does not start.
-fn fill(place: &Mistake, what: &str, help: &str) -> Mistake {
+/// Gives a place its message. The kind is `Misleading`, because mosquitto starts with such lines,
+/// but then uses no TLS or lets no client in.
+fn misleading_at(place: &Mistake, what: &str, help: &str) -> Mistake {
     Mistake {
         kind: MistakeKind::Misleading,
         message: what.to_owned(),

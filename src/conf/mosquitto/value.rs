@@ -1,7 +1,9 @@
-//! Mosquitto's rules for words, numbers and texts. It knows no option. [mosquitto 2.1.2, `src/conf.c`]
+//! Checks the value of a config option by mosquitto's rules for words, numbers and texts. The table
+//! of options gives each option its [`Kind`] of value. [mosquitto 2.1.2, `src/conf.c`]
 //!
-//! Only spaces separate words, and words behind the last one that is needed are ignored. A text is the whole rest of
-//! the line, with quotes and comments. Most numbers must be whole words; of some, only the first digits count.
+//! Only spaces separate words, and words behind the last one that is needed are ignored. A text is
+//! the whole rest of the line, with quotes and comments. Most numbers must be whole words; of some,
+//! only the first digits count.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -13,28 +15,28 @@ use crate::conf::error::Mistake;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Flag,
-    /// With the least and the greatest one.
+    /// A number between a minimum and a maximum, both included.
     Number(i64, i64),
-    /// Twinboard's broker takes numbers that mosquitto refuses.
+    /// A number for which Twinboard's `own` range is wider than mosquitto's.
     WiderNumber {
         mosquitto: (i64, i64),
         own: (i64, i64),
     },
-    /// So many numbers above 0.
+    /// This many numbers, each above 0.
     Numbers(usize),
-    /// The first digits of a word.
+    /// A number of which only the leading digits count: `10MB` is 10.
     LooseNumber,
     Word,
     Choice(&'static [&'static str]),
-    /// Nothing else may be in the line, not even a second space.
+    /// Like `Choice`, but nothing else may be in the line, not even a second space.
     WholeChoice(&'static [&'static str]),
     Text,
     ShortText,
     Sha1,
     Path(Content),
-    /// Words of this form. The reader of the option takes them apart.
+    /// Words that the option's own parser takes apart. The text describes their form in messages.
     Words(&'static str),
-    /// Mosquitto does not look at it.
+    /// A value that mosquitto does not look at. It may be missing.
     Anything,
 }
 
@@ -43,6 +45,7 @@ pub(crate) enum Kind {
 pub(crate) enum Content {
     Certificates,
     Key,
+    /// A certificate revocation list.
     Revoked,
     /// A folder of certificates.
     Folder,
@@ -51,21 +54,24 @@ pub(crate) enum Content {
     OutputFolder,
 }
 
-/// The length of a [`Kind::ShortText`], in bytes.
+/// The maximum length of a [`Kind::ShortText`], in bytes.
 const SHORT_TEXT: usize = 50;
 
-/// What mosquitto refuses in a line that Twinboard can read, and what it reads otherwise than it is meant.
+/// Problems of a line that do not stop Twinboard's broker: mosquitto refuses the line, or reads it
+/// differently from how it is meant.
 pub(super) type Remarks = Vec<Mistake>;
 
 impl Kind {
-    /// The part of the line that is its value. `raw` is the line with the spaces around it.
+    /// Checks that the line has a value of this kind, and returns the part that mosquitto uses.
+    /// `raw` is the line with the spaces around it.
     pub(super) fn read<'a>(
         self,
         line: &Line<'a>,
         raw: &str,
         remarks: &mut Remarks,
     ) -> Result<&'a str, Mistake> {
-        let (option, text) = (line.option, line.value.trim_ascii());
+        let option = line.option;
+        let text = line.value.trim_ascii();
         let word = line.all_words().next().unwrap_or_default();
         let is_comment = word.starts_with('#') && matches!(self, Self::Flag | Self::Number(..));
         if (text.is_empty() || is_comment) && self != Self::Anything {
@@ -82,9 +88,10 @@ impl Kind {
                 let is_valid =
                     |word: &&str| parse_in_range::<i32>(option, word, &(1..=i64::MAX)).is_ok();
                 let is_complete = words.len() == count && words.iter().all(is_valid);
-                return is_complete
-                    .then_some(text)
-                    .ok_or_else(|| Mistake::new(format!("`{option}` takes {self}")));
+                if !is_complete {
+                    return Err(Mistake::new(format!("`{option}` takes {self}")));
+                }
+                return Ok(text);
             }
             Self::Flag if !matches!(word, "true" | "false" | "1" | "0") => {
                 return Err(Mistake::new(format!("`{option}` takes {self}, not `{word}`")));
@@ -94,7 +101,7 @@ impl Kind {
                     .with_help(format!("it takes {self}")));
             }
             Self::WholeChoice(_) => {
-                remarks.extend(more_than(raw, option, word));
+                remarks.extend(surplus_text_remark(raw, option, word));
                 return Ok(word);
             }
             Self::Number(least, most) | Self::WiderNumber { own: (least, most), .. } => {
@@ -104,18 +111,16 @@ impl Kind {
                         format!("`{word}` is read as {number}: a leading 0 means an octal number");
                     remarks.push(Mistake::misleading(what, "leave out the 0"));
                 }
-                if let Self::WiderNumber { mosquitto: (least, most), .. } = self {
-                    remarks.extend(
-                        parse_in_range::<i64>(option, word, &(least..=most))
-                            .err()
-                            .map(Mistake::only_in_mosquitto),
-                    );
+                if let Self::WiderNumber { mosquitto: (least, most), .. } = self
+                    && let Err(mistake) = parse_in_range::<i64>(option, word, &(least..=most))
+                {
+                    remarks.push(mistake.only_in_mosquitto());
                 }
             }
             Self::LooseNumber => drop(loose_number::<i64>(option, word, &(0..=i64::MAX), remarks)?),
             Self::Flag | Self::Word | Self::Choice(_) => {}
         }
-        remarks.extend(ignored(line.words().nth(1)));
+        remarks.extend(extra_word_remark(line.words().nth(1)));
         Ok(word)
     }
 
@@ -136,7 +141,7 @@ impl Kind {
         } else if text.contains(char::is_control) && !option.ends_with("plugin") {
             remarks.push(Mistake::refused("the value has a control character", "remove it"));
         } else {
-            remarks.extend(decoration(text));
+            remarks.extend(quotes_or_comment_remark(text));
         }
         Ok(text)
     }
@@ -169,15 +174,16 @@ impl fmt::Display for Kind {
 }
 
 /// The remark about a line that must have only the option, one space and the value.
-pub(super) fn more_than(raw: &str, option: &str, value: &str) -> Option<Mistake> {
-    (raw.trim_start_matches(' ') != format!("{option} {value}")).then(|| {
-        let what = format!("spaces and comments in this line belong to the value of `{option}`");
-        Mistake::refused(what, format!("write only `{option} {value}`"))
-    })
+pub(super) fn surplus_text_remark(raw: &str, option: &str, value: &str) -> Option<Mistake> {
+    if raw.trim_start_matches(' ') == format!("{option} {value}") {
+        return None;
+    }
+    let what = format!("spaces and comments in this line belong to the value of `{option}`");
+    Some(Mistake::refused(what, format!("write only `{option} {value}`")))
 }
 
 /// The remark about quotes or a comment that become a part of a text. It does not show the text.
-pub(super) fn decoration(text: &str) -> Option<Mistake> {
+pub(super) fn quotes_or_comment_remark(text: &str) -> Option<Mistake> {
     let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
     if text.contains(" #") {
         Some(Mistake::misleading(
@@ -197,7 +203,7 @@ pub(super) fn decoration(text: &str) -> Option<Mistake> {
 }
 
 /// The remark about a word behind the value, if there is one.
-pub(super) fn ignored(word: Option<&str>) -> Option<Mistake> {
+pub(super) fn extra_word_remark(word: Option<&str>) -> Option<Mistake> {
     let word =
         word.map(str::trim_ascii).filter(|word| !word.is_empty() && !word.starts_with('#'))?;
     Some(Mistake::misleading(
@@ -214,13 +220,18 @@ pub(super) fn parse_in_range<T: TryFrom<i64>>(
 ) -> Result<T, Mistake> {
     let number = whole_number(word)
         .ok_or_else(|| Mistake::new(format!("`{what}` takes a number, not `{word}`")))?;
-    T::try_from(number).ok().filter(|_| range.contains(&number)).ok_or_else(|| {
-        let (least, most) = (range.start(), range.end());
-        Mistake::new(format!("`{what}` must be from {least} to {most}, not {number}"))
-    })
+    if range.contains(&number)
+        && let Ok(result) = T::try_from(number)
+    {
+        return Ok(result);
+    }
+    let least = range.start();
+    let most = range.end();
+    Err(Mistake::new(format!("`{what}` must be from {least} to {most}, not {number}")))
 }
 
-/// The same where only the first digits count.
+/// Like [`parse_in_range`], for a number of which mosquitto reads only the leading digits. Adds a
+/// remark if the word has more than those.
 pub(super) fn loose_number<T: TryFrom<i64>>(
     what: &str,
     word: &str,
@@ -236,13 +247,17 @@ pub(super) fn loose_number<T: TryFrom<i64>>(
         }
         _ => "write the number with decimal digits only",
     };
-    let Some(result) = T::try_from(number).ok().filter(|_| range.contains(&number)) else {
-        return parse_in_range(what, word, range)
-            .inspect(|_| remarks.push(Mistake::refused(read_as(), help)));
-    };
-    if word.trim_ascii().parse() != Ok(number) {
-        remarks.push(Mistake::misleading(read_as(), help));
+    if range.contains(&number)
+        && let Ok(result) = T::try_from(number)
+    {
+        if word.trim_ascii().parse() != Ok(number) {
+            remarks.push(Mistake::misleading(read_as(), help));
+        }
+        return Ok(result);
     }
+    // The whole word may still be in range: mosquitto reads `0x10` as 0, but it means 16.
+    let result = parse_in_range(what, word, range)?;
+    remarks.push(Mistake::refused(read_as(), help));
     Ok(result)
 }
 
@@ -266,7 +281,10 @@ pub(super) fn whole_number(word: &str) -> Option<i64> {
         None if digits.starts_with('0') => (digits, 8),
         None => (digits, 10),
     };
-    let number =
-        i64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with(['-', '+']))?;
+    // `from_str_radix` would accept a second sign.
+    if digits.starts_with(['-', '+']) {
+        return None;
+    }
+    let number = i64::from_str_radix(digits, radix).ok()?;
     Some(if word.starts_with('-') { -number } else { number })
 }

@@ -1,5 +1,17 @@
-//! Parses password files and access lists. It knows no conf file. [mosquitto 2.1.2, `plugins/password-file` and
-//! `plugins/acl-file`]
+//! Parses and writes mosquitto's password files and ACL files.
+//! [mosquitto 2.1.2, `plugins/password-file` and `plugins/acl-file`]
+//!
+//! ```text
+//! password file       ACL file
+//! ann:$7$101$…        topic read public/#     for clients without a user name
+//!                     pattern write %u/#      for every client
+//!                     user ann
+//!                     topic sensors/#         for ann
+//! ```
+//!
+//! Besides invalid lines, the parsers report *remarks*: lines that mosquitto refuses although their
+//! meaning is clear, and lines that do not do what they seem to do. Each report has its line
+//! number, and the caller adds the file's name.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +19,7 @@ use crate::broker::acl::{Acl, Permission, Rule};
 use crate::broker::password::{PasswordHash, Users};
 use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::error::Mistake;
-use crate::conf::mosquitto::value::{Remarks, decoration};
+use crate::conf::mosquitto::value::{Remarks, quotes_or_comment_remark};
 use crate::mqtt::Filter;
 
 const PERMISSIONS: [(&str, Permission); 4] = [
@@ -17,9 +29,11 @@ const PERMISSIONS: [(&str, Permission); 4] = [
     ("deny", Permission::Deny),
 ];
 
-/// The users of a password file, and remarks with the numbers of their lines. They show no password.
+/// Parses a password file. No remark quotes its line, which could contain a password.
 pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
-    let (mut users, mut remarks, mut lines) = (Users::new(), Vec::new(), BTreeMap::new());
+    let mut users = Users::new();
+    let mut remarks = Vec::new();
+    let mut lines = BTreeMap::new();
     let new_password = "give the user a password with `mosquitto_passwd FILE USER`";
     for (raw, number) in text.lines().zip(1..) {
         let mut remark = |remark| remarks.push(Mistake { line: Some(number), ..remark });
@@ -45,29 +59,30 @@ pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
             remark(Mistake::refused("this line has no user name", "remove it"));
         } else if parsed.is_none() || hash != hash.trim() {
             let what = format!(
-                "the user `{name}` cannot connect: the line has no password hash from `mosquitto_passwd`"
+                "the user `{name}` cannot connect: the line has no password hash from \
+                 `mosquitto_passwd`"
             );
             remark(
                 Mistake::refused(what, new_password).with_cause(first_odd(raw.trim_ascii_end())),
             );
         } else if let Some(odd) = first_odd_in(raw, written) {
-            remark(
-                Mistake::misleading(
-                    format!("with mosquitto, `{name}` cannot log in, because the name in this line contains \
-                         invisible characters"),
-                    "",
-                )
-                .with_cause(Some(odd)),
+            let what = format!(
+                "with mosquitto, `{name}` cannot log in, because the name in this line contains \
+                         invisible characters"
             );
+            remark(Mistake::misleading(what, "").with_cause(Some(odd)));
         }
-        users.extend(parsed.map(|hash| (name.to_owned(), hash)));
+        if let Some(hash) = parsed {
+            users.insert(name.to_owned(), hash);
+        }
     }
     (users, remarks)
 }
 
-/// The rules of an access list, and its mistakes and remarks with the numbers of their lines.
+/// Parses an ACL file. Returns its valid rules, and its mistakes and remarks in one list.
 pub(crate) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
-    let (mut acl, mut mistakes) = (Acl::default(), Vec::new());
+    let mut acl = Acl::default();
+    let mut mistakes = Vec::new();
     let mut user: Option<String> = None;
     // Whether no empty line and no comment came since a `user` line.
     let mut is_below_user = false;
@@ -80,7 +95,7 @@ pub(crate) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
         let line = unmarked.trim();
         let (word, rest) =
             line.split_once(' ').map_or((line, ""), |(word, rest)| (word, rest.trim()));
-        // Other lines may be those of a password file: `name:password`.
+        // An unknown line may be `name:password` from a password file, so only its start is shown.
         let is_known = matches!(word, "user" | "topic" | "pattern");
         let shown = if is_known { line } else { line.split([':', '=']).next().unwrap_or_default() };
         is_below_user |= word == "user";
@@ -91,9 +106,9 @@ pub(crate) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
                     .with_help("remove the spaces before it"))
             }
             "user" if rest.is_empty() => Err(Mistake::new("`user` needs a name")),
-            "user" => Ok(decoration(user.insert(rest.to_owned()))),
+            "user" => Ok(quotes_or_comment_remark(user.insert(rest.to_owned()))),
             "topic" | "pattern" => parse_rule(rest).map(|rule| {
-                let owner = user.as_deref().filter(|_| is_below_user && word == "pattern");
+                let owner = if is_below_user && word == "pattern" { user.as_deref() } else { None };
                 let remark = misread(&rule, word, rest)
                     .or_else(|| pattern_below_user(&rule, owner?))
                     .or_else(|| write_to_sys(&rule));
@@ -122,35 +137,39 @@ pub(crate) fn parse_acl(text: &str) -> (Acl, Vec<Mistake>) {
             )),
             Ok(remark) => remark,
         };
-        mistakes.extend(found.map(|found| Mistake {
-            line: Some(number),
-            text: shown.to_owned(),
-            ..found.with_cause(odd)
-        }));
+        if let Some(found) = found {
+            mistakes.push(Mistake {
+                line: Some(number),
+                text: shown.to_owned(),
+                ..found.with_cause(odd)
+            });
+        }
     }
     (acl, mistakes)
 }
 
 /// The lines of a password file with which a user can log in.
 pub(crate) fn usable_users(text: &str) -> String {
-    let users = text.lines().filter_map(|line| {
-        Some((parse_users(line).0.pop_first()?.0, line.split(':').nth(1)?.trim()))
-    });
-    users
-        .filter(|(name, _)| !name.is_empty())
-        .collect::<BTreeMap<_, _>>()
-        .iter()
-        .map(|(name, hash)| format!("{name}:{hash}\n"))
-        .collect()
+    let mut hashes = BTreeMap::new();
+    for line in text.lines() {
+        let (mut users, _remarks) = parse_users(line);
+        if let Some((name, _)) = users.pop_first()
+            && !name.is_empty()
+            && let Some(hash) = line.split(':').nth(1)
+        {
+            hashes.insert(name, hash.trim());
+        }
+    }
+    hashes.iter().map(|(name, hash)| format!("{name}:{hash}\n")).collect()
 }
 
-/// An access list as a file.
+/// Writes an ACL in the format that [`parse_acl`] reads.
 pub(crate) fn acl_text(acl: &Acl) -> String {
     let lines = |start: &str, rules: &[Rule]| -> String {
         let word = |rule: &Rule| {
             PERMISSIONS
                 .iter()
-                .find(|(_, known)| *known == rule.permission)
+                .find(|(_, permission)| *permission == rule.permission)
                 .map_or("", |(word, _)| *word)
         };
         rules.iter().map(|rule| format!("{start} {} {}\n", word(rule), rule.filter)).collect()
@@ -164,43 +183,50 @@ pub(crate) fn acl_text(acl: &Acl) -> String {
 }
 
 fn permission(word: &str) -> Option<Permission> {
-    PERMISSIONS.iter().find(|(known, _)| *known == word).map(|(_, permission)| *permission)
+    PERMISSIONS.iter().find(|(name, _)| *name == word).map(|(_, permission)| *permission)
 }
 
-/// Parses `[read|write|readwrite|deny] filter`. A filter may have spaces only after one of these words.
+/// Parses `[read|write|readwrite|deny] filter`. A filter may have spaces only after one of these
+/// words.
 fn parse_rule(text: &str) -> Result<Rule, Mistake> {
     let (word, filter) =
         text.split_once(' ').map_or(("readwrite", text), |(word, rest)| (word, rest.trim()));
-    let permission = permission(word).ok_or_else(|| {
-        Mistake::new(format!("`{word}` is not a kind of access"))
-            .with_help("write `read`, `write`, `readwrite` or `deny`, and then only the topic; a user's name belongs in \
-                 a line `user NAME` above its rules")
-    })?;
+    let Some(permission) = permission(word) else {
+        let help = "write `read`, `write`, `readwrite` or `deny`, and then only the topic; a \
+                    user's name belongs in a line `user NAME` above its rules";
+        return Err(Mistake::new(format!("`{word}` is not a kind of access")).with_help(help));
+    };
     let filter = Filter::parse(filter).map_err(|why| {
         if filter.contains('\t') && Filter::parse(&filter.replace('\t', " ")).is_ok() {
             return Mistake::misleading("this rule matches no topic", "");
         }
-        let help = filter.contains(" #").then(|| "give the comment a line of its own".to_owned());
-        Mistake { help, ..Mistake::new(format!("`{filter}` is not a valid topic filter: {why}")) }
+        let mistake = Mistake::new(format!("`{filter}` is not a valid topic filter: {why}"));
+        if filter.contains(" #") {
+            mistake.with_help("give the comment a line of its own")
+        } else {
+            mistake
+        }
     })?;
     Ok(Rule { permission, filter })
 }
 
-/// The remark about a rule that matches other topics than it seems to. `text` follows the line's first `word`.
+/// The remark about a rule that matches other topics than it seems to. `text` follows the line's
+/// first `word`.
 fn misread(rule: &Rule, word: &str, text: &str) -> Option<Mistake> {
-    let mut named =
+    let mut placeholders =
         rule.filter.levels().filter(|level| level.contains("%c") || level.contains("%u"));
     if permission(text).is_some() {
         Some(Mistake::misleading(
             format!("`{text}` is read as the topic"),
             format!("add the topic: `{word} {text} #`"),
         ))
-    } else if word == "topic" && named.next().is_some() {
+    } else if word == "topic" && placeholders.next().is_some() {
         Some(Mistake::misleading(
             "`%c` and `%u` are replaced only in a `pattern`",
-            "write the name itself; with `pattern` in place of `topic`, every client gets this right",
+            "write the name itself; with `pattern` in place of `topic`, every client gets this \
+             right",
         ))
-    } else if named.any(|level| level.len() > 2) {
+    } else if placeholders.any(|level| level.len() > 2) {
         Some(Mistake::misleading(
             "`%c` and `%u` stand for a whole level of the topic",
             "write them between two `/`: `pattern write sensors/%u/data`",
@@ -211,20 +237,19 @@ fn misread(rule: &Rule, word: &str, text: &str) -> Option<Mistake> {
             "write `+` for one level, or `#` for all further ones; the rule then applies to them",
         ))
     } else {
-        decoration(rule.filter.as_str())
+        quotes_or_comment_remark(rule.filter.as_str())
     }
 }
 
 /// The remark about a `pattern` that seems to be for this user alone.
 fn pattern_below_user(rule: &Rule, user: &str) -> Option<Mistake> {
     let filter = rule.filter.as_str();
-    (!filter.contains("%c") && !filter.contains("%u")).then(|| {
-        let what = format!("a `pattern` applies to every client, and not only to `{user}`");
-        Mistake::misleading(
-            what,
-            "write `topic` in place of `pattern`, or move it above the first `user`",
-        )
-    })
+    if filter.contains("%c") || filter.contains("%u") {
+        return None;
+    }
+    let what = format!("a `pattern` applies to every client, and not only to `{user}`");
+    let help = "write `topic` in place of `pattern`, or move it above the first `user`";
+    Some(Mistake::misleading(what, help))
 }
 
 /// The remark about a `write` rule for topics on which no client can publish.
@@ -233,8 +258,9 @@ fn write_to_sys(rule: &Rule) -> Option<Mistake> {
     let mut levels = rule.filter.levels().zip(["$SYS", "broker", "connection"]);
     let is_reserved = rule.filter.as_str().starts_with("$SYS/")
         && levels.any(|(level, state)| ![state, "+", "#"].contains(&level));
-    (rule.permission == Permission::Write && is_reserved).then(|| {
-        let what = "only the broker itself publishes there, whatever this file allows";
-        Mistake::misleading(what, "remove this line, and choose a topic outside `$SYS`")
-    })
+    if rule.permission != Permission::Write || !is_reserved {
+        return None;
+    }
+    let what = "only the broker itself publishes there, whatever this file allows";
+    Some(Mistake::misleading(what, "remove this line, and choose a topic outside `$SYS`"))
 }
