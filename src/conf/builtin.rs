@@ -1,5 +1,6 @@
-//! The scenarios that are compiled into the program, so that it runs from any folder. Their files
-//! are in the repository's folder `broker-configs`.
+//! The scenarios and lessons that are compiled into the program, so that it runs from any folder. A
+//! scenario describes a system: a `scenario.toml`, and a config file for each broker. In the
+//! repository, the files are in `broker-configs` and `assets/lessons`.
 
 /// The names of the built-in scenarios.
 pub const NAMES: &[&str] = &[
@@ -16,7 +17,8 @@ pub const NAMES: &[&str] = &[
 /// The scenario that a user starts with, to make one of their own.
 pub const TEMPLATE: &str = "new";
 
-/// The exercise with a Python script. Its script must be on a disk, so only `twinboard new` offers it.
+/// The exercise with a Python script. Its script must be on a disk, so only `twinboard new` offers
+/// it.
 pub(crate) const OWN_PROGRAM: &str = "own-program";
 
 /// The scenario without boards, for a system that is built by hand.
@@ -53,7 +55,7 @@ pub const LESSONS: &[(&str, Files)] = &[
     lesson!("false-defaults": "lesson.md" "scenario.toml" "board1.conf" "board2.conf"),
 ];
 
-/// The files of a scenario.
+/// The files of the built-in scenario with this name.
 pub(crate) fn texts(name: &str) -> Option<Files> {
     macro_rules! files {
         ($folder:literal: $($file:literal)*) => {
@@ -139,7 +141,9 @@ mod tests {
             .scenario
             .boards
             .iter()
-            .map(|board| board.programs.iter().map(|own| own.setup.kind.name).collect::<Vec<_>>())
+            .map(|board| {
+                board.programs.iter().map(|program| program.setup.kind.name).collect::<Vec<_>>()
+            })
             .collect();
         assert_eq!(kinds, [vec!["card1"], vec!["card2", "display"]]);
     }

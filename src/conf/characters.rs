@@ -1,5 +1,6 @@
-//! Names the characters that editors, chats and web pages put into a text, and that only look right. It knows no
-//! file format.
+//! Finds the characters that editors, chats and web pages put into a text, and that look right but
+//! are not: typographic quotes, no-break spaces, byte order marks. The parsers use it to explain
+//! why a line that seems correct is refused, as in "column 9 has a tab".
 
 /// The byte order mark, with which editors on Windows begin a file.
 pub(crate) const MARK: char = '\u{feff}';
@@ -8,10 +9,10 @@ pub(super) fn is_typographic_quote(letter: char) -> bool {
     matches!(letter, '“' | '”' | '„' | '‘' | '’' | '‚' | '«' | '»')
 }
 
-/// A character that only looks right.
+/// The description of an *odd* character: one that is invisible, or looks like another one.
 #[derive(Debug, Clone)]
 pub(crate) struct Odd {
-    /// "column 3 has a tab".
+    /// Where the character is and what it is, such as "column 3 has a tab".
     pub what: String,
     pub advice: &'static str,
 }
@@ -51,12 +52,13 @@ pub(super) fn describe(index: usize, letter: char) -> Option<Odd> {
     Some(Odd { what: format!("column {} has {name}", index + 1), advice })
 }
 
-/// The same for the first such character of a line.
+/// Describes the first odd character of a line.
 pub(crate) fn first_odd(line: &str) -> Option<Odd> {
     first_odd_in(line, line)
 }
 
-/// The same for the first one in `part`, which is a slice of `line`.
+/// Describes the first odd character in `part`. That must be a slice of `line`, because the column
+/// is computed from the addresses of the two.
 pub(super) fn first_odd_in(line: &str, part: &str) -> Option<Odd> {
     if part.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
         return None;

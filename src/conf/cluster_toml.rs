@@ -1,5 +1,5 @@
-//! Reads the file of a cluster's node in TOML, as VibeMQ has it, by writing it as a
-//! `mosquitto.conf`.
+//! Reads the TOML config file of a cluster node, in the format of the broker VibeMQ. The file is
+//! translated into a `mosquitto.conf`, which the usual parser then reads.
 //!
 //! ```text
 //! [server]                          listener 7947 0.0.0.0
@@ -11,7 +11,8 @@
 //! seeds = ["node1:7946"]
 //! ```
 //!
-//! Everything else is ignored with a warning, unless that could let in clients that the file is meant to keep out.
+//! Everything else is ignored with a warning, unless that could let in clients that the file is
+//! meant to keep out.
 
 use core::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -23,16 +24,24 @@ use super::mosquitto::{DEFAULT_PORT, GOSSIP_PORT};
 use super::nearest::nearest;
 use super::{MistakeKind, toml_error};
 
-/// The keys of [`File`], [`Server`] and [`Node`].
+/// The keys of [`NodeFile`], [`ServerTable`] and [`ClusterTable`].
 const FILE_KEYS: &[&str] = &["server", "cluster"];
 const SERVER_KEYS: &[&str] = &["bind"];
-const NODE_KEYS: &[&str] = &["enabled", "node_id", "gossip_addr", "peer_addr", "seeds", "secret"];
+const CLUSTER_KEYS: &[&str] =
+    &["enabled", "node_id", "gossip_addr", "peer_addr", "seeds", "secret"];
 
-/// Sections that restrict clients, each with the option of `mosquitto.conf` that does the same, and the
-/// variable that switches it on in VibeMQ.
-const LOCKS: [(&str, &str, &str); 2] = [
-    ("auth", "password_file", "VIBEMQ__AUTH__ENABLED"),
-    ("acl", "acl_file", "VIBEMQ__ACL__ENABLED"),
+/// A section of VibeMQ that restricts clients, and that Twinboard cannot enforce.
+struct SecuritySection {
+    name: &'static str,
+    /// The option of `mosquitto.conf` that does the same.
+    option: &'static str,
+    /// The environment variable that enables the section in VibeMQ.
+    switch: &'static str,
+}
+
+const SECURITY_SECTIONS: [SecuritySection; 2] = [
+    SecuritySection { name: "auth", option: "password_file", switch: "VIBEMQ__AUTH__ENABLED" },
+    SecuritySection { name: "acl", option: "acl_file", switch: "VIBEMQ__ACL__ENABLED" },
 ];
 
 /// What a user has to know about some of the ignored keys.
@@ -48,20 +57,21 @@ const ADVICE: &[(&str, &str)] = &[
 ];
 
 #[derive(Deserialize)]
-struct File {
-    server: Option<Server>,
+struct NodeFile {
+    server: Option<ServerTable>,
     #[serde(default)]
-    cluster: Vec<Node>,
+    cluster: Vec<ClusterTable>,
 }
 
 #[derive(Deserialize)]
-struct Server {
+struct ServerTable {
     /// Where clients connect.
     bind: Option<SocketAddr>,
 }
 
+/// `[[cluster]]`: how this node joins the others.
 #[derive(Deserialize)]
-struct Node {
+struct ClusterTable {
     #[serde(default = "yes")]
     enabled: bool,
     #[serde(rename = "node_id")]
@@ -83,8 +93,8 @@ fn gossip_address() -> SocketAddr {
     (Ipv4Addr::UNSPECIFIED, GOSSIP_PORT).into()
 }
 
-/// The same as a `mosquitto.conf`, and a warning for each key that is ignored. `variable` gives the value of a
-/// variable of the environment.
+/// Translates the file into the text of a `mosquitto.conf`, with a warning for each key that is
+/// ignored. `variable` looks up an environment variable.
 ///
 /// # Errors
 /// When it is not the TOML file of a node, or asks for passwords or an ACL.
@@ -93,15 +103,15 @@ pub(crate) fn as_conf(
     text: &str,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<(String, Vec<Mistake>), Mistake> {
-    let text = &fill_in(text, &variable);
-    let File { server, cluster } = toml_error::parse(file, text)?;
+    let text = &expand_variables(text, &variable);
+    let NodeFile { server, cluster } = toml_error::parse(file, text)?;
     if server.is_none() && cluster.is_empty() {
         let help = "a node's TOML file has `[server]` or `[[cluster]]`";
         return Err(Mistake::of_file(file, "this is not the config file of a cluster node", help));
     }
-    for (section, option, name) in LOCKS {
-        if variable(name).is_some_and(|value| value != "false") {
-            let what = format!("`{name}` is set, and Twinboard does not support `[{section}]`");
+    for SecuritySection { name, option, switch } in SECURITY_SECTIONS {
+        if variable(switch).is_some_and(|value| value != "false") {
+            let what = format!("`{switch}` is set, and Twinboard does not support `[{name}]`");
             return Err(Mistake::of_file(file, what, use_instead(option)));
         }
     }
@@ -117,7 +127,7 @@ pub(crate) fn as_conf(
     Ok((lines.join("\n"), others.warnings))
 }
 
-fn conf_lines(bind: Option<SocketAddr>, node: Option<Node>) -> Vec<String> {
+fn conf_lines(bind: Option<SocketAddr>, node: Option<ClusterTable>) -> Vec<String> {
     let listener = |address: SocketAddr| match address.ip() {
         // This address also stands for those of IPv4.
         ip if ip == Ipv6Addr::UNSPECIFIED => format!("listener {}", address.port()),
@@ -129,25 +139,30 @@ fn conf_lines(bind: Option<SocketAddr>, node: Option<Node>) -> Vec<String> {
     if let Some(address) = node.peer_addr {
         lines.insert(0, listener(address));
     }
-    let gossip = format!("{} {}", node.gossip_addr.port(), node.gossip_addr.ip());
-    let id = node.id.filter(|id| !id.is_empty()).map(|id| id.replace(['_', ' '], "-"));
-    let options = [
-        ("cluster_listener", Some(gossip)),
-        ("cluster_node", id),
-        ("cluster_seeds", Some(node.seeds.join(" ")).filter(|seeds| !seeds.trim().is_empty())),
-        ("cluster_secret", node.secret),
-    ];
-    let given = options.into_iter().filter_map(|(name, value)| Some((name, value?)));
-    lines.extend(given.map(|(name, value)| format!("{name} {value}")));
+    lines.push(format!("cluster_listener {} {}", node.gossip_addr.port(), node.gossip_addr.ip()));
+    if let Some(id) = node.id
+        && !id.is_empty()
+    {
+        lines.push(format!("cluster_node {}", id.replace(['_', ' '], "-")));
+    }
+    let seeds = node.seeds.join(" ");
+    if !seeds.trim().is_empty() {
+        lines.push(format!("cluster_seeds {seeds}"));
+    }
+    if let Some(secret) = node.secret {
+        lines.push(format!("cluster_secret {secret}"));
+    }
     lines
 }
 
 /// Replaces `${NAME}` and `${NAME:-DEFAULT}`. A variable without a value and a default is empty.
-fn fill_in(text: &str, variable: impl Fn(&str) -> Option<String>) -> String {
+fn expand_variables(text: &str, variable: impl Fn(&str) -> Option<String>) -> String {
     let mut parts = text.split("${");
     let mut filled = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        if let Some((inside, rest)) = part.split_once('}').filter(|(own, _)| !own.contains('\n')) {
+        if let Some((inside, rest)) = part.split_once('}')
+            && !inside.contains('\n')
+        {
             let (name, default) = inside.split_once(":-").unwrap_or((inside, ""));
             filled.extend([variable(name).as_deref().unwrap_or(default), rest]);
         } else {
@@ -178,7 +193,7 @@ impl OtherKeys<'_> {
         let nodes = root.get("cluster").and_then(|nodes| nodes.get_ref().as_array());
         let mut nodes = nodes.into_iter().flatten();
         if let Some(node) = nodes.next().and_then(|node| node.get_ref().as_table()) {
-            self.check_table(node, "cluster.", NODE_KEYS)?;
+            self.check_table(node, "cluster.", CLUSTER_KEYS)?;
         }
         if let Some(second) = nodes.next() {
             let what = "only the first `[[cluster]]` is read".to_owned();
@@ -191,25 +206,42 @@ impl OtherKeys<'_> {
         &mut self,
         table: &DeTable<'_>,
         path: &str,
-        read: &[&str],
+        supported_keys: &[&str],
     ) -> Result<(), Mistake> {
-        for (key, value) in table.iter().filter(|(key, _)| !read.contains(&&**key.get_ref())) {
-            let (at, key, value) = (key.span().start, &**key.get_ref(), value.get_ref());
+        for (key, value) in
+            table.iter().filter(|(key, _)| !supported_keys.contains(&&**key.get_ref()))
+        {
+            let at = key.span().start;
+            let key = &**key.get_ref();
+            let value = value.get_ref();
             let key_shown = key.escape_debug();
             let name = match value {
                 DeValue::Table(_) => format!("`[{path}{key_shown}]`"),
                 _ => format!("`{path}{key_shown}`"),
             };
-            let advice = ADVICE.iter().find(|(known, _)| *known == key).map(|(_, advice)| *advice);
+            let advice = ADVICE
+                .iter()
+                .find(|(ignored_key, _)| *ignored_key == key)
+                .map(|(_, advice)| *advice);
             let lower = key.to_lowercase();
-            let lock = LOCKS.iter().find(|(section, ..)| lower.starts_with(section));
-            if let Some((what, (_, option, _))) = lock_problem(value).zip(lock) {
-                return Err(self.mistake(at, format!("{name} {what}"), use_instead(option)));
+            if let Some(section) =
+                SECURITY_SECTIONS.iter().find(|section| lower.starts_with(section.name))
+                && let Some(what) = security_problem(value)
+            {
+                return Err(self.mistake(
+                    at,
+                    format!("{name} {what}"),
+                    use_instead(section.option),
+                ));
             }
-            // A mistyped `bind`, `secret` or `auth` would leave the node more open than it is meant to be.
-            let locks = LOCKS.iter().filter(|_| value.is_table()).map(|(section, ..)| *section);
-            if let Some(meant) =
-                nearest(&lower, read.iter().copied().chain(locks)).filter(|_| advice.is_none())
+            // A mistyped `bind`, `secret` or `auth` would leave the node more open than it is meant
+            // to be.
+            let mut candidates = supported_keys.to_vec();
+            if value.is_table() {
+                candidates.extend(SECURITY_SECTIONS.map(|section| section.name));
+            }
+            if advice.is_none()
+                && let Some(meant) = nearest(&lower, candidates)
             {
                 let help = format!("did you mean `{meant}`?");
                 return Err(self.mistake(at, format!("{name} is not known"), help));
@@ -225,15 +257,16 @@ impl OtherKeys<'_> {
         self.warnings.push(warning.with_kind(MistakeKind::Unsupported));
     }
 
-    /// `at` counts the bytes of the text. The line is not quoted, because it may have a password.
+    /// A mistake at the byte offset `at`. The line is not quoted, because it may have a password.
     fn mistake(&self, at: usize, what: String, help: String) -> Mistake {
         let line = self.text[..at].matches('\n').count() + 1;
         Mistake { line: Some(line), ..Mistake::of_file(self.file, what, help) }
     }
 }
 
-/// Why the node must not start with this `[auth]` or `[acl]`; none if it is certain to restrict nobody.
-fn lock_problem(section: &DeValue<'_>) -> Option<&'static str> {
+/// Why the node must not start with this `[auth]` or `[acl]`; none if it is certain to restrict
+/// nobody.
+fn security_problem(section: &DeValue<'_>) -> Option<&'static str> {
     let Some(table) = section.as_table() else {
         return Some("must be a section with `enabled = false`");
     };
@@ -245,8 +278,10 @@ fn lock_problem(section: &DeValue<'_>) -> Option<&'static str> {
             let allows_all = table.iter().all(|(key, value)| {
                 key.get_ref() == "allow_anonymous" && value.get_ref().as_bool() == Some(true)
             });
-            (!allows_all)
-                .then_some("may be meant to be enabled: it has rules and no `enabled = false`")
+            if allows_all {
+                return None;
+            }
+            Some("may be meant to be enabled: it has rules and no `enabled = false`")
         }
     }
 }

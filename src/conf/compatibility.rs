@@ -1,4 +1,9 @@
-//! Checks line by line whether an engine supports what a conf file asks for.
+//! Checks whether an engine supports what a config file asks for. An *engine* is the broker
+//! software that a board (a simulated machine) runs.
+//!
+//! Every broker is described by a `mosquitto.conf`, but rumqttd, nats-server and remote brokers
+//! never read that file. So the user must be told before the start which lines have no effect, and
+//! which bridges would be refused.
 
 use std::sync::Arc;
 
@@ -17,7 +22,7 @@ pub struct Compatibility {
     pub warnings: Vec<Mistake>,
 }
 
-/// What an engine can do of a conf file. It is not started with this file.
+/// Which options Twinboard can carry over to an engine that does not read the config file.
 struct Abilities {
     /// The program's name, for messages.
     name: &'static str,
@@ -25,7 +30,7 @@ struct Abilities {
     supported: &'static [&'static str],
     /// Options that the engine does not support, but can run without, and what is missing then.
     degraded: &'static [(&'static str, &'static str)],
-    /// Why the engine has no bridges; none if relays stand in for them.
+    /// Why the engine has no bridges; none if Twinboard runs them for it (see `conf/relay.rs`).
     no_bridge: Option<&'static str>,
 }
 
@@ -43,7 +48,8 @@ const RUMQTTD: Abilities = Abilities {
         ),
         ("sys_interval", "rumqttd publishes nothing under $SYS"),
     ],
-    // Its own bridge subscribes with packet id 0, keeps no session, and drops QoS 2. [rumqttd 0.20, `link/bridge.rs`]
+    // Its own bridge subscribes with packet id 0, keeps no session, and drops QoS 2.
+    // [rumqttd 0.20, `link/bridge.rs`]
     no_bridge: None,
 };
 
@@ -79,7 +85,8 @@ const SUPPORTED: &[&str] = &[
     "user",
 ];
 
-/// Advice for a board whose engine is refused. It names those of the engines native and mosquitto that can run its conf file.
+/// Advice for a board whose engine is refused. It names those of the engines native and mosquitto
+/// that can run its config file.
 pub(crate) fn alternatives(conf: &ConfText) -> String {
     let is_native_able = !parse_lines(&conf.text).any(|line| needs_mosquitto(&line));
     let is_mosquitto_able = !parse_lines(&conf.text).any(|line| needs_native(&line));
@@ -115,16 +122,17 @@ pub fn check_conf(engine: &Engine, conf: &ConfText) -> Compatibility {
     }
 }
 
-/// If the engine ignores what the conf file says about logins, a note says so, in place of any note that clients are
-/// refused. `config` then accepts every client if the engine does.
+/// Adjusts `config` for an engine that ignores the file's options about logins. A note says so, and
+/// replaces any note that clients are refused. For rumqttd and nats-server, `config` then accepts
+/// every client, as they do.
 pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Config) {
     let note = match engine {
         Engine::Native | Engine::Mosquitto => return,
         Engine::Rumqttd | Engine::Nats => {
             let name = if *engine == Engine::Nats { NATS.name } else { RUMQTTD.name };
             let what = format!(
-                "{name} accepts every client, also anonymous ones: it ignores `allow_anonymous false`, \
-                 which is the default with a listener"
+                "{name} accepts every client, also anonymous ones: it ignores `allow_anonymous \
+                 false`, which is the default with a listener"
             );
             Mistake::misleading(
                 what,
@@ -132,11 +140,12 @@ pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Confi
             )
         }
         Engine::Remote(_) => {
-            let what = "a remote broker ignores `allow_anonymous`, `password_file` and `acl_file` of this \
-                        file: its own settings decide who can connect";
+            let what = "a remote broker ignores `allow_anonymous`, `password_file` and \
+                        `acl_file` of this file: its own settings decide who can connect";
             Mistake::misleading(
                 what,
-                "set up the logins where that broker runs, and write only `allow_anonymous true` here",
+                "set up the logins where that broker runs, and write only `allow_anonymous true` \
+                 here",
             )
         }
     };
@@ -155,7 +164,9 @@ pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Confi
     let lines = || parse_lines(&conf.text);
     let line =
         lines().find(restricts).or_else(|| lines().find(|line| Some(line.number) == listener));
-    config.notes.extend(line.map(|line| conf.mistake(&line, note)));
+    if let Some(line) = line {
+        config.notes.push(conf.mistake(&line, note));
+    }
     if !matches!(engine, Engine::Remote(_)) {
         config.settings.access = Arc::default();
     }
@@ -187,11 +198,15 @@ pub(crate) fn bridge_refusal_by(
         let help = format!("add `bridge_protocol_version mqttv311`; {alternatives}");
         return Some((what, help));
     }
-    let what = "rumqttd closes the connection of this bridge, because `try_private` sets the bridge flag in its CONNECT";
+    if *engine != Engine::Rumqttd || !bridge.try_private {
+        return None;
+    }
+    let what = "rumqttd closes the connection of this bridge, because `try_private` sets the \
+                bridge flag in its CONNECT";
     let help = format!(
         "add `try_private false`: then messages arrive without the retain flag; {alternatives}"
     );
-    (*engine == Engine::Rumqttd && bridge.try_private).then(|| (what.to_owned(), help))
+    Some((what.to_owned(), help))
 }
 
 fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
@@ -204,11 +219,9 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
     for line in parse_lines(&conf.text) {
         let option = line.option;
         if option == "connection" {
-            result.mistakes.extend(
-                engine
-                    .no_bridge
-                    .map(|why| mistake(&line, why.to_owned(), Some(alternatives.clone()))),
-            );
+            if let Some(why) = engine.no_bridge {
+                result.mistakes.push(mistake(&line, why.to_owned(), Some(alternatives.clone())));
+            }
         } else if let Some((_, why)) = engine.degraded.iter().find(|(name, _)| *name == option) {
             if !matches!(line.value, "false" | "0") {
                 result.warnings.push(mistake(&line, (*why).to_owned(), None));
@@ -239,7 +252,8 @@ mod tests {
     use super::*;
 
     fn unsupported(engine: &Engine, text: &str) -> [String; 2] {
-        let (file, text) = ("b.conf".to_owned(), text.to_owned());
+        let file = "b.conf".to_owned();
+        let text = text.to_owned();
         let result = check_conf(engine, &ConfText { file, text, ..ConfText::default() });
         let text =
             |all: &[Mistake]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");

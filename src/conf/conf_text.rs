@@ -1,4 +1,5 @@
-//! The text of a config file, as an engine gets it.
+//! The text of a broker's config file, kept beside the parsed settings. A real mosquitto is started
+//! from this text, and later checks use it to quote the line that they complain about.
 
 use std::path::PathBuf;
 

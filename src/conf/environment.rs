@@ -1,4 +1,6 @@
-//! Reads the settings of a broker from the environment variables of a gateway: an MQTT broker with an HTTP interface.
+//! Builds a broker's configuration from environment variables, for `twinboard broker`. The
+//! variables describe a *gateway*: a broker with an HTTP interface, and with one bridge for each
+//! `MQTT_NAME_HOST`. They correspond to lines of a `mosquitto.conf`:
 //!
 //! ```text
 //! MQTT_BROKER_PORT=1883                   listener 1883
@@ -6,7 +8,8 @@
 //! MQTT_OFFICE_CLIENT_ID=gateway           address office:1883 …
 //! ```
 //!
-//! The settings fail closed: a name or a value that is unclear is an error, and never turns a protection off.
+//! The settings fail closed: a name or a value that is unclear is an error, and never turns a
+//! protection off.
 
 #[cfg(test)]
 mod tests;
@@ -45,7 +48,7 @@ const BRIDGE_CA_FILE: &str = "MQTT_TLS_CA_FILE";
 const BRIDGE_VERIFY_PEER: &str = "MQTT_TLS_VERIFY_PEER";
 
 /// The names above, and one that needs no effect: the broker always logs.
-const KNOWN: [&str; 20] = [
+const KNOWN_NAMES: [&str; 20] = [
     ENABLED,
     HOST,
     PORT,
@@ -77,8 +80,8 @@ const SECURITY_WORDS: [&str; 7] = ["ANONYM", "AUTH", "CRED", "PASS", "SSL", "TLS
 /// The words in `MQTT_NAME_HOST` that name no connection.
 const NO_CONNECTIONS: [&str; 6] = ["", "BROKER", "BROKER_HTTP", "TLS", "AUTH", "DEFAULT"];
 
-/// The configuration in these variables; none if they are not about a gateway. The second value has warnings about
-/// variables that have no effect.
+/// The configuration in these variables; none if they are not about a gateway. The second value has
+/// warnings about variables that have no effect.
 ///
 /// # Errors
 /// When a value is not valid, a name is mistyped, or two variables contradict each other.
@@ -89,7 +92,7 @@ pub fn read(
     let variables = Variables(variables);
     let connections = variables.names().filter_map(|name| {
         let connection = name.strip_prefix("MQTT_")?.strip_suffix("_HOST")?;
-        (!NO_CONNECTIONS.contains(&connection)).then_some(connection)
+        if NO_CONNECTIONS.contains(&connection) { None } else { Some(connection) }
     });
     let connections: Vec<_> = connections.collect();
     let is_mentioned =
@@ -101,6 +104,7 @@ pub fn read(
     Some(gateway.config(host).map(|config| (config, gateway.notes)).map_err(ConfError::from))
 }
 
+/// Turns the variables into a [`Config`], and collects warnings on the way.
 struct Gateway<'a> {
     variables: Variables<'a>,
     /// The names in `MQTT_NAME_HOST`.
@@ -112,7 +116,7 @@ impl Gateway<'_> {
     fn config(&mut self, host: &str) -> Result<Config, Mistake> {
         self.check_names()?;
         let is_set = |name: &&str| name.starts_with(PREFIX) && self.variables.exists(name);
-        if self.connections.is_empty() && !KNOWN.iter().any(is_set) {
+        if self.connections.is_empty() && !KNOWN_NAMES.iter().any(is_set) {
             self.notes.push(format!("there is no HTTP listener: set `{PORT}` to start a gateway"));
             return Ok(Config::default());
         }
@@ -147,9 +151,10 @@ impl Gateway<'_> {
         self.notes.push(format!("`{}` has no effect: {why}", name.escape_debug()));
     }
 
-    /// Finds mistyped names. Other unknown names are allowed: Kubernetes, for one, adds some with [`PREFIX`].
+    /// Finds mistyped names. Other unknown names are allowed: Kubernetes, for one, adds some with
+    /// [`PREFIX`].
     fn check_names(&mut self) -> Result<(), Mistake> {
-        for name in self.variables.names().filter(|name| !KNOWN.contains(name)) {
+        for name in self.variables.names().filter(|name| !KNOWN_NAMES.contains(name)) {
             let of_connection = |connection| name.starts_with(&format!("MQTT_{connection}_"));
             if self.connections.iter().any(of_connection) {
                 continue;
@@ -157,10 +162,15 @@ impl Gateway<'_> {
             let unknown = || format!("`{}` is not a known variable", name.escape_debug());
             let plain = name.trim_matches(|c: char| !c.is_ascii_alphanumeric()).to_uppercase();
             // One typo in eight letters: `APP_KEY` is not meant as `API_KEYS`.
-            let similar = KNOWN.iter().map(|known| (strsim::osa_distance(&plain, known), known));
-            let similar = similar.filter(|(typos, known)| *typos <= known.len() / 8).min();
-            if let Some((_, known)) = similar.filter(|(_, known)| !self.variables.exists(known)) {
-                return Err(mistake(unknown(), format!("did you mean `{known}`?")));
+            let similar = KNOWN_NAMES
+                .iter()
+                .map(|known_name| (strsim::osa_distance(&plain, known_name), known_name));
+            let similar =
+                similar.filter(|(typos, known_name)| *typos <= known_name.len() / 8).min();
+            if let Some((_, known_name)) = similar
+                && !self.variables.exists(known_name)
+            {
+                return Err(mistake(unknown(), format!("did you mean `{known_name}`?")));
             }
             let Some(rest) = name.strip_prefix(PREFIX) else { continue };
             if SECURITY_WORDS.iter().any(|word| rest.contains(word)) {
@@ -175,7 +185,8 @@ impl Gateway<'_> {
         Ok(())
     }
 
-    /// Whether a protection is on. Without its switch, it is on if one of its `settings` has a value.
+    /// Whether a protection is on. Without its switch, it is on if one of its `settings` has a
+    /// value.
     fn is_on(&mut self, switch: &str, settings: &[&str]) -> Result<bool, Mistake> {
         let given = settings.iter().find(|name| self.variables.has_value(name));
         match (self.variables.switch(switch)?, given) {
@@ -195,10 +206,13 @@ impl Gateway<'_> {
     }
 
     fn has_mqtt_listener(&self) -> Result<bool, Mistake> {
-        let default = (!self.variables.exists(ENABLED)).then_some(true);
-        self.variables.switch(ENABLED)?.or(default).ok_or_else(|| neither_true_nor_false(ENABLED))
+        if !self.variables.exists(ENABLED) {
+            return Ok(true);
+        }
+        self.variables.switch(ENABLED)?.ok_or_else(|| neither_true_nor_false(ENABLED))
     }
 
+    /// `host` and `port` are the names of the variables that describe the listener.
     fn listener(&self, host: &str, port: &str, default_port: u16) -> Result<Listener, Mistake> {
         let port = self.variables.port(port)?.unwrap_or(default_port);
         let bind_address = self.variables.host(host)?;
@@ -229,7 +243,7 @@ impl Gateway<'_> {
         }
         let users = self.users(CREDENTIALS, "write `name:password,name:password`", |entry| {
             let (name, password) = entry.split_once(':')?;
-            (!password.is_empty()).then(|| (name.trim(), password.trim()))
+            if password.is_empty() { None } else { Some((name.trim(), password.trim())) }
         })?;
         let allow_anonymous = anonymous == Some(true);
         if users.is_empty() && !allow_anonymous {
@@ -250,8 +264,8 @@ impl Gateway<'_> {
         Ok(Access { allow_anonymous: false, users: Some(users), acl: None })
     }
 
-    /// The users in a list; `login` splits an entry into name and password. The hashes are quick to check, because the
-    /// passwords can be read in the environment anyway.
+    /// The users in a list; `login` splits an entry into name and password. The hashes are quick to
+    /// check, because the passwords can be read in the environment anyway.
     fn users(
         &self,
         list: &str,
@@ -273,7 +287,8 @@ impl Gateway<'_> {
 
     fn bridges(&mut self, host: &str) -> Result<Vec<BridgeSettings>, Mistake> {
         let default = self.variables.text(DEFAULT_CONNECTION)?;
-        let is_default = |name: &str| default.is_some_and(|own| own.eq_ignore_ascii_case(name));
+        let is_default =
+            |name: &str| default.is_some_and(|default| default.eq_ignore_ascii_case(name));
         if default.is_some() && !self.connections.iter().any(|name| is_default(name)) {
             self.no_effect(DEFAULT_CONNECTION, "there is no `MQTT_NAME_HOST` with that name");
         }
@@ -301,13 +316,16 @@ impl Gateway<'_> {
 
     /// The default bridge forwards all topics, and each other one the topics below its name.
     fn bridge(&self, name: &str, is_default: bool, host: &str) -> Result<BridgeSettings, Mistake> {
-        let of = |what: &str| format!("MQTT_{name}_{what}");
+        let variable = |what: &str| format!("MQTT_{name}_{what}");
         let mut bridge = BridgeSettings::new(&name.to_lowercase(), host);
         bridge.addresses = vec![Address {
-            host: self.variables.host(&of("HOST"))?.ok_or_else(|| not_a_host(&of("HOST")))?,
-            port: self.variables.port(&of("PORT"))?.unwrap_or(DEFAULT_PORT),
+            host: self
+                .variables
+                .host(&variable("HOST"))?
+                .ok_or_else(|| not_a_host(&variable("HOST")))?,
+            port: self.variables.port(&variable("PORT"))?.unwrap_or(DEFAULT_PORT),
         }];
-        if let Some(id) = self.variables.text(&of("CLIENT_ID"))? {
+        if let Some(id) = self.variables.text(&variable("CLIENT_ID"))? {
             bridge.remote_clientid = ClientId::new(id);
         }
         // The client id is a part of the bridge's notification topic.
@@ -315,14 +333,14 @@ impl Gateway<'_> {
             .is_err()
         {
             let what = format!("the client id of the bridge `{}` is not valid", bridge.name);
-            return Err(mistake(what, format!("set `{}`, without + and #", of("CLIENT_ID"))));
+            return Err(mistake(what, format!("set `{}`, without + and #", variable("CLIENT_ID"))));
         }
-        bridge.cleansession = self.variables.switch(&of("CLEAN_SESSION"))?.unwrap_or(false);
+        bridge.cleansession = self.variables.switch(&variable("CLEAN_SESSION"))?.unwrap_or(false);
         bridge.local_cleansession = bridge.cleansession;
         let prefix = if is_default { String::new() } else { format!("{}/", bridge.name) };
         let rule =
             BridgeRule::new("#", Direction::Out, QoS::ExactlyOnce, &prefix, "").map_err(|_| {
-                mistake(format!("`{}` does not name a bridge", of("HOST")), "remove + and #")
+                mistake(format!("`{}` does not name a bridge", variable("HOST")), "remove + and #")
             })?;
         bridge.rules = BridgeRules::new(vec![rule], bridge.attempt_unsubscribe);
         Ok(bridge)

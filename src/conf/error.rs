@@ -1,4 +1,6 @@
-//! Mistakes in conf files and scenarios: the file, the line, what is wrong, and what to do.
+//! The type in which all parsers report a problem of a config file or a scenario: the file, the
+//! line, what is wrong, and what to do. It also serves for *notes*, which are shown but do not keep
+//! Twinboard's broker from starting. A [`Mistake`] is printed like this:
 //!
 //! ```text
 //! board2.conf:7: `adress` is an option that neither mosquitto nor Twinboard knows
@@ -14,6 +16,7 @@ use super::characters::Odd;
 use crate::compat::markers;
 use crate::text::{SCREEN_LINE, brief, shortened, visible};
 
+/// What a mistake means for mosquitto and for Twinboard's broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MistakeKind {
     /// Something is missing, unknown or not possible.
@@ -48,7 +51,7 @@ pub struct Mistake {
 }
 
 impl Mistake {
-    /// A mistake that is not in a file yet.
+    /// A mistake that has no file and no line yet.
     pub fn new(what: impl Into<String>) -> Self {
         Self { message: what.into(), ..Self::default() }
     }
@@ -58,15 +61,18 @@ impl Mistake {
         Self { file: file.to_owned(), ..Self::new(what).with_help(help) }
     }
 
+    /// A line that mosquitto accepts, but that does not do what it seems to do.
     pub(crate) fn misleading(what: impl Into<String>, help: impl Into<String>) -> Self {
         Self::new(what).with_help(help).with_kind(MistakeKind::Misleading)
     }
 
+    /// A line with which mosquitto does not start, although Twinboard's broker does.
     pub(crate) fn refused(what: impl Into<String>, help: impl Into<String>) -> Self {
         Self::new(what).with_help(help).only_in_mosquitto()
     }
 
-    /// The same as a note for a broker that starts with the line.
+    /// Turns an `Invalid` mistake into a note that says that mosquitto does not start. Other kinds
+    /// stay as they are.
     pub(crate) fn only_in_mosquitto(self) -> Self {
         if self.kind != MistakeKind::Invalid {
             return self;
@@ -79,19 +85,21 @@ impl Mistake {
         markers::without_refusal(&self.message)
     }
 
-    /// Names that version as the one that does not start.
+    /// Changes "mosquitto 2.1 does not start" in the message to version 2.0.
     pub(crate) fn name_mosquitto_2_0(&mut self) {
         if self.kind == MistakeKind::Refused {
             self.message = markers::refused_by_2_0(self.cause());
         }
     }
 
-    /// Whether mosquitto does not start because of it. It must be no hint of `Config::notes`.
+    /// Whether mosquitto does not start because of this mistake. Do not ask this of the plain hints
+    /// in `Config::notes`: they have the default kind `Invalid`, but stop nothing.
     pub(crate) fn stops_mosquitto(&self) -> bool {
         matches!(self.kind, MistakeKind::Invalid | MistakeKind::EmptyPattern | MistakeKind::Refused)
     }
 
-    /// Adds the character that causes it, as `characters` describes it.
+    /// If an odd character causes the mistake, names it in the message, and replaces the help with
+    /// the advice for that character.
     pub(crate) fn with_cause(self, cause: Option<Odd>) -> Self {
         let Some(Odd { what, advice }) = cause else { return self };
         Self { message: format!("{}; {what}", self.message), ..self.with_help(advice) }

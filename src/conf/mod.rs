@@ -1,4 +1,5 @@
-//! The formats of the files that users write: `mosquitto.conf` and its relatives, `scenario.toml` and lessons.
+//! The formats of the files that users write: `mosquitto.conf` and its relatives, `scenario.toml`
+//! and lessons.
 //!
 //! ```text
 //! scenario.toml ---> scenario::Scenario
@@ -6,8 +7,9 @@
 //! a mistake     ---> ConfError (file, line, text, what to do)
 //! ```
 //!
-//! This module depends on the broker's settings and the types of MQTT, and not on the modules that use it: names of
-//! boards, programs and bridges are plain strings here. A [`Folder`] has all files of one system.
+//! This module depends on the broker's settings and the types of MQTT, and not on the modules that
+//! use it: names of boards, programs and bridges are plain strings here. A [`Folder`] has all files
+//! of one system.
 
 pub mod builtin;
 pub(crate) mod characters;

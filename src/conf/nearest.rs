@@ -1,4 +1,5 @@
-//! Finds the known name that is most similar to a mistyped one.
+//! Finds the known name that is most similar to a mistyped one, for the "did you mean …?" in error
+//! messages.
 
 use crate::text::SCREEN_LINE;
 
@@ -23,7 +24,7 @@ pub(crate) fn nearest<'a>(
         .map(|(_, name)| name)
 }
 
-/// "did you mean `a`?", or else "choose a, b or c".
+/// The help for an unknown name: "did you mean `a`?", or else "choose a, b or c".
 #[cfg(feature = "live")]
 pub(crate) fn suggestion(typed: &str, known: &[&str]) -> String {
     let typed = typed.to_lowercase();

@@ -1,4 +1,5 @@
-//! Parts of file paths. Nothing here looks at the disk.
+//! Small helpers that take file paths apart and normalize them. Nothing here looks at the disk, so
+//! they also work for files in memory and for paths inside a container.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -6,6 +7,7 @@ pub fn is_conf(path: &Path) -> bool {
     path.extension().is_some_and(|end| end == "conf")
 }
 
+/// The file name; empty if there is none, or if it is not UTF-8.
 pub(crate) fn name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
@@ -25,7 +27,7 @@ pub(crate) fn clean(path: &Path) -> PathBuf {
     clean
 }
 
-/// Whether a path stays in its folder.
+/// Whether a path is relative and has no `..`, so that it stays in its folder.
 pub(crate) fn is_inside(path: &str) -> bool {
     Path::new(path)
         .components()

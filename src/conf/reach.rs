@@ -1,4 +1,6 @@
-//! Who can reach each port of a broker, with which login, and which lines decide that.
+//! Works out who can reach each port of a user's broker, with which login, and which lines decide
+//! that. The answer combines the config file with the ports that the broker's container publishes.
+//! `twinboard check` shows it as a table, with one [`Reach`] in each row.
 
 use super::mosquitto::{Config, DEFAULT_PORT, Listener};
 use super::site::{Container, Published};
@@ -9,10 +11,11 @@ use crate::broker::transport::{Authorities, Protocol};
 pub(crate) const COLUMNS: [&str; 6] =
     ["port", "localhost", "containers", "network", "login", "decided by"];
 
+/// From where clients can connect to one listener, and how they log in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts about one port")]
 pub(crate) struct Reach {
-    /// Without a `listener` line, its line is 0.
+    /// If the file has no `listener` line, this is mosquitto's default, with the line 0.
     pub listener: Listener,
     /// Whether it has `protocol text`.
     pub is_text: bool,
@@ -22,10 +25,11 @@ pub(crate) struct Reach {
     /// The entry of `ports` in a compose file.
     pub published: Option<Published>,
     pub login: Login,
-    /// Files and lines, in words.
+    /// The lines that decide all this, such as "mosquitto.conf:1,2; compose.yml:7".
     places: String,
 }
 
+/// What a client needs to be accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Login {
     None,
@@ -44,25 +48,24 @@ impl Config {
         self.site()?.container.as_ref().filter(|container| !container.has_host_network)
     }
 
-    /// A row for each port that the user's files show.
+    /// Like [`Self::reach`], but empty if the user's files do not show the broker's listeners.
     pub(crate) fn known_reach(&self) -> Vec<Reach> {
         let is_made_up = self.has_unseen_main_file()
             || (self.listeners.is_empty() && self.may_have_unseen_listeners());
         if is_made_up { Vec::new() } else { self.reach() }
     }
 
-    /// A row for each port.
+    /// Who can reach each listener.
     pub(crate) fn reach(&self) -> Vec<Reach> {
-        let default = self
-            .listeners
-            .is_empty()
-            .then(|| Listener::new(DEFAULT_PORT, Some("localhost".to_owned()), 0));
-        self.listeners
-            .iter()
-            .cloned()
-            .chain(default)
+        let mut listeners = self.listeners.clone();
+        if listeners.is_empty() {
+            listeners.push(Listener::new(DEFAULT_PORT, Some("localhost".to_owned()), 0));
+        }
+        let is_text = |index| self.origins.text_listeners.contains(&index);
+        listeners
+            .into_iter()
             .enumerate()
-            .map(|(index, own)| self.reach_of(own, self.origins.text_listeners.contains(&index)))
+            .map(|(index, listener)| self.reach_of(listener, is_text(index)))
             .collect()
     }
 
@@ -73,75 +76,82 @@ impl Config {
             .filter(|ports| ports.inside.contains(&listener.port))
             .min_by_key(|ports| ports.is_local)
             .cloned();
-        let access = self.settings.access.at(Some(listener.port));
-        let has_plugin = self.has_security_plugin() || self.lines.options.contains_key("psk_file");
-        let clients = listener.transport.tls.as_ref().and_then(|tls| tls.clients.as_ref());
-        let half_certificate = self.origins.half_certificates.get(&listener.line);
-        let login = match &access.users {
-            _ if half_certificate.is_some() => Login::BrokenTls,
-            _ if clients.is_some_and(|own| own.authorities == Authorities::default()) => {
-                Login::Impossible
-            }
-            _ if clients.is_some_and(|own| own.user.is_some() || access.allow_anonymous) => {
-                Login::Certificate
-            }
-            _ if access.allow_anonymous => Login::None,
-            Some(users)
-                if users.is_empty()
-                    && self
-                        .notes
-                        .iter()
-                        .any(|note| note.kind == super::MistakeKind::RefusesAll) =>
-            {
-                Login::Impossible
-            }
-            // A text client has no way to send a password.
-            _ if is_text => Login::Impossible,
-            Some(_) if clients.is_some() => Login::CertificateAndPassword,
-            Some(_) => Login::Password,
-            None if has_plugin => Login::Plugin,
-            None => Login::Impossible,
-        };
-        let lines =
-            [Some(&listener.line), half_certificate.or(self.origins.logins.get(&listener.line))]
-                .into_iter()
-                .flatten()
-                .filter(|line| **line > 0);
-        let mut places: Vec<_> = lines
-            .map(|line| self.at(*line))
-            .chain(published.iter().map(|ports| (&*ports.place.0, ports.place.1)))
-            .collect();
-        places.dedup();
-        let files = places.chunk_by(|one, other| one.0 == other.0).map(|lines| {
-            format!(
-                "{}:{}",
-                super::paths::name(lines[0].0.as_ref()),
-                lines.iter().map(|(_, line)| line.to_string()).collect::<Vec<_>>().join(",")
-            )
-        });
-        let places = (listener.line == 0)
-            .then(|| "no `listener` line".to_owned())
-            .into_iter()
-            .chain(files)
-            .collect::<Vec<_>>()
-            .join("; ");
-        let is_inside = self.container().is_some();
+        let has_network_address =
+            self.container().is_none_or(|container| container.is_in_the_network);
+        let is_published_to_network = published.as_ref().is_some_and(|ports| !ports.is_local);
         Reach {
-            from_machine: !is_inside || (is_open && published.is_some()),
+            from_machine: self.container().is_none() || (is_open && published.is_some()),
             from_containers: is_open,
-            from_network: is_open
-                && (self.container().is_none_or(|own| own.is_in_the_network)
-                    || published.as_ref().is_some_and(|ports| !ports.is_local)),
+            from_network: is_open && (has_network_address || is_published_to_network),
+            login: self.login_of_listener(&listener, is_text),
+            places: self.deciding_lines(&listener, published.as_ref()),
             listener,
             is_text,
             published,
-            login,
-            places,
         }
+    }
+
+    fn login_of_listener(&self, listener: &Listener, is_text: bool) -> Login {
+        if self.origins.half_certificates.contains_key(&listener.line) {
+            return Login::BrokenTls;
+        }
+        let access = self.settings.access.at(Some(listener.port));
+        let client_certificates =
+            listener.transport.tls.as_ref().and_then(|tls| tls.clients.as_ref());
+        if let Some(certificates) = client_certificates {
+            if certificates.authorities == Authorities::default() {
+                return Login::Impossible;
+            }
+            if certificates.user.is_some() || access.allow_anonymous {
+                return Login::Certificate;
+            }
+        }
+        if access.allow_anonymous {
+            return Login::None;
+        }
+        // A text client has no way to send a password.
+        if is_text {
+            return Login::Impossible;
+        }
+        let has_plugin = self.has_security_plugin() || self.lines.options.contains_key("psk_file");
+        // The users are also empty if their file cannot be read here, but then there is no such
+        // note.
+        let refuses_all =
+            || self.notes.iter().any(|note| note.kind == super::MistakeKind::RefusesAll);
+        match &access.users {
+            Some(users) if users.is_empty() && refuses_all() => Login::Impossible,
+            Some(_) if client_certificates.is_some() => Login::CertificateAndPassword,
+            Some(_) => Login::Password,
+            None if has_plugin => Login::Plugin,
+            None => Login::Impossible,
+        }
+    }
+
+    /// Names the lines that open a listener, decide its login, and publish its port.
+    fn deciding_lines(&self, listener: &Listener, published: Option<&Published>) -> String {
+        let half_certificate = self.origins.half_certificates.get(&listener.line);
+        let login_line = half_certificate.or(self.origins.logins.get(&listener.line));
+        let lines = [&listener.line].into_iter().chain(login_line).filter(|line| **line > 0);
+        let mut places: Vec<_> = lines.map(|line| self.at(*line)).collect();
+        if let Some(Published { place: (file, line), .. }) = published {
+            places.push((file, *line));
+        }
+        places.dedup();
+        let mut texts = Vec::new();
+        if listener.line == 0 {
+            texts.push("no `listener` line".to_owned());
+        }
+        for in_one_file in places.chunk_by(|(file, _), (next_file, _)| file == next_file) {
+            let (file, _) = in_one_file[0];
+            let numbers: Vec<_> = in_one_file.iter().map(|(_, line)| line.to_string()).collect();
+            texts.push(format!("{}:{}", super::paths::name(file.as_ref()), numbers.join(",")));
+        }
+        texts.join("; ")
     }
 }
 
 impl Reach {
+    /// The row of the table, in the order of [`COLUMNS`].
     pub(crate) fn cells(&self) -> [String; 6] {
         let Listener { port, transport, .. } = &self.listener;
         let protocol = match transport.protocol {
@@ -150,13 +160,14 @@ impl Reach {
             Protocol::WebSockets => " WebSocket",
             Protocol::Http => " HTTP",
         };
-        let moved = self
-            .published
-            .as_ref()
-            .filter(|ports| !ports.text.is_empty() && ports.text != format!("{port}:{port}"));
-        let moved = moved.map(|ports| format!(" ({})", ports.text)).unwrap_or_default();
-        let port =
-            format!("{port}{protocol}{}{moved}", if transport.tls.is_some() { " TLS" } else { "" });
+        let mapping = match &self.published {
+            Some(ports) if !ports.text.is_empty() && ports.text != format!("{port}:{port}") => {
+                format!(" ({})", ports.text)
+            }
+            _ => String::new(),
+        };
+        let tls = if transport.tls.is_some() { " TLS" } else { "" };
+        let port = format!("{port}{protocol}{tls}{mapping}");
         let login = match self.login {
             Login::None => "no password",
             Login::Password => "password",

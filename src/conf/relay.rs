@@ -1,4 +1,8 @@
-//! What a relay can do of a `connection` section. Twinboard runs one in place of a bridge from or to rumqttd.
+//! Checks whether a relay can run a bridge of a config file.
+//!
+//! rumqttd has no usable bridges, and refuses some bridges of other brokers. Twinboard runs such a
+//! bridge as a *relay*: two MQTT clients, one at each broker, that pass the messages on. A relay
+//! supports only a part of the options of a `connection` section.
 
 use super::compatibility::alternatives;
 use super::mosquitto::line_numbers::BridgeLineNumbers;
@@ -8,6 +12,7 @@ use crate::broker::settings::{BridgeSettings, StartType};
 use crate::mqtt::Direction;
 use crate::mqtt::packet::ProtocolLevel;
 
+/// Whether a relay supports this option with the value that it has in `bridge`.
 fn supports(option: &str, bridge: &BridgeSettings) -> bool {
     match option {
         "connection"
@@ -34,7 +39,10 @@ fn supports(option: &str, bridge: &BridgeSettings) -> bool {
     }
 }
 
-/// The lines with which a relay cannot run. `remote` is none outside the system. `allows_anonymous` is of the local broker.
+/// The lines of a bridge with which a relay cannot run.
+///
+/// `local` and `remote` are the engines at its two ends; `remote` is none for a broker outside the
+/// system. `allows_anonymous` says whether the local broker accepts anonymous clients.
 pub(crate) fn check(
     conf: &ConfText,
     (bridge, lines): (&BridgeSettings, &BridgeLineNumbers),
@@ -56,30 +64,11 @@ pub(crate) fn check(
     if *local == Engine::Mosquitto && !allows_anonymous {
         found.push((lines.connection, "needs `allow_anonymous true` at this mosquitto".to_owned()));
     }
-    let ends = [
-        (Some(local), Direction::Out, "local_clientid", &bridge.local_clientid),
-        (remote, Direction::In, "remote_clientid", &bridge.remote_clientid),
-    ];
-    for (_, direction, option, id) in ends.into_iter().filter(|end| end.0 == Some(&Engine::Rumqttd))
-    {
-        if rumqttd::check_client_id(id.as_str()).is_err() {
-            found.push((
-                lines.line_or_start(option),
-                format!("needs a `{option}` without +, $, # and /"),
-            ));
-        }
-        let notifies = bridge.notifications
-            && (direction == Direction::Out || !bridge.notifications_local_only);
-        if notifies && rumqttd::check_topic(bridge.notification_topic().as_str()).is_err() {
-            let what = "needs a `notification_topic` whose first character is ASCII";
-            found.push((lines.line_or_start("notification_topic"), what.to_owned()));
-        }
-        for (index, rule) in bridge.rules.subscribing(direction) {
-            if rule.filter(direction).as_str().starts_with('$') {
-                let line = lines.rules.get(index).map_or(lines.connection, |rule| rule.line);
-                found.push((line, "cannot subscribe to a `topic` that begins with $".to_owned()));
-            }
-        }
+    if *local == Engine::Rumqttd {
+        found.extend(check_rumqttd_end(bridge, lines, End::Local));
+    }
+    if remote == Some(&Engine::Rumqttd) {
+        found.extend(check_rumqttd_end(bridge, lines, End::Remote));
     }
     found.sort();
     let mistakes = found.into_iter().map(|(number, what)| {
@@ -94,12 +83,54 @@ pub(crate) fn check(
     mistakes.collect()
 }
 
-/// The file with the sections of some bridges as comments. `is_relay` gets the index of a bridge.
+/// One of the two brokers of a bridge. The local one has the `connection` section.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    Local,
+    Remote,
+}
+
+/// What rumqttd would refuse of the relay's client at this end. Each entry has a line number, and
+/// words that follow "a relay, which".
+fn check_rumqttd_end(
+    bridge: &BridgeSettings,
+    lines: &BridgeLineNumbers,
+    end: End,
+) -> Vec<(usize, String)> {
+    // The client at the local broker subscribes to what goes out, and the other to what comes in.
+    let (direction, option, id) = match end {
+        End::Local => (Direction::Out, "local_clientid", &bridge.local_clientid),
+        End::Remote => (Direction::In, "remote_clientid", &bridge.remote_clientid),
+    };
+    let mut found = Vec::new();
+    if rumqttd::check_client_id(id.as_str()).is_err() {
+        found.push((
+            lines.line_or_start(option),
+            format!("needs a `{option}` without +, $, # and /"),
+        ));
+    }
+    let notifies = bridge.notifications && (end == End::Local || !bridge.notifications_local_only);
+    if notifies && rumqttd::check_topic(bridge.notification_topic().as_str()).is_err() {
+        let what = "needs a `notification_topic` whose first character is ASCII";
+        found.push((lines.line_or_start("notification_topic"), what.to_owned()));
+    }
+    for (index, rule) in bridge.rules.subscribing(direction) {
+        if rule.filter(direction).as_str().starts_with('$') {
+            let line = lines.rules.get(index).map_or(lines.connection, |rule| rule.line);
+            found.push((line, "cannot subscribe to a `topic` that begins with $".to_owned()));
+        }
+    }
+    found
+}
+
+/// Comments out the bridges that relays run, so that the broker does not run them as well.
+/// `is_relay` gets the index of a bridge.
 #[cfg(feature = "live")]
 pub(crate) fn without_relays(conf: &ConfText, is_relay: impl Fn(usize) -> bool) -> ConfText {
     use super::mosquitto::{Line, is_bridge_option};
 
-    let (mut text, mut bridge) = (String::new(), None);
+    let mut text = String::new();
+    let mut bridge = None;
     for raw in conf.text.split_inclusive('\n') {
         let option = Line::parse(0, raw.trim_end()).map_or("", |line| line.option);
         if option == "connection" {

@@ -1,4 +1,5 @@
-//! Which of several brokers an address means.
+//! Finds the remote broker of a bridge: which of several config files is meant by an address such
+//! as `localhost:1884` or `hub.example.org`. It compares only names and listeners, and asks no DNS.
 
 use super::mosquitto::{DEFAULT_PORT, Listener};
 use crate::broker::{Address, is_loopback};
@@ -6,7 +7,8 @@ use crate::broker::{Address, is_loopback};
 /// A broker, as other machines see it.
 #[derive(Debug, Clone, Copy)]
 pub struct Reachable<'a> {
-    /// The name of its conf file, or of the folder of a `mosquitto.conf`. A host may have the same name.
+    /// The name of its config file, or of the folder of a `mosquitto.conf`. A host may have the
+    /// same name.
     pub name: &'a str,
     pub listeners: &'a [Listener],
 }
@@ -35,12 +37,16 @@ impl Reachable<'_> {
     }
 }
 
-/// The brokers that an address in the conf file of the broker `from` names: by an address to which they are bound, by
-/// the name of the host, or on the same machine by the port. Usually there is one, or none.
+/// The indexes of the brokers that `address` can mean in the config file of `brokers[from]`.
+/// Usually there is one, or none.
+///
+/// Brokers that are bound to exactly this address win. Otherwise a broker must listen on the port,
+/// and must have the host's name unless the address is the loopback.
 #[must_use]
 pub fn named(address: &Address, from: usize, brokers: &[Reachable<'_>]) -> Vec<usize> {
     let select = |is_meant: &dyn Fn(&Reachable<'_>) -> bool| -> Vec<usize> {
-        // Only one broker of a machine can listen on a port. The files may be from several machines.
+        // Only one broker of a machine can listen on a port. The files may be from several
+        // machines.
         if is_meant(&brokers[from]) {
             return vec![from];
         }
@@ -80,7 +86,8 @@ mod tests {
             let found = named(&address, 0, &brokers.collect::<Vec<_>>());
             assert_eq!(found, expected, "{address}");
         };
-        let (one, two) = ("listener 1884\n", "listener 1885 10.0.0.2\n");
+        let one = "listener 1884\n";
+        let two = "listener 1885 10.0.0.2\n";
         check("localhost:1884", ["", one, two], &[1]);
         check("127.0.0.1:1885", ["", one, two], &[2]);
         check("10.0.0.2:1885", ["", one, two], &[2]);

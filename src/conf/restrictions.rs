@@ -1,4 +1,6 @@
-//! What shuts out an ordinary client that can reach a port and has a login there.
+//! Lists the settings that can shut out a client even though it reaches a port and has a login
+//! there, such as a refused MQTT version or an ACL without a rule for its user. `twinboard check`
+//! shows them with its table of ports.
 
 use std::collections::BTreeMap;
 
@@ -9,142 +11,138 @@ use crate::mqtt::QoS;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::text::{counted, joined, listed};
 
+/// How many users a message names.
 const MAX_USERS: usize = 8;
 
 impl Config {
-    /// Each restriction as a predicate for a port, such as "refuses MQTT 5", with the ports that have it.
+    /// Each restriction, with the ports that have it. The text continues a sentence about a port:
+    /// "refuses MQTT 5".
     pub(crate) fn restrictions(&self) -> BTreeMap<String, Vec<u16>> {
         let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for reach in self.reach().iter().filter(|own| own.login != Login::Impossible) {
-            for words in self.of_connect(reach).chain(self.of_acl(reach)) {
+        for reach in self.reach().iter().filter(|reach| reach.login != Login::Impossible) {
+            for words in
+                self.option_restrictions(reach).into_iter().chain(self.acl_restriction(reach))
+            {
                 all.entry(words).or_default().push(reach.listener.port);
             }
         }
         all
     }
 
-    fn of_connect(&self, reach: &Reach) -> impl Iterator<Item = String> {
+    /// The restrictions that single options set for a port. Each text ends with its option.
+    fn option_restrictions(&self, reach: &Reach) -> Vec<String> {
         let limits =
             self.settings.limits_by_port.get(&reach.listener.port).unwrap_or(&self.settings.limits);
-        let levels = [ProtocolLevel::V31, ProtocolLevel::V311, ProtocolLevel::V5].into_iter();
-        let levels = joined(
-            levels.filter(|own| !limits.levels.contains(own)).map(ProtocolLevel::as_str),
-            "and",
-        );
-        let (prefix, keep_alive) = (&limits.client_id_prefix, limits.max_keepalive_s);
-        let since = if limits.like_mosquitto && self.image().is_none() {
-            ", from mosquitto 2.0.12 on"
-        } else {
-            ""
+        let mut found = Vec::new();
+        // Only what the user has written is reported, and no default.
+        let mut add = |option: &str, words: &str| {
+            if self.lines.options.contains_key(option) {
+                found.push(format!("{words} (`{option}`)"));
+            }
         };
-        let refuses = |is_so: bool, whom: &str| is_so.then(|| format!("refuses {whom}"));
-        let at_most = |count: Option<usize>, noun| {
-            count.map(|count| format!("accepts at most {}", counted(count, noun)))
-        };
-        let connections = if self.lines.options.contains_key("max_connections") {
-            "max_connections"
-        } else {
-            "global_max_connections"
-        };
-        // The settings do not have these options, but their lines follow that of their listener.
-        let is_here = |option| {
-            let line = self.lines.options.get(option);
-            self.listeners.iter().rfind(|own| Some(&own.line) <= line) == Some(&reach.listener)
-        };
-        let all = [
-            (
+        let prefix = &limits.client_id_prefix;
+        if !prefix.is_empty() {
+            add(
                 "clientid_prefixes",
-                refuses(
-                    !prefix.is_empty(),
-                    &format!("client ids that do not begin with `{prefix}`"),
-                ),
-            ),
-            (
-                "allow_zero_length_clientid",
-                refuses(!limits.allow_zero_length_clientid, "clients without an id"),
-            ),
-            ("accept_protocol_versions", refuses(!levels.is_empty(), &format!("MQTT {levels}"))),
-            (
-                "max_keepalive",
-                refuses(
-                    keep_alive > 0,
-                    &format!("MQTT 3 clients with a keep-alive of 0 or over {keep_alive} s{since}"),
-                ),
-            ),
-            (
-                "use_username_as_clientid",
-                limits
-                    .username_as_client_id
-                    .then(|| "needs a user name, and keeps one connection for each".to_owned()),
-            ),
-            ("retain_available", refuses(!limits.retain_available, "retained wills and messages")),
-            (
-                "max_qos",
-                refuses(
-                    limits.max_qos < QoS::ExactlyOnce,
-                    &format!("wills and messages above {}", limits.max_qos),
-                ),
-            ),
-            (connections, at_most(limits.max_connections, "connection")),
-            ("global_max_clients", at_most(limits.global_max_clients, "session")),
-            (
-                "mount_point",
-                limits
-                    .mount_point
-                    .as_ref()
-                    .map(|own| format!("shows only the topics below `{own}`")),
-            ),
-            (
-                "enable_proxy_protocol",
-                refuses(
-                    is_here("enable_proxy_protocol"),
-                    "clients that do not come through a proxy",
-                ),
-            ),
-            (
-                "bind_interface",
-                refuses(is_here("bind_interface"), "clients on other network interfaces"),
-            ),
-        ];
-        let written = all.into_iter().filter(|(option, _)| self.lines.options.contains_key(option));
-        written.filter_map(|(option, words)| Some(format!("{} (`{option}`)", words?)))
+                &format!("refuses client ids that do not begin with `{prefix}`"),
+            );
+        }
+        if !limits.allow_zero_length_clientid {
+            add("allow_zero_length_clientid", "refuses clients without an id");
+        }
+        let levels = [ProtocolLevel::V31, ProtocolLevel::V311, ProtocolLevel::V5].into_iter();
+        let refused_levels = levels.filter(|level| !limits.levels.contains(level));
+        let refused_levels = joined(refused_levels.map(ProtocolLevel::as_str), "and");
+        if !refused_levels.is_empty() {
+            add("accept_protocol_versions", &format!("refuses MQTT {refused_levels}"));
+        }
+        let keep_alive = limits.max_keepalive_s;
+        if keep_alive > 0 {
+            let since = if limits.like_mosquitto && self.image().is_none() {
+                ", from mosquitto 2.0.12 on"
+            } else {
+                ""
+            };
+            let words = format!(
+                "refuses MQTT 3 clients with a keep-alive of 0 or over {keep_alive} s{since}"
+            );
+            add("max_keepalive", &words);
+        }
+        if limits.username_as_client_id {
+            add("use_username_as_clientid", "needs a user name, and keeps one connection for each");
+        }
+        if !limits.retain_available {
+            add("retain_available", "refuses retained wills and messages");
+        }
+        if limits.max_qos < QoS::ExactlyOnce {
+            add("max_qos", &format!("refuses wills and messages above {}", limits.max_qos));
+        }
+        if let Some(count) = limits.max_connections {
+            let option = if self.lines.options.contains_key("max_connections") {
+                "max_connections"
+            } else {
+                "global_max_connections"
+            };
+            add(option, &format!("accepts at most {}", counted(count, "connection")));
+        }
+        if let Some(count) = limits.global_max_clients {
+            add("global_max_clients", &format!("accepts at most {}", counted(count, "session")));
+        }
+        if let Some(mount_point) = &limits.mount_point {
+            add("mount_point", &format!("shows only the topics below `{mount_point}`"));
+        }
+        // The settings do not have these options, but their lines follow that of their listener.
+        let is_of_this_listener = |option| {
+            let line = self.lines.options.get(option);
+            self.listeners.iter().rfind(|listener| Some(&listener.line) <= line)
+                == Some(&reach.listener)
+        };
+        if is_of_this_listener("enable_proxy_protocol") {
+            add("enable_proxy_protocol", "refuses clients that do not come through a proxy");
+        }
+        if is_of_this_listener("bind_interface") {
+            add("bind_interface", "refuses clients on other network interfaces");
+        }
+        found
     }
 
-    fn of_acl(&self, reach: &Reach) -> Option<String> {
+    /// What is surprising about the ACL of a port. With a security plugin, the rights are unknown.
+    fn acl_restriction(&self, reach: &Reach) -> Option<String> {
+        if self.has_security_plugin() {
+            return None;
+        }
         let rules = &self.settings.access;
-        let access =
-            Some(rules.at(Some(reach.listener.port))).filter(|_| !self.has_security_plugin())?;
+        let access = rules.at(Some(reach.listener.port));
         let Some(acl) = &access.acl else {
-            return rules
-                .by_port
-                .values()
-                .any(|other| other.acl.is_some())
-                .then(|| "has no ACL, unlike another port".to_owned());
+            if rules.by_port.values().any(|other| other.acl.is_some()) {
+                return Some("has no ACL, unlike another port".to_owned());
+            }
+            return None;
         };
-        let is_idle = |own: Option<&Vec<Rule>>| {
-            own.into_iter()
-                .flatten()
-                .chain(&acl.patterns)
-                .all(|rule| rule.permission == Permission::Deny)
+        let allows_nothing = |client_rules: &[Rule]| {
+            client_rules.iter().chain(&acl.patterns).all(|rule| rule.permission == Permission::Deny)
         };
-        let users = access
-            .users
-            .iter()
-            .flat_map(|users| users.keys())
-            .filter(|user| is_idle(acl.users.get(*user)));
-        let anonymous = (reach.login == Login::None && is_idle(Some(&acl.anonymous)))
-            .then(|| "clients without a user name".to_owned());
-        let idle =
-            listed(anonymous.into_iter().chain(users.map(|user| format!("`{user}`"))), MAX_USERS);
-        let has_unused = !acl.anonymous.is_empty()
-            && rules.by_port.values().chain([access]).all(|own| !own.allow_anonymous);
-        (!idle.is_empty())
-            .then(|| format!("lets {idle} connect, but neither publish nor receive (`acl_file`)"))
-            .or_else(|| {
-                has_unused.then(|| {
-                    "gives its users none of the rights above the first `user` (`acl_file`)"
-                        .to_owned()
-                })
-            })
+        let mut without_rights = Vec::new();
+        if reach.login == Login::None && allows_nothing(&acl.anonymous) {
+            without_rights.push("clients without a user name".to_owned());
+        }
+        for user in access.users.iter().flat_map(|users| users.keys()) {
+            if allows_nothing(acl.users.get(user).map_or(&[], Vec::as_slice)) {
+                without_rights.push(format!("`{user}`"));
+            }
+        }
+        if !without_rights.is_empty() {
+            let who = listed(without_rights, MAX_USERS);
+            return Some(format!(
+                "lets {who} connect, but neither publish nor receive (`acl_file`)"
+            ));
+        }
+        // The rules above the first `user` hold only for anonymous clients.
+        let has_anonymous_port =
+            rules.by_port.values().chain([access]).any(|access| access.allow_anonymous);
+        if acl.anonymous.is_empty() || has_anonymous_port {
+            return None;
+        }
+        Some("gives its users none of the rights above the first `user` (`acl_file`)".to_owned())
     }
 }

@@ -1,5 +1,9 @@
-//! The limits of a board's rumqttd, for all that must know them: its adapter, its relay, the check of a system before the
-//! start, and the ledger. The paths in the comments are those of rumqttd 0.20.
+//! The limits of rumqttd, one of the brokers that Twinboard can run: its sizes, and the packets
+//! that it refuses or would crash on. The paths in the comments are those of rumqttd 0.20.
+//!
+//! They are in one place because several parts must agree on them: the adapter that runs rumqttd
+//! and keeps such packets from it, the relay that runs its bridges, the check of a system before
+//! the start, and the ledger, which explains why a message did not arrive.
 
 use std::fmt;
 
@@ -10,21 +14,24 @@ use crate::mqtt::{QoS, Topic};
 
 /// The most bytes of a packet, without its fixed header.
 pub(crate) const MAX_PACKET_BYTES: usize = 1024 * 1024;
-/// The most messages with QoS 1 or 2 that it sends before it waits for an acknowledgement. Retained messages that find
-/// no room are left out. [`router/iobufs.rs`]
+/// The most messages with QoS 1 or 2 that it sends before it waits for an acknowledgement. Retained
+/// messages that find no room are left out. [`router/iobufs.rs`]
 pub(crate) const MAX_INFLIGHT: usize = 100;
 /// The most retained messages that it sends for a filter with QoS 0. [`router/routing.rs`]
 pub(crate) const MAX_RETAINED: usize = 200;
 
-/// Each filter has one log for all its subscribers, which also keeps the delivered messages. The log consists of segments,
-/// and the oldest one is dropped when a new one begins. [`segments/mod.rs`]
+/// Each filter has one log for all its subscribers, which also keeps the delivered messages. The
+/// log consists of segments, and the oldest one is dropped when a new one begins.
+/// [`segments/mod.rs`]
 ///
-/// A segment holds at least one message of any size, so many small segments also hold many large messages.
+/// A segment holds at least one message of any size, so many small segments also hold many large
+/// messages.
 pub(crate) const SEGMENTS: usize = 128;
 /// A segment is full at this size, as [`size_in_log`] counts it.
 pub(crate) const SEGMENT_BYTES: usize = 16 * 1024;
 
-/// How much of a segment a message fills, in bytes. It takes several hundred more in memory. [`router/logs.rs`]
+/// How much of a segment a message fills, in bytes. It takes several hundred more in memory.
+/// [`router/logs.rs`]
 pub(crate) fn size_in_log(topic: &Topic, payload: &[u8]) -> usize {
     (4 + topic.as_str().len() + payload.len()).min(SEGMENT_BYTES)
 }
@@ -33,17 +40,20 @@ pub(crate) fn size_in_log(topic: &Topic, payload: &[u8]) -> usize {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Refusal {
-    /// A listener has one version of MQTT. This is the protocol level of another one.
+    /// The client uses this protocol level, but the listener speaks only MQTT 3.1.1.
     Version(u8),
     NoKeepAlive,
     /// rumqttd refuses this id, and would panic at the next attempt. [`server/broker.rs`]
     ClientId(String),
-    /// rumqttd would panic at this topic, because it looks at its first byte alone. [`protocol/mod.rs`]
+    /// rumqttd would panic at this topic, because it looks at its first byte alone.
+    /// [`protocol/mod.rs`]
     Topic(String),
     /// The message on this topic has more than [`MAX_PACKET_BYTES`].
     TooLarge(String),
+    /// rumqttd refuses this filter, because it begins with `$`.
     DollarFilter(String),
-    /// rumqttd would panic if the last client of this group left with an unacknowledged message. [`router/routing.rs`]
+    /// rumqttd would panic if the last client of this group left with an unacknowledged message.
+    /// [`router/routing.rs`]
     SharedFilter(String),
 }
 
@@ -132,7 +142,8 @@ impl fmt::Display for Refusal {
             }
             Self::SharedFilter(filter) => write!(
                 f,
-                "rumqttd can crash if a persistent session has the shared subscription `{filter}` with QoS 1 or 2"
+                "rumqttd can crash if a persistent session has the shared subscription \
+                 `{filter}` with QoS 1 or 2"
             ),
         }
     }

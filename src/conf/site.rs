@@ -1,5 +1,9 @@
-//! Where a broker runs: the source of its config file, its container, and where its addresses lead. These are only
-//! the facts; `files/discover` finds them.
+//! The types that describe where one of the user's real brokers runs: its [`Site`].
+//!
+//! A config file alone does not say whether a port can be reached, or whether saved data survives a
+//! restart. That depends on the surroundings, such as the ports and volumes of a [`Container`].
+//! `files/discover` finds these facts in the user's compose files and Dockerfiles, and
+//! `twinboard check` uses them. A `place` is always a file's name and a line number.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,22 +18,27 @@ use crate::compat::markers::is_about_unreadable;
 use crate::text::with_slashes;
 
 /// Folders whose files come with every image.
-const OF_IMAGES: [&str; 2] = ["/usr/", "/etc/ssl/"];
+const IMAGE_FOLDERS: [&str; 2] = ["/usr/", "/etc/ssl/"];
 
 /// Where the main conf file of a broker comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
+    /// An ordinary `mosquitto.conf`.
     File,
+    /// A `vernemq.conf`.
     VerneMq,
+    /// The TOML file of a cluster node.
     Toml,
-    /// It stands in a compose file.
+    /// A compose file contains the text.
     Compose,
+    /// The file comes with mosquitto's image.
     Image,
-    /// The command of its container names none.
+    /// The container's command names no config file.
     NoConfig,
-    /// That of Debian's package, which includes a `conf.d`.
+    /// The main file of Debian's package, which includes the user's `conf.d`.
     Package,
-    /// A script or the build makes it, or a third party's image has it. The lab runs an open broker in its place.
+    /// A script or the build makes it, or a third party's image has it. The lab runs an open broker
+    /// in its place.
     Unseen,
 }
 
@@ -45,9 +54,10 @@ impl Source {
 pub(crate) struct Site {
     pub source: Source,
     pub container: Option<Container>,
+    /// The broker to which each address in the config file leads.
     pub leads: BTreeMap<Address, Lead>,
     pub store: Store,
-    /// Also for a broker without persistence.
+    /// Why the broker could not save its state. This is also set if it has no persistence.
     pub store_fault: Option<StoreFault>,
     pub location: Location,
     /// Whether its file may be one for `conf.d`, and not the main file of a broker.
@@ -70,6 +80,7 @@ pub(crate) struct Unfollowed {
     pub effect: Option<Effect>,
 }
 
+/// What an [`Unfollowed`] command may do to the container's files, from less to more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effect {
     AddsFiles,
@@ -77,11 +88,13 @@ pub(crate) enum Effect {
 }
 
 impl Site {
-    /// What could make a mistake in the broker's config file false, as a clause that follows "unless".
+    /// Why a mistake in the config file may be a false alarm, as a clause that follows "unless":
+    /// for example, "the image has the file". None if the mistake is certain.
     pub(crate) fn doubt(&self, mistake: &Mistake) -> Option<String> {
         let is_missing = is_about_unreadable(&mistake.message);
         let line = Line::parse(0, &mistake.text);
-        let is_old = self.container.as_ref().is_some_and(|own| own.image == Some(Image::V1));
+        let is_version_1 =
+            self.container.as_ref().is_some_and(|container| container.image == Some(Image::V1));
         if self.source == Source::VerneMq {
             Some("VerneMQ accepts the line".to_owned())
         } else if self.is_about_file_of_other_machine(mistake) {
@@ -90,13 +103,15 @@ impl Site {
             Some(format!("the service `{service}` makes the file first"))
         } else if self.is_about_file_of_image(mistake) {
             Some("the image has the file".to_owned())
-        } else if is_missing && self.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
+        } else if is_missing
+            && self.container.as_ref().is_some_and(|container| container.has_only_dockerfile)
+        {
             Some("`docker run` mounts the file".to_owned())
         } else if let Some((container, path)) = self.missing_in_container(mistake)
             && container.source(path) == Some(Mount::Volume)
         {
             Some("the Docker volume has the file".to_owned())
-        } else if is_old
+        } else if is_version_1
             && !is_missing
             && mistake.stops_mosquitto()
             && line.is_none_or(|line| may_be_in_version_1(line.option))
@@ -107,7 +122,8 @@ impl Site {
         }
     }
 
-    /// Whether a mistake says only that a file cannot be read which is far from the user's files, also behind a mount.
+    /// Whether a mistake is about an unreadable file that probably exists only on the broker's
+    /// machine, because its path, or the source of its mount, is far from the user's files.
     pub(crate) fn is_about_file_of_other_machine(&self, mistake: &Mistake) -> bool {
         if let Some((container, path)) = self.missing_in_container(mistake) {
             let Some(Mount::Path(source)) = container.source(path) else { return false };
@@ -138,14 +154,15 @@ impl Site {
         Some((self.container.as_ref()?, Line::parse(0, &mistake.text)?.words().last()?))
     }
 
-    /// What could make a finding false, if the container has a script with at least this effect.
+    /// A clause for "unless" that names a script of the container with at least this effect.
     pub(crate) fn script(&self, effect: Effect) -> Option<String> {
-        let script =
-            self.container.as_ref()?.unfollowed.iter().find(|own| own.effect >= Some(effect))?;
-        Some(format!("the commands in {}:{} correct this", script.place.0, script.place.1))
+        let scripts = &self.container.as_ref()?.unfollowed;
+        let (file, line) = &scripts.iter().find(|script| script.effect >= Some(effect))?.place;
+        Some(format!("the commands in {file}:{line} correct this"))
     }
 
-    /// Whether an absolute path is far from the config file. Then that file may be a copy from another machine.
+    /// Whether a path is absolute, and does not share its first two folders with the config file.
+    /// Then the config file may be a copy from another machine.
     fn is_elsewhere(&self, path: &str) -> bool {
         let is_absolute = path.starts_with('/') || path.get(1..2) == Some(":");
         is_absolute && !self.folder.starts_with(Path::new(path).iter().take(3).collect::<PathBuf>())
@@ -155,7 +172,8 @@ impl Site {
 /// Where a broker with `persistence true` saves its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Store {
-    /// On the disk of its machine, or in a volume. So is that of a broker without persistence.
+    /// On the disk of its machine, or in a volume. A broker without persistence has this value,
+    /// too.
     Kept,
     /// In its container, or in a volume without a name. A new container starts without it.
     InContainer,
@@ -174,14 +192,16 @@ pub(crate) enum Location {
     WorkingFolder,
     /// It is a service or a container, and lacks a `persistence_location` with this folder.
     Missing(&'static str),
-    /// The same, but the files do not show which folder, or whether another file names one.
+    /// Like `Missing`, but the files do not show the right folder, or whether another file names
+    /// one.
     Unknown,
 }
 
 /// Something else has the file in which a broker saves its state, or would with `persistence true`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum StoreRival {
-    /// The broker has no persistence, and the file is another broker's or an old one. This `persistence_file` is free.
+    /// The broker has no persistence, and the file is another broker's or an old one. This
+    /// `persistence_file` is free.
     NeedsOwnFile(String),
     /// This other broker has persistence, too, and can run on the same machine.
     SharedWith(String),
@@ -190,7 +210,7 @@ pub(crate) enum StoreRival {
 /// Why a service or a container cannot keep a store. The paths are the folders of the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum StoreFault {
-    /// With the folder that it should have.
+    /// There is no `persistence_location`. This is the folder that it should name.
     NoLocation(&'static str),
     NoFolder(PathBuf),
     ReadOnly(PathBuf),
@@ -199,8 +219,10 @@ pub(crate) enum StoreFault {
 
 impl StoreFault {
     pub(crate) fn advice(&self, container: Option<&Container>) -> String {
-        let place =
-            container.map(|own| format!(" in {}:{}", own.place.0, own.place.1)).unwrap_or_default();
+        let place = match container {
+            Some(Container { place: (file, line), .. }) => format!(" in {file}:{line}"),
+            None => String::new(),
+        };
         match self {
             Self::NoLocation(folder) => format!("add `persistence_location {folder}`"),
             Self::NoFolder(_) => {
@@ -218,11 +240,16 @@ impl fmt::Display for StoreFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoLocation(_) => f.write_str(
-                "without a `persistence_location`, a service or a container tries to save its data in `/`, where \
-                 mosquitto may not write",
+                "without a `persistence_location`, a service or a container tries to save its \
+                 data in `/`, where mosquitto may not write",
             ),
             Self::NoFolder(folder) => {
-                write!(f, "the container has no writable folder `{}` in which mosquitto could save its data", with_slashes(folder))
+                write!(
+                    f,
+                    "the container has no writable folder `{}` in which mosquitto could save its \
+                     data",
+                    with_slashes(folder)
+                )
             }
             Self::ReadOnly(folder) => {
                 write!(f, "the data folder `{}` is in a read-only volume", with_slashes(folder))
@@ -234,18 +261,21 @@ impl fmt::Display for StoreFault {
     }
 }
 
-/// Where an address leads. Brokers are named by their indexes.
+/// The broker to which a bridge's address leads, and how that is known. The fields are the index of
+/// the broker, and its port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Lead {
     /// The user has said so.
     Told(usize, u16),
     /// By the name of its host or its container, or by a port of the same machine.
     Named(usize, u16),
-    /// It is the only broker with that port that does not dial it, too.
+    /// It is the only broker that listens on that port and does not itself connect to the address.
     Guessed(usize, u16),
+    /// Each of these brokers could be meant.
     Unclear(Vec<usize>),
     /// It is the name of a service, which only containers in the same network can look up.
     UnknownName,
+    /// The address leads to none of the user's brokers.
     Outside,
 }
 
@@ -261,7 +291,7 @@ impl Lead {
     }
 }
 
-/// A service of compose files.
+/// A Docker container, as a service in compose files or a Dockerfile describes it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Container {
     pub service: String,
@@ -271,22 +301,23 @@ pub(crate) struct Container {
     pub hosts: Vec<String>,
     /// None if the image is not mosquitto's.
     pub image: Option<Image>,
-    /// As it is written, with the names of variables.
+    /// The image's name as it is written, without expanding variables.
     pub image_name: String,
-    /// Whether the image is `eclipse-mosquitto`, or is built on it. Only the files of that one are known.
+    /// Whether the image is `eclipse-mosquitto`, or is built on it. Only the files of that one are
+    /// known.
     pub is_official_image: bool,
     /// Whether it uses the network of its machine.
     pub has_host_network: bool,
-    /// Whether it has an address of its own beside its machine.
+    /// Whether it has its own address in its machine's network, as with macvlan or ipvlan.
     pub is_in_the_network: bool,
     pub ports: Vec<Published>,
-    /// By their paths in the container.
+    /// Where its files and folders come from, by their paths in the container.
     pub mounts: BTreeMap<PathBuf, Mount>,
     /// Those among the mounts that its build has copied.
     pub copies: BTreeSet<PathBuf>,
     /// The names and folders of its `volumes` as they are written, by their paths in the container.
     pub volume_sources: BTreeMap<PathBuf, String>,
-    /// For each of those into which the command of another service can write, that service.
+    /// The other service whose command can write into a mount, by the mount's path.
     pub writers: BTreeMap<PathBuf, String>,
     /// The mounts that it cannot write to.
     pub read_only: BTreeSet<PathBuf>,
@@ -295,11 +326,12 @@ pub(crate) struct Container {
     /// Its `entrypoint` and its `command`; none if it has that of mosquitto's image.
     pub entrypoint: Option<String>,
     pub command: Option<String>,
-    /// Where the last of the two is set.
+    /// Where `entrypoint` or `command` is set, whichever comes last.
     pub command_place: (String, usize),
     /// The service whose network and ports it shares.
     pub network_of: Option<String>,
-    /// The names by which it reaches other hosts, each with a service or an address: from `links` and `extra_hosts`.
+    /// The names by which it reaches other hosts, each with a service or an address: from `links`
+    /// and `extra_hosts`.
     pub aliases: BTreeMap<String, String>,
     /// Whether a script or a build may put more files into it.
     pub is_custom: bool,
@@ -308,6 +340,7 @@ pub(crate) struct Container {
     pub unfollowed: Vec<Unfollowed>,
 }
 
+/// The version of mosquitto in a container's image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Image {
     V1,
@@ -316,6 +349,7 @@ pub(crate) enum Image {
     V2_1,
 }
 
+/// Where a file or folder of a container comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mount {
     Path(PathBuf),
@@ -327,21 +361,22 @@ pub(crate) enum Mount {
     Nameless,
     /// A tmpfs, which is empty after each restart.
     Memory,
-    /// A volume with the name of a file or a folder beside the compose file, which was probably meant.
+    /// A volume with the name of a file or a folder beside the compose file, which was probably
+    /// meant.
     Namesake(String),
     /// The build has copied it from somewhere else than the user's folder.
     Unseen,
 }
 
-/// Ports of a container that its machine has, too.
+/// An entry of `ports` in a compose file: ports of a container that its machine forwards to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Published {
     pub inside: RangeInclusive<u16>,
-    /// The machine's port for the first one; none if Docker chooses it.
+    /// The machine's port for the first port of `inside`; none if Docker chooses it.
     pub outside: Option<u16>,
     /// Whether only programs of that machine can connect.
     pub is_local: bool,
-    /// As it is written, with the names of variables; empty if it is only assumed.
+    /// The entry as it is written, without expanding variables; empty if it is only assumed.
     pub text: String,
     pub place: (String, usize),
 }
@@ -349,14 +384,13 @@ pub(crate) struct Published {
 impl Container {
     /// The container's port behind a port of its machine.
     pub(crate) fn port_behind(&self, outside: u16) -> Option<u16> {
-        let behind = |ports: &Published| {
-            ports
-                .inside
-                .start()
-                .checked_add(outside.checked_sub(ports.outside?)?)
-                .filter(|port| ports.inside.contains(port))
-        };
-        if self.has_host_network { Some(outside) } else { self.ports.iter().find_map(behind) }
+        if self.has_host_network {
+            return Some(outside);
+        }
+        self.ports.iter().find_map(|ports| {
+            let offset = outside.checked_sub(ports.outside?)?;
+            ports.inside.start().checked_add(offset).filter(|port| ports.inside.contains(port))
+        })
     }
 
     /// Whether a file can come with the image. Nobody can tell that from the user's files.
@@ -364,7 +398,7 @@ impl Container {
         match self.source(path) {
             Some(mount) => mount == Mount::Unseen,
             None => {
-                !self.is_official_image || OF_IMAGES.iter().any(|start| path.starts_with(start))
+                !self.is_official_image || IMAGE_FOLDERS.iter().any(|start| path.starts_with(start))
             }
         }
     }

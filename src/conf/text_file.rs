@@ -1,4 +1,5 @@
-//! Reads the text files of users, up to a size that no such file has. Comments may be in Latin-1, as mosquitto allows.
+//! Reads a user's text file, such as a config file. A size limit keeps a wrong or endless file from
+//! filling the memory. The text must be UTF-8, but comments may be in Latin-1, as mosquitto allows.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -10,7 +11,7 @@ pub const MAX_BYTES: usize = 10_000_000;
 /// The text of a file.
 ///
 /// # Errors
-/// When it cannot be read, is too large, or is no UTF-8.
+/// When it cannot be read, is too large, or is not UTF-8.
 pub fn read(path: &Path) -> io::Result<String> {
     read_from(File::open(path)?)
 }

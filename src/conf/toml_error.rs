@@ -1,5 +1,9 @@
-//! Puts the errors of the TOML reader into the words of the manual, and names characters that word processors and
-//! chats have put into a file. It knows no keys. That reader gives only sentences, and no other file looks into them.
+//! Rewrites the errors of the `toml` crate for people who do not know Rust: "expected u64" becomes
+//! "must be a whole number, 0 or more". It also recognizes common causes of syntax errors, such as
+//! missing or typographic quotes.
+//!
+//! That crate gives its reasons only as sentences, so this file has to look into their text. No
+//! other file does.
 
 use super::characters::{describe, is_typographic_quote};
 use super::error::Mistake;
@@ -14,12 +18,17 @@ pub(crate) fn parse<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> R
     })
 }
 
-/// What is wrong with `text`.
+/// Explains the error that parsing `text` has given.
 pub(crate) fn cause(text: &str, error: &toml::de::Error) -> String {
-    let is_toml = || text.parse::<toml::Table>().is_ok();
-    let at = error.span().map(|span| span.start);
-    let typo = at.and_then(|at| odd_character(text, at).or_else(|| missing_quotes(text, at)));
-    typo.filter(|_| !is_toml()).unwrap_or_else(|| plain(error.message()))
+    // If the syntax is valid, the error is about a key or a type, and a typo is not its cause.
+    if let Some(span) = error.span()
+        && let Some(typo) =
+            odd_character(text, span.start).or_else(|| missing_quotes(text, span.start))
+        && text.parse::<toml::Table>().is_err()
+    {
+        return typo;
+    }
+    plain(error.message())
 }
 
 /// What to write if the value at `at` is a word without quotes.
@@ -28,38 +37,45 @@ fn missing_quotes(text: &str, at: usize) -> Option<String> {
     let is_in_word = |letter: char| letter.is_alphanumeric() || "_-./".contains(letter);
     let word = rest.split(|letter| !is_in_word(letter)).next()?;
     let is_value = before.trim_end_matches([' ', '\t']).ends_with('=');
-    (is_value && word.starts_with(char::is_alphabetic)).then(|| match word.to_lowercase() {
+    if !is_value || !word.starts_with(char::is_alphabetic) {
+        return None;
+    }
+    Some(match word.to_lowercase() {
         lower if lower == "true" || lower == "false" => format!("write `{lower}` in lower case"),
         _ => format!("a text needs quotes: write \"{word}\""),
     })
 }
 
-/// The first character in the line around `at` that only looks right.
+/// Describes the first character that only looks right, in the line of the byte offset `at`.
+/// Strings and comments may contain anything, but a typographic quote cannot close a string.
 fn odd_character(text: &str, at: usize) -> Option<String> {
     let start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
     let line = text[start..].lines().next()?;
     let line: Vec<char> =
         if start == 0 { line.trim_start_matches('\u{feff}') } else { line }.chars().collect();
-    let (mut quote, mut lists) = (None, 0);
+    let mut open_quote = None;
+    let mut list_depth = 0;
     for (index, &letter) in line.iter().enumerate() {
         let is_digit = |index: usize| line.get(index).is_some_and(char::is_ascii_digit);
         match letter {
             _ if is_typographic_quote(letter)
-                && quote.is_some_and(|open| !line[index..].contains(&open)) =>
+                && open_quote.is_some_and(|open| !line[index..].contains(&open)) =>
             {
                 return describe(index, letter).map(|odd| odd.to_string());
             }
-            _ if quote.is_some() => {
-                quote
-                    .take_if(|open| *open == letter && (letter == '\'' || line[index - 1] != '\\'));
+            _ if open_quote.is_some() => {
+                let is_escaped = letter == '"' && line[index - 1] == '\\';
+                if open_quote == Some(letter) && !is_escaped {
+                    open_quote = None;
+                }
             }
             '#' => break,
-            ',' if lists == 0 && is_digit(index.wrapping_sub(1)) && is_digit(index + 1) => {
+            ',' if list_depth == 0 && is_digit(index.wrapping_sub(1)) && is_digit(index + 1) => {
                 return Some(format!("column {} has a decimal comma: write a point", index + 1));
             }
-            '"' | '\'' => quote = Some(letter),
-            '[' => lists += 1,
-            ']' => lists -= 1,
+            '"' | '\'' => open_quote = Some(letter),
+            '[' => list_depth += 1,
+            ']' => list_depth -= 1,
             '\t' => {}
             _ => {
                 if let Some(odd) = describe(index, letter) {
@@ -71,7 +87,8 @@ fn odd_character(text: &str, at: usize) -> Option<String> {
     None
 }
 
-/// Rewrites a message such as "invalid type: string "30", expected u64". Other messages only become one line.
+/// Rewrites a message such as "invalid type: string "30", expected u64". Other messages only become
+/// one line.
 pub(crate) fn plain(message: &str) -> String {
     let starts = ["invalid type: ", "invalid value: ", "invalid length "];
     let parts = starts.into_iter().find_map(|start| message.split_once(start));
@@ -81,7 +98,20 @@ pub(crate) fn plain(message: &str) -> String {
     };
     // A second line can name the key.
     let (expected, key) = expected.split_once('\n').unwrap_or((expected, ""));
-    let expected = match expected {
+    let expected = expected_in_words(expected);
+    let brackets = if (expected, found) == ("a list in [ ]", "map") {
+        "; a heading that can be repeated has double brackets, such as `[[step]]`"
+    } else {
+        ""
+    };
+    let found = found_in_words(found);
+    let subject = key.trim().strip_prefix("in ").unwrap_or("this");
+    format!("{before}{subject} must be {expected}, not {found}{brackets}")
+}
+
+/// Translates serde's name of a type.
+fn expected_in_words(expected: &str) -> &str {
+    match expected {
         "u8" => "a whole number from 0 to 255",
         "u16" => "a whole number from 0 to 65535",
         "u32" => "a whole number from 0 to 4294967295",
@@ -95,13 +125,12 @@ pub(crate) fn plain(message: &str) -> String {
         "fewer elements in array" => "a shorter list",
         other if other == "a map" || other.starts_with("struct ") => "a table, such as { key = 1 }",
         other => other,
-    };
-    let brackets = if (expected, found) == ("a list in [ ]", "map") {
-        "; a heading that can be repeated has double brackets, such as `[[step]]`"
-    } else {
-        ""
-    };
-    let found = match found {
+    }
+}
+
+/// Translates serde's description of a wrong value, or the length of a wrong list.
+fn found_in_words(found: &str) -> String {
+    match found {
         "sequence" => "a list".to_owned(),
         "map" => "a table".to_owned(),
         count if count.parse::<usize>().is_ok() => format!("a list of {count}"),
@@ -109,20 +138,19 @@ pub(crate) fn plain(message: &str) -> String {
             Some(text) => format!("the text {text}"),
             None => other[other.find('`').unwrap_or(0)..].to_owned(),
         },
-    };
-    let subject = key.trim().strip_prefix("in ").unwrap_or("this");
-    format!("{before}{subject} must be {expected}, not {found}{brackets}")
+    }
 }
 
-/// The key that was typed and those that are known, from the error "unknown field `x`, expected one of `a`, `b`".
+/// The key that was typed and those that are known, from the error "unknown field `x`, expected one
+/// of `a`, `b`".
 pub(super) fn unknown_key(error: &str) -> Option<(&str, impl Iterator<Item = &str>)> {
     let rest = error.strip_prefix("unknown field").or(error.strip_prefix("unknown variant"))?;
     let mut names = rest.split('`').skip(1).step_by(2);
     Some((names.next()?, names))
 }
 
-/// The key that was meant in such an error.
-pub(super) fn known_key(error: &str) -> Option<String> {
+/// The help "did you mean …?" for an error about an unknown key, if a known key is similar.
+pub(super) fn suggest_key(error: &str) -> Option<String> {
     let (typed, known) = unknown_key(error)?;
     nearest(typed, known).map(|near| format!("did you mean `{near}`?"))
 }
@@ -142,8 +170,8 @@ mod tests {
 
     #[test]
     fn a_heading_with_single_brackets_gets_the_double_ones() {
-        let said = super::plain("invalid type: map, expected a sequence");
-        assert!(said.ends_with("has double brackets, such as `[[step]]`"), "{said}");
+        let message = super::plain("invalid type: map, expected a sequence");
+        assert!(message.ends_with("has double brackets, such as `[[step]]`"), "{message}");
     }
 
     #[test]

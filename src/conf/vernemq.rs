@@ -1,5 +1,6 @@
-//! Writes the bridges of a `vernemq.conf` as a `mosquitto.conf`. Of the other lines, those for plain listeners and
-//! anonymous clients are read.
+//! Translates the config file of the broker VerneMQ into a `mosquitto.conf`, so that its bridges
+//! can be checked like any others. Besides the bridges, only plain listeners and `allow_anonymous`
+//! are translated.
 //!
 //! ```text
 //! vmq_bridge.tcp.north = 10.0.0.5:1883              connection north
@@ -36,7 +37,8 @@ struct Entry<'a> {
     raw: &'a str,
 }
 
-/// The lines for mosquitto, each with the number of the line from which it comes; none if this is no file of VerneMQ.
+/// The lines for mosquitto, each with the number of the line from which it comes; none if this is
+/// no file of VerneMQ.
 pub(crate) fn as_conf(text: &str) -> Option<Vec<(usize, String)>> {
     let entries: Vec<_> = entries(text).collect();
     let is_vernemq = |entry: &Entry<'_>| {
@@ -62,18 +64,19 @@ pub(crate) fn as_conf(text: &str) -> Option<Vec<(usize, String)>> {
     let mut bridges: Vec<(&str, Vec<&Entry<'_>>)> = Vec::new();
     for entry in &entries {
         let Some((name, _)) = bridge_option(entry) else { continue };
-        match bridges.iter_mut().find(|(known, _)| *known == name) {
-            Some((_, own)) => own.push(entry),
+        match bridges.iter_mut().find(|(bridge_name, _)| *bridge_name == name) {
+            Some((_, bridge_entries)) => bridge_entries.push(entry),
             None => bridges.push((name, vec![entry])),
         }
     }
     for (name, entries) in bridges {
-        lines.extend(bridge(name, &entries));
+        lines.extend(translate_bridge(name, &entries));
     }
     Some(lines)
 }
 
-/// The lines that [`as_conf`] leaves out, each with the name of its option. Those of listeners come first.
+/// The lines that [`as_conf`] leaves out, each with the name of its option. Those of listeners come
+/// first.
 pub(crate) fn unexamined(text: &str) -> Vec<(usize, String)> {
     let is_read = |entry: &Entry<'_>| {
         matches!(entry.name, "allow_anonymous" | "plugins.vmq_bridge")
@@ -99,18 +102,22 @@ fn entries(text: &str) -> impl Iterator<Item = Entry<'_>> {
 
 fn entry(line: usize, raw: &str) -> Option<Entry<'_>> {
     let text = raw.trim_start_matches('\u{feff}').trim();
-    let (name, value) = text.split_once('=').filter(|_| !text.starts_with('#'))?;
+    if text.starts_with('#') {
+        return None;
+    }
+    let (name, value) = text.split_once('=')?;
     Some(Entry { line, name: name.trim(), value: value.trim(), raw })
 }
 
-/// The name of the bridge, and the option; empty for the line with its address.
+/// Splits `vmq_bridge.tcp.NAME.OPTION` into NAME and OPTION. The line with the bridge's address has
+/// an empty OPTION.
 fn bridge_option<'a>(entry: &Entry<'a>) -> Option<(&'a str, &'a str)> {
     let rest = entry.name.strip_prefix("vmq_bridge.")?;
     let rest = rest.strip_prefix("tcp.").or(rest.strip_prefix("ssl."))?;
     Some(rest.split_once('.').unwrap_or((rest, "")))
 }
 
-fn bridge(name: &str, entries: &[&Entry<'_>]) -> Vec<(usize, String)> {
+fn translate_bridge(name: &str, entries: &[&Entry<'_>]) -> Vec<(usize, String)> {
     let first = entries.first().map_or(1, |entry| entry.line);
     let mut lines =
         vec![(first, format!("connection {name}")), (first, "notifications false".to_owned())];
@@ -136,16 +143,16 @@ fn bridge(name: &str, entries: &[&Entry<'_>]) -> Vec<(usize, String)> {
                     value.split_at(value.find(char::is_whitespace).unwrap_or(value.len()));
                 format!("topic {}{rest}", pattern.replace('*', "#"))
             }
-            other => match OPTIONS.iter().find(|(known, _)| *known == other) {
+            other => match OPTIONS.iter().find(|(vernemq, _)| *vernemq == other) {
                 Some((_, mosquitto)) => format!("{mosquitto} {value}"),
-                // The reader of conf files reports it.
+                // The line stays as it is, so that the parser reports an unknown option.
                 None => entry.raw.to_owned(),
             },
         };
         lines.push((entry.line, text));
     }
     if !keeps_messages {
-        // It drops what comes while the connection is down.
+        // Without a buffer, VerneMQ drops the messages that arrive while the bridge is down.
         lines.push((first, "local_cleansession true".to_owned()));
     }
     lines

@@ -1,4 +1,6 @@
-//! The variables of a gateway, as people and their tools write them.
+//! Tests of configuring a broker by environment variables. Values with quotes, blanks and comments
+//! must be read as they are meant, and anything unclear must stop the start without showing a
+//! secret.
 
 use super::*;
 
@@ -9,7 +11,7 @@ fn gateway(text: &str) -> Result<(Config, Vec<String>), String> {
 }
 
 fn variables(text: &str) -> BTreeMap<String, String> {
-    let all = text.split('|').filter_map(|one| one.split_once('='));
+    let all = text.split('|').filter_map(|assignment| assignment.split_once('='));
     all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 

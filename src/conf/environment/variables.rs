@@ -1,7 +1,8 @@
-//! Reads the values of environment variables strictly. It knows no variable of the gateway.
+//! Reads the values of environment variables strictly, as texts, switches, ports, hosts or secrets.
+//! What each variable means is decided in `conf/environment.rs`.
 //!
-//! `docker run --env-file` keeps the quotes, blanks and comments of a line, so they are removed here. No message shows a
-//! value, because a secret can be in any variable by mistake.
+//! `docker run --env-file` keeps the quotes, blanks and comments of a line, so they are removed
+//! here. No message shows a value, because a secret can be in any variable by mistake.
 
 use std::collections::BTreeMap;
 
@@ -41,15 +42,17 @@ impl<'a> Variables<'a> {
             let what = format!("`{name}` has a control character, or is not valid UTF-8");
             return Err(mistake(what, "write the value as text on one line"));
         }
-        Ok(Some(value).filter(|value| !value.is_empty()))
+        Ok(if value.is_empty() { None } else { Some(value) })
     }
 
-    /// The value of a variable that `switch` needs.
+    /// The value of a variable that must be set, because the feature of the variable `switch` is
+    /// on.
     pub(super) fn required(&self, name: &str, switch: &str) -> Result<&'a str, Mistake> {
         self.text(name)?.ok_or_else(|| missing(name, switch))
     }
 
-    /// A value with passwords or keys. A guess about ` #` could shorten a password, or turn a comment into a key.
+    /// A value with passwords or keys. An unquoted ` #` in it is an error, because a wrong guess
+    /// would shorten a password, or turn a comment into a key.
     pub(super) fn secret(&self, name: &str) -> Result<Option<&'a str>, Mistake> {
         let value = self.text(name)?;
         let raw = self.0.get(name).map_or("", String::as_str);
@@ -83,15 +86,16 @@ impl<'a> Variables<'a> {
 
     pub(super) fn port(&self, name: &str) -> Result<Option<u16>, Mistake> {
         let Some(value) = self.text(name)? else { return Ok(None) };
-        let port = value.trim().parse().ok().filter(|port| *port > 0);
-        let wrong = || mistake(format!("`{name}` is not a port"), "write a number from 1 to 65535");
-        port.map(Some).ok_or_else(wrong)
+        match value.trim().parse::<u16>() {
+            Ok(port) if port > 0 => Ok(Some(port)),
+            _ => Err(mistake(format!("`{name}` is not a port"), "write a number from 1 to 65535")),
+        }
     }
 
     pub(super) fn host(&self, name: &str) -> Result<Option<String>, Mistake> {
         let Some(value) = self.text(name)? else { return Ok(None) };
         let host = value.trim().trim_start_matches('[').trim_end_matches(']');
-        is_host(host).then(|| Some(host.to_ascii_lowercase())).ok_or_else(|| not_a_host(name))
+        if is_host(host) { Ok(Some(host.to_ascii_lowercase())) } else { Err(not_a_host(name)) }
     }
 }
 
@@ -119,7 +123,7 @@ fn value_of(raw: &str) -> &str {
 fn quoted(raw: &str) -> Option<&str> {
     QUOTES.iter().find_map(|quote| {
         let (inside, rest) = raw.trim_start().strip_prefix(*quote)?.split_once(*quote)?;
-        without_comment(rest).trim().is_empty().then_some(inside)
+        if without_comment(rest).trim().is_empty() { Some(inside) } else { None }
     })
 }
 

@@ -1,5 +1,6 @@
-//! The kinds of breach that a verdict finds and a scenario may expect. This file does not know how
-//! they are found.
+//! The kinds of *breach*: violations of what an MQTT system promises, such as a lost message. The
+//! verdict at the end of a run lists the breaches that happened. A scenario that causes one on
+//! purpose expects it with `breach = "lost"`. How they are found is the subject of `verdict`.
 
 use std::fmt;
 

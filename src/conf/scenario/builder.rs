@@ -1,9 +1,11 @@
-//! Builds the text of a `scenario.toml` from typed parts, for the scenarios that Twinboard makes itself.
+//! Builds the text of a `scenario.toml` from typed parts, for the scenarios that Twinboard makes
+//! itself.
 
 use serde::Serialize;
 
 use super::{Condition, Step, StepAction};
 
+/// The content of the file. Fill in the fields, and call [`Self::text`].
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct ScenarioBuilder {
     pub title: String,
@@ -17,6 +19,7 @@ pub(crate) struct ScenarioBuilder {
     pub expectations: Vec<Condition>,
 }
 
+/// A `[[board]]`: a simulated machine, with its broker's config file and its MQTT clients.
 #[derive(Debug, Serialize)]
 pub(crate) struct NewBoard {
     pub name: String,
@@ -26,7 +29,8 @@ pub(crate) struct NewBoard {
     pub programs: Vec<NewProgram>,
 }
 
-/// The keys are those of `scenario.toml`. A missing one has its default.
+/// A `[[board.program]]`: an MQTT client. A field that is `None` is left out, and so has its
+/// default.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct NewProgram {
     pub name: String,
@@ -41,8 +45,12 @@ pub(crate) struct NewProgram {
 impl NewBoard {
     /// A board whose config file has its name.
     pub(crate) fn new(name: &str) -> Self {
-        let (name, conf) = (name.to_owned(), format!("{name}.conf"));
-        Self { name, title: None, conf, programs: Vec::new() }
+        Self {
+            name: name.to_owned(),
+            title: None,
+            conf: format!("{name}.conf"),
+            programs: Vec::new(),
+        }
     }
 }
 

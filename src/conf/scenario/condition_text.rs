@@ -1,4 +1,5 @@
-//! The texts of conditions for progress messages, reports and tables.
+//! Puts the conditions that a scenario waits for or expects into words, for progress messages and
+//! reports: `online = "display"` becomes "display is connected".
 
 use std::fmt;
 
@@ -20,13 +21,13 @@ impl fmt::Display for Condition {
             }
             Self::Received { program, topic, payload } => {
                 write!(f, "{program} has received {topic}")?;
-                payload.iter().try_for_each(|payload| write!(f, " = {payload:?}"))
+                write_payload(f, payload.as_deref())
             }
             Self::NotReceived { program, topic, payload } => {
                 write!(f, "{program} has not received {topic}")?;
-                payload.iter().try_for_each(|payload| write!(f, " = {payload:?}"))
+                write_payload(f, payload.as_deref())
             }
-            // Without counts, the condition holds as soon as the tally has subscribed.
+            // This holds as soon as the tally (a subscriber that counts messages) has subscribed.
             Self::Counted { program, counts } if *counts == Counts::ANY => {
                 write!(f, "{program} has subscribed")
             }
@@ -34,6 +35,13 @@ impl fmt::Display for Condition {
             Self::Agree => f.write_str("all programs agree on every sensor"),
             Self::Quiet => f.write_str("nothing is queued and nothing waits to be sent"),
         }
+    }
+}
+
+fn write_payload(f: &mut fmt::Formatter<'_>, payload: Option<&str>) -> fmt::Result {
+    match payload {
+        Some(payload) => write!(f, " = {payload:?}"),
+        None => Ok(()),
     }
 }
 

@@ -1,4 +1,9 @@
-//! Reads `lesson.md`: a lesson about the scenario in the same folder. `assets/manual/lessons.md` describes it.
+//! Reads `lesson.md`: an exercise about the MQTT system of the `scenario.toml` in the same folder.
+//! `assets/manual/lessons.md` describes the format.
+//!
+//! Each part of a lesson can have one [`Task`]. That is either a *question*, where the learner
+//! predicts what some steps will do, or a *goal*, which the learner reaches by changing a file or
+//! typing a command. Answers have conditions, so that running the steps shows which one is right.
 //!
 //! ````text
 //! # Title          an introduction
@@ -12,7 +17,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use toml::{Spanned, Value};
 
-use super::raw::Entries;
+use super::raw::{Entries, located};
 use super::read::ScenarioReader;
 use super::{Expectation, PrivateStep, Scenario, Step, StepAction};
 use crate::conf::engine::Engine;
@@ -73,7 +78,7 @@ pub enum Answer {
     Number(u64),
     /// The possible answers, and the index of the right one.
     Choice(Vec<String>, usize),
-    /// The same, for names on the map.
+    /// Like `Choice`, but the answers are names that the learner picks on the map of the system.
     Place(Vec<String>, usize),
     /// A change that reaches the goal.
     Change(Solution),
@@ -91,14 +96,16 @@ pub struct Solution {
 }
 
 impl Solution {
-    /// The line that reaches the goal, if the learner is to type one into the console. Such a solution has no file.
+    /// The line that reaches the goal, if the learner is to type one into the console. Such a
+    /// solution has no file.
     pub(crate) fn console_line(&self) -> Option<&str> {
-        self.file.is_empty().then_some(&self.new)
+        if self.file.is_empty() { Some(&self.new) } else { None }
     }
 }
 
 impl Task {
-    /// The same task with a line of the console before its steps, when all clients have connected.
+    /// A copy of this task that first waits for the clients to connect, and then runs `line` in the
+    /// console.
     pub(crate) fn with_line(&self, line: &str) -> Self {
         let first = [
             StepAction::Wait(Duration::from_secs(1)),
@@ -116,7 +123,7 @@ pub(crate) struct Extras {
     pub otherwise: Option<Otherwise>,
 }
 
-/// The other possibility of a question.
+/// The "What if…?" of a question: one change with which its steps are run again.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Otherwise {
@@ -132,7 +139,8 @@ pub(crate) struct Otherwise {
     pub line: usize,
 }
 
-/// The text of a lesson with a replacement in the steps that are in these lines.
+/// Replaces `old` with `new` in the text of a lesson, but only in the `[[step]]` tables within
+/// `lines`.
 pub(crate) fn replace_in_steps(text: &str, lines: &Range<usize>, old: &str, new: &str) -> String {
     let mut is_step = false;
     let changed = (1..).zip(text.split_inclusive('\n')).map(|(number, line)| {
@@ -145,7 +153,8 @@ pub(crate) fn replace_in_steps(text: &str, lines: &Range<usize>, old: &str, new:
     changed.collect()
 }
 
-/// A packet on a cable, counted from the first step of the task.
+/// The packet that explains an answer: the `nth` match on a cable (the connection of a program or a
+/// bridge), counted from the first step of the task.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DecisivePacket {
@@ -164,7 +173,7 @@ fn first() -> usize {
 }
 
 /// What a line of Markdown has that the window does not show.
-fn not_shown(line: &str) -> Option<&'static str> {
+fn unsupported_markdown(line: &str) -> Option<&'static str> {
     let outside = line.split('`').step_by(2).collect::<String>();
     if line.starts_with('|') {
         Some("a table")
@@ -177,15 +186,16 @@ fn not_shown(line: &str) -> Option<&'static str> {
     }
 }
 
+/// A `toml` block of a lesson, as serde reads it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawTask {
     question: Option<Spanned<String>>,
     goal: Option<Spanned<String>>,
-    /// By its text, the condition that makes an answer right.
+    /// The text of each answer, with the condition under which it is right.
     #[serde(default)]
     answers: BTreeMap<Spanned<String>, Entries>,
-    /// The same, for names on the map.
+    /// Like `answers`, for names on the map of the system.
     #[serde(default)]
     places: BTreeMap<Spanned<String>, Entries>,
     right: Option<Spanned<Value>>,
@@ -216,111 +226,151 @@ impl Lesson {
         Self::parse_with_extras(file, text, scenario).map(|(lesson, _)| lesson)
     }
 
-    /// The same, with the extras of each part.
+    /// Like [`Self::parse`], and also returns the [`Extras`] of each part.
     pub(crate) fn parse_with_extras(
         file: &str,
         text: &str,
         scenario: &Scenario,
     ) -> Result<(Self, Vec<Extras>), ConfError> {
-        let mut extras = Vec::new();
         // Some editors begin a file with this mark.
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let mut check = ScenarioReader::beside(scenario, file, text);
-        let mut lesson =
-            Self { title: String::new(), introduction: String::new(), parts: Vec::new() };
-        let (mut at, mut fence) = (0, None);
-        for line in text.split_inclusive('\n') {
-            let (start, trimmed) = (at, line.trim());
-            at += line.len();
-            if let Some(from) = fence {
+        let mut reader = LessonReader {
+            text,
+            scenario: ScenarioReader::with_names_of(scenario, file, text),
+            lesson: Self { title: String::new(), introduction: String::new(), parts: Vec::new() },
+            extras: Vec::new(),
+        };
+        reader.read_lines();
+        reader.finish()
+    }
+}
+
+/// Splits the Markdown of a lesson into its parts. Positions are byte offsets in `text`.
+struct LessonReader<'a> {
+    text: &'a str,
+    /// Reads the `toml` blocks with the names of the scenario, and collects all mistakes.
+    scenario: ScenarioReader<'a>,
+    lesson: Lesson,
+    /// One entry for each part of the lesson.
+    extras: Vec<Extras>,
+}
+
+impl LessonReader<'_> {
+    fn add_mistake(&mut self, at: usize, what: &str, help: &str) {
+        self.scenario.add_mistake(at, what, Some(help.to_owned()));
+    }
+
+    /// Stops at a missing fence, because text and TOML cannot be told apart after it.
+    fn read_lines(&mut self) {
+        let mut line_end = 0;
+        let mut block_start = None;
+        for line in self.text.split_inclusive('\n') {
+            let line_start = line_end;
+            line_end += line.len();
+            let trimmed = line.trim();
+            if let Some(start) = block_start {
                 if trimmed.starts_with("##") || trimmed.starts_with("```toml") {
                     break;
                 }
                 if trimmed == FENCE {
-                    fence = None;
-                    check.offset = from;
-                    let (task, own) = check.task(&text[from..start]).unzip();
-                    check.offset = 0;
-                    if let Some((last, own)) = extras.last_mut().zip(own) {
-                        *last = own;
-                    }
-                    match lesson.parts.last_mut() {
-                        Some(part) if part.task.is_none() => part.task = task,
-                        part => {
-                            let what = match part {
-                                Some(_) => "this part already has a `toml` block",
-                                None => "this block is before the first `##` heading",
-                            };
-                            let help =
-                                "begin each part with a line `## Title`; a part can have one block";
-                            check.add_mistake(from, what, Some(help.into()));
-                        }
-                    }
+                    block_start = None;
+                    self.read_block(start, line_start);
                 }
             } else if trimmed == "```toml" {
-                fence = Some(at);
+                block_start = Some(line_end);
             } else if trimmed.starts_with(FENCE) || STEP_TABLES.contains(&trimmed) {
                 let help = "begin the block with a line ```toml, and end it with ```";
-                check.add_mistake(start, "this is not in a block", Some(help.to_owned()));
+                self.add_mistake(line_start, "this is not in a block", help);
                 break;
-            } else if let Some(what) = not_shown(trimmed) {
-                let help = "write it as a sentence or a list";
-                check.add_mistake(
-                    start,
-                    format!("{what} is not shown in a lesson"),
-                    Some(help.to_owned()),
-                );
-            } else if trimmed.starts_with("###") {
-                let help = "write `## Title`, with two `#`";
-                check.add_mistake(start, "a lesson has no smaller headings", Some(help.to_owned()));
-            } else if let Some(title) = trimmed.strip_prefix("##") {
-                extras.push(Extras::default());
-                lesson.parts.push(Part {
-                    title: title.trim().to_owned(),
-                    text: String::new(),
-                    task: None,
-                    explanation: String::new(),
-                });
-            } else if let Some(title) = trimmed.strip_prefix("# ") {
-                title.clone_into(&mut lesson.title);
             } else {
-                match lesson.parts.last_mut() {
-                    None => lesson.introduction.push_str(line),
-                    Some(part) if part.task.is_none() => part.text.push_str(line),
-                    Some(part) => part.explanation.push_str(line),
-                }
+                self.read_markdown_line(line_start, line);
             }
         }
-        if let Some(from) = fence {
-            check.add_mistake(from, "this block has no end", Some("add a line ```".to_owned()));
+        if let Some(start) = block_start {
+            self.add_mistake(start, "this block has no end", "add a line ```");
         }
-        if lesson.title.is_empty() {
-            let help = "begin the file with a line `# Title`";
-            check.add_mistake(0, "the lesson has no title", Some(help.to_owned()));
+    }
+
+    /// Reads a `toml` block as the task of the current part.
+    fn read_block(&mut self, start: usize, end: usize) {
+        self.scenario.offset = start;
+        let (task, extras) = self.scenario.task(&self.text[start..end]).unzip();
+        self.scenario.offset = 0;
+        if let Some(extras) = extras
+            && let Some(last) = self.extras.last_mut()
+        {
+            *last = extras;
         }
-        if lesson.parts.iter().all(|part| part.task.is_none()) && check.is_correct() {
+        let help = "begin each part with a line `## Title`; a part can have one block";
+        match self.lesson.parts.last_mut() {
+            Some(part) if part.task.is_none() => part.task = task,
+            Some(_) => self.add_mistake(start, "this part already has a `toml` block", help),
+            None => self.add_mistake(start, "this block is before the first `##` heading", help),
+        }
+    }
+
+    fn read_markdown_line(&mut self, at: usize, line: &str) {
+        let trimmed = line.trim();
+        if let Some(what) = unsupported_markdown(trimmed) {
+            let help = "write it as a sentence or a list";
+            self.add_mistake(at, &format!("{what} is not shown in a lesson"), help);
+        } else if trimmed.starts_with("###") {
+            let help = "write `## Title`, with two `#`";
+            self.add_mistake(at, "a lesson has no smaller headings", help);
+        } else if let Some(title) = trimmed.strip_prefix("##") {
+            self.extras.push(Extras::default());
+            self.lesson.parts.push(Part {
+                title: title.trim().to_owned(),
+                text: String::new(),
+                task: None,
+                explanation: String::new(),
+            });
+        } else if let Some(title) = trimmed.strip_prefix("# ") {
+            title.clone_into(&mut self.lesson.title);
+        } else {
+            match self.lesson.parts.last_mut() {
+                None => self.lesson.introduction.push_str(line),
+                Some(part) if part.task.is_none() => part.text.push_str(line),
+                Some(part) => part.explanation.push_str(line),
+            }
+        }
+    }
+
+    fn finish(mut self) -> Result<(Lesson, Vec<Extras>), ConfError> {
+        if self.lesson.title.is_empty() {
+            self.add_mistake(0, "the lesson has no title", "begin the file with a line `# Title`");
+        }
+        if self.lesson.parts.iter().all(|part| part.task.is_none()) && self.scenario.is_correct() {
             let help = "add a block that begins with ```toml and has a `question`";
-            check.add_mistake(0, "the lesson has no question and no goal", Some(help.to_owned()));
+            self.add_mistake(0, "the lesson has no question and no goal", help);
         }
-        check.finish().map(|()| (lesson, extras))
+        self.scenario.finish()?;
+        Ok((self.lesson, self.extras))
     }
 }
 
 impl ScenarioReader<'_> {
+    fn report_unreadable_block(&mut self, block: &str, error: &toml::de::Error) {
+        let at = error.span().map_or(0, |span| span.start);
+        let mut help = toml_error::suggest_key(error.message());
+        // The order of the keys can be the cause only if the syntax is valid.
+        if help.is_none() && toml::from_str::<toml::Table>(block).is_ok() {
+            let order = "write `question`, `right`, `hint`, `otherwise` and `packet` first, then \
+                         the table `[answers]`, with each answer in quotes and its condition in \
+                         braces, then `[[step]]` and `[[expect]]`";
+            help = Some(order.to_owned());
+        }
+        self.add_mistake(at, toml_error::cause(block, error), help);
+    }
+
     /// Reads the task in a block, which begins at the reader's offset.
     fn task(&mut self, block: &str) -> Option<(Task, Extras)> {
+        // Mistakes of the task as a whole point to the start of the block.
         let at = 0;
         let raw: RawTask = match toml::from_str(block) {
             Ok(raw) => raw,
             Err(error) => {
-                let at = error.span().map_or(at, |span| span.start);
-                let help = "write `question`, `right`, `hint`, `otherwise` and `packet` first, then the table `[answers]`, with each \
-                            answer in quotes and its condition in braces, then `[[step]]` and `[[expect]]`";
-                // Without valid TOML, the order is not the fault.
-                let is_toml = toml::from_str::<toml::Table>(block).is_ok();
-                let help =
-                    toml_error::known_key(error.message()).or(is_toml.then(|| help.to_owned()));
-                self.add_mistake(at, toml_error::cause(block, &error), help);
+                self.report_unreadable_block(block, &error);
                 return None;
             }
         };
@@ -342,7 +392,7 @@ impl ScenarioReader<'_> {
                     self.add_mistake(at, "this question has no right answer", Some(help.into()));
                     return None;
                 };
-                let (right_at, right) = (right.span().start, right.into_inner());
+                let (right_at, right) = located(right);
                 let is_place = !raw.places.is_empty();
                 let mut answers: Vec<_> = raw.answers.into_iter().chain(raw.places).collect();
                 answers.sort_by_key(|(text, _)| text.span().start);
@@ -350,8 +400,11 @@ impl ScenarioReader<'_> {
                 for (text, condition) in answers {
                     let expected = self.expectation(text.span().start, condition)?;
                     let text = text.into_inner();
-                    let is_right = right.as_str() == Some(&text);
-                    if is_right { &mut expectations } else { &mut wrong_answers }.push(expected);
+                    if right.as_str() == Some(&text) {
+                        expectations.push(expected);
+                    } else {
+                        wrong_answers.push(expected);
+                    }
                     texts.push(text);
                 }
                 let answer = self.answer(right_at, right, texts, is_place)?;
@@ -368,8 +421,8 @@ impl ScenarioReader<'_> {
                 (goal, Answer::Change(Solution { line, ..solution.into_inner() }))
             }
             (None, Some(goal), None) => {
-                let help = "add `solution = { file = \"…\", old = \"…\", new = \"…\" }`: it is not shown, \
-                            but `--check` tests it";
+                let help = "add `solution = { file = \"…\", old = \"…\", new = \"…\" }`: it is \
+                            not shown, but `--check` tests it";
                 let what = "this goal has no solution";
                 self.add_mistake(goal.span().start, what, Some(help.to_owned()));
                 return None;
@@ -380,8 +433,27 @@ impl ScenarioReader<'_> {
                 return None;
             }
         };
-        if let Answer::Number(number) = answer
-            && !expectations.iter().any(|own| own.condition.has_number(number))
+        self.check_answer_is_expected(at, &answer, &expectations);
+        let line = self.line_number(at);
+        let packet = raw.packet.map(|packet| {
+            let line = self.line_number(packet.span().start);
+            DecisivePacket { line, ..packet.into_inner() }
+        });
+        let text = text.into_inner();
+        let task = Task { text, answer, steps, expectations, wrong_answers, packet, engine, line };
+        let otherwise = raw.otherwise.map(|otherwise| self.otherwise(otherwise, &task));
+        Some((task, Extras { hint: raw.hint, otherwise }))
+    }
+
+    /// Checks that an expectation confirms the right answer, or says when the goal is reached.
+    fn check_answer_is_expected(
+        &mut self,
+        at: usize,
+        answer: &Answer,
+        expectations: &[Expectation],
+    ) {
+        if let Answer::Number(number) = *answer
+            && !expectations.iter().any(|expected| expected.condition.has_number(number))
             && self.is_correct()
         {
             let help = "an `[[expect]]` must have the same number";
@@ -395,24 +467,17 @@ impl ScenarioReader<'_> {
                 Some(help.to_owned()),
             );
         }
-        let line = self.line_number(at);
-        let packet = raw.packet.map(|packet| {
-            let line = self.line_number(packet.span().start);
-            DecisivePacket { line, ..packet.into_inner() }
-        });
-        let text = text.into_inner();
-        let task = Task { text, answer, steps, expectations, wrong_answers, packet, engine, line };
-        let otherwise = raw.otherwise.map(|otherwise| self.otherwise(otherwise, &task));
-        Some((task, Extras { hint: raw.hint, otherwise }))
     }
 
+    /// The solution of a goal, from either `solution` (a change of a file) or `console` (a line).
     fn solution(
         &mut self,
         change: Option<Spanned<Solution>>,
         line: Option<Spanned<String>>,
     ) -> Option<Spanned<Solution>> {
         let Some(line) = line else { return change };
-        let (span, new) = (line.span(), line.into_inner());
+        let span = line.span();
+        let new = line.into_inner();
         if change.is_some() {
             self.add_mistake(span.start, "a goal has `solution` or `console`, but not both", None);
         }
@@ -421,15 +486,14 @@ impl ScenarioReader<'_> {
     }
 
     fn otherwise(&mut self, raw: Spanned<Otherwise>, task: &Task) -> Otherwise {
-        let (at, otherwise) = (raw.span().start, raw.into_inner());
+        let (at, otherwise) = located(raw);
         let Otherwise { file, old, new, without, .. } = &otherwise;
+        let is_replacement =
+            old.as_ref().is_some_and(|old| !old.is_empty()) && new.is_some() && without.is_none();
+        let is_omission = without.is_some() && file.is_none() && old.is_none() && new.is_none();
         if task.engine.is_some() || matches!(task.answer, Answer::Change(_)) {
             self.add_mistake(at, "only a question without `engine` can have `otherwise`", None);
-        } else if !matches!(
-            (file, old, new, without),
-            (_, Some(_), Some(_), None) | (None, None, None, Some(_))
-        ) || old.as_deref() == Some("")
-        {
+        } else if !is_replacement && !is_omission {
             let help =
                 "write `old` and `new`, with or without a `file`, or only `without = \"cut\"`";
             self.add_mistake(
@@ -441,6 +505,7 @@ impl ScenarioReader<'_> {
         Otherwise { line: self.line_number(at), ..otherwise }
     }
 
+    /// Reads `right`, which must be one of the `answers`, or a number if there are none.
     fn answer(
         &mut self,
         at: usize,
@@ -454,8 +519,8 @@ impl ScenarioReader<'_> {
             }
             Value::String(text) if answers.is_empty() => {
                 let help = format!(
-                    "write a number without quotes, or add a table `[answers]` with `\"{text}\" = {{ … }}`: \
-                     each answer has the condition that makes it right"
+                    "write a number without quotes, or add a table `[answers]` with `\"{text}\" \
+                     = {{ … }}`: each answer has the condition that makes it right"
                 );
                 ("this is not a number, and there are no answers to choose from", help)
             }

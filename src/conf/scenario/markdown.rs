@@ -1,4 +1,5 @@
-//! The Markdown of lessons: paragraphs, lists, `code` and *emphasis*. Links, headings and HTML are shown as they are
+//! Parses the Markdown of lessons into blocks of styled text, which the window can draw. It knows
+//! paragraphs, lists, `code` and *emphasis*. Links, headings and HTML are shown as they are
 //! written.
 
 use pulldown_cmark::{Event, Parser, Tag, TagEnd};
@@ -19,28 +20,30 @@ pub enum Style {
 
 /// The paragraphs and items of a text.
 pub fn blocks(text: &str) -> Vec<Block> {
-    let mut reader = Reader::default();
+    let mut collector = BlockCollector::default();
     let mut events = Parser::new(text).into_offset_iter();
     while let Some((event, range)) = events.next() {
         match event {
             Event::Start(tag @ (Tag::Link { .. } | Tag::Image { .. })) => {
-                reader.add(Style::Normal, &text[range]);
+                collector.add(Style::Normal, &text[range]);
                 events.find(|(event, _)| *event == Event::End(tag.to_end()));
             }
             // "# matches all topics" is a sentence here.
             Event::Start(tag @ Tag::Heading { .. }) => {
-                reader.blocks.push(Block { mark: None, spans: spans(text[range].trim()) });
-                reader.is_open = false;
+                collector.blocks.push(Block { mark: None, spans: spans(text[range].trim()) });
+                collector.is_open = false;
                 events.find(|(event, _)| *event == Event::End(tag.to_end()));
             }
-            event => reader.read(event),
+            event => collector.read(event),
         }
     }
-    reader.blocks
+    collector.blocks
 }
 
-/// The words of one line in their styles. The line is no list and no heading, even if it is `+` or `#`.
+/// The words of one line in their styles. The line is never read as a list or a heading, because an
+/// answer may be the topic filter `+` or `#`.
 pub fn spans(text: &str) -> Vec<(Style, String)> {
+    // A word in front, which is removed again, makes the parser see an ordinary paragraph.
     const FIRST_WORD: &str = "a ";
     let line = format!("{FIRST_WORD}{}", text.replace(['\r', '\n'], " "));
     let mut spans: Vec<_> = blocks(&line).into_iter().flat_map(|block| block.spans).collect();
@@ -53,7 +56,7 @@ pub fn spans(text: &str) -> Vec<(Style, String)> {
 
 /// Collects the events of the parser.
 #[derive(Default)]
-struct Reader {
+struct BlockCollector {
     blocks: Vec<Block>,
     /// Whether further words belong to the last block.
     is_open: bool,
@@ -63,16 +66,20 @@ struct Reader {
     styles: Vec<Style>,
 }
 
-impl Reader {
+impl BlockCollector {
     fn read(&mut self, event: Event<'_>) {
         let style = self.styles.last().copied().unwrap_or(Style::Normal);
         match event {
             Event::Start(Tag::List(first)) => self.lists.push(first),
             Event::End(TagEnd::List(_)) => drop(self.lists.pop()),
             Event::Start(Tag::Item) => {
-                let number = self.lists.last_mut().and_then(Option::as_mut);
-                let number = number.map(|next| std::mem::replace(next, *next + 1));
-                let mark = number.map_or("•".to_owned(), |number| format!("{number}."));
+                let mark = if let Some(Some(next)) = self.lists.last_mut() {
+                    let number = *next;
+                    *next += 1;
+                    format!("{number}.")
+                } else {
+                    "•".to_owned()
+                };
                 self.blocks.push(Block { mark: Some(mark), spans: Vec::new() });
                 self.is_open = true;
             }
@@ -80,7 +87,10 @@ impl Reader {
             Event::Start(Tag::Emphasis | Tag::Strong) => self.styles.push(Style::Emphasis),
             Event::Start(Tag::CodeBlock(_)) => self.styles.push(Style::Code),
             Event::End(TagEnd::Emphasis | TagEnd::Strong) => drop(self.styles.pop()),
-            Event::End(TagEnd::CodeBlock) => (_, self.is_open) = (self.styles.pop(), false),
+            Event::End(TagEnd::CodeBlock) => {
+                self.styles.pop();
+                self.is_open = false;
+            }
             Event::End(_) => self.is_open = false,
             Event::Text(text) | Event::Html(text) | Event::InlineHtml(text) => {
                 self.add(style, &text);
@@ -92,7 +102,8 @@ impl Reader {
     }
 
     fn add(&mut self, style: Style, text: &str) {
-        if !std::mem::replace(&mut self.is_open, true) {
+        if !self.is_open {
+            self.is_open = true;
             self.blocks.push(Block { mark: None, spans: Vec::new() });
         }
         let Some(Block { spans, .. }) = self.blocks.last_mut() else { return };

@@ -1,9 +1,13 @@
-//! `scenario.toml`: the boards of a scenario, their programs, the script and the expectations.
+//! The types of `scenario.toml`, which describes an MQTT system and a test of it.
 //!
+//! - A [`Board`] is a simulated machine, with at most one broker and any number of programs.
+//! - A [`Program`] is an MQTT client. For example, a *counter* publishes rising numbers, and a
+//!   *tally* counts which of them arrive.
+//! - A *cable* is the network connection of a program or a bridge, on which faults can be set.
+//! - The script is a list of [`Step`]s, after which each [`Expectation`] must hold.
+//!
+//! `read` parses and checks the file. Names are strings here, and `system` resolves them.
 //! `assets/manual/scenario.md` describes all keys.
-//!
-//! This file has the types, and `read` reads and checks them. Names are strings here; `system` resolves
-//! them.
 
 mod breach;
 pub(crate) mod builder;
@@ -54,8 +58,8 @@ pub struct Scenario {
     pub title: String,
     /// One or more sentences for users; may be empty.
     pub description: String,
-    /// How often a message may come to the same broker before the bridge that brings it back is cut;
-    /// `None` is no limit.
+    /// How often a message may come to the same broker before the bridge that brings it back is
+    /// cut; `None` is no limit.
     pub fuse: Option<u32>,
     /// Whether each program has a window of its own from the start. Otherwise the Lab shows them.
     pub windows: bool,
@@ -78,8 +82,8 @@ pub struct Board {
     pub name: String,
     /// The title for users: "Board 1". The default is the name.
     pub title: String,
-    /// The broker's conf file, in the folder of the scenario. Without it, a board has no broker, unless
-    /// the broker is remote.
+    /// The broker's config file, in the folder of the scenario. Without it, a board has no broker,
+    /// unless the broker is remote.
     pub conf: Option<String>,
     pub engine: Engine,
     /// The programs. Their names are unique in the scenario.
@@ -107,7 +111,7 @@ pub struct Program {
     pub link: Link,
 }
 
-/// A TCP balancer of a board. It forwards each connection to a broker that is well.
+/// A TCP balancer of a board. It forwards each connection to a healthy broker.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Balancer {
@@ -117,17 +121,17 @@ pub struct Balancer {
     pub port: u16,
     /// The boards of the brokers, in the order in which it tries them.
     pub targets: Vec<String>,
-    /// Whether clients go to the brokers in turn, and not to the first one that is well.
+    /// Whether clients go to the brokers in turn, and not to the first healthy one.
     #[serde(default)]
     pub round_robin: bool,
     /// How often it checks each broker, in seconds.
-    #[serde(default = "one")]
+    #[serde(default = "one_second")]
     pub check_every: u64,
     /// The port of loopback at which it answers HTTP.
     pub http: Option<u16>,
 }
 
-fn one() -> u64 {
+fn one_second() -> u64 {
     1
 }
 
@@ -138,6 +142,7 @@ impl Balancer {
     }
 }
 
+/// One action of the script.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     /// A text that is shown to the user before the step.
@@ -162,7 +167,8 @@ impl Board {
         self.conf.is_some() || matches!(self.engine, Engine::Remote(_))
     }
 
-    /// Whether the board works without a conf file: its broker is remote, or its nodes need none.
+    /// Whether the board works without a config file: its broker is remote, or it has only a
+    /// balancer and programs that connect to other brokers.
     pub(crate) fn needs_no_conf(&self) -> bool {
         let has_nodes = !self.programs.is_empty() || self.balancer.is_some();
         let all_have_address = self.programs.iter().all(|program| program.address.is_some());
@@ -192,7 +198,7 @@ pub enum Condition {
     Online(String),
     /// A program is not connected to its broker, or does not run.
     Offline(String),
-    /// A bridge is connected, according to the broker that dials.
+    /// A bridge is connected, according to the broker whose config file defines it.
     Connected(String),
     /// A bridge is not connected.
     Disconnected(String),
@@ -201,12 +207,14 @@ pub enum Condition {
     /// All programs show the same known state for each sensor that they show.
     #[serde(serialize_with = "raw::write_true", deserialize_with = "raw::read_true")]
     Agree,
-    /// No running broker has queued or in-flight messages, and no program has clicks or numbers to send.
+    /// No running broker has queued or in-flight messages, and no program has clicks or numbers to
+    /// send.
     #[serde(serialize_with = "raw::write_true", deserialize_with = "raw::read_true")]
     Quiet,
     /// The broker acknowledged at least `count` numbers of a counter.
     Published { program: String, count: u64 },
-    /// A plain client has received this message, and not many others after it. Without a payload: any on this topic.
+    /// A plain client has received this message, and not many others after it. Without a payload:
+    /// any on this topic.
     Received { program: String, topic: String, payload: Option<String> },
     /// A plain client has not received this message.
     NotReceived { program: String, topic: String, payload: Option<String> },
@@ -219,7 +227,7 @@ pub enum Condition {
 }
 
 impl Condition {
-    /// Whether this number is a part of it.
+    /// Whether the condition has this number as a count or as its payload.
     fn has_number(&self, number: u64) -> bool {
         match self {
             Self::Published { count, .. } => *count == number,
@@ -232,7 +240,8 @@ impl Condition {
         }
     }
 
-    /// If it only asks for at least this number: the same condition for one more.
+    /// For a condition that asks for at least `number`, the condition that asks for one more. If
+    /// the first holds and the second does not, the count is exact.
     pub(crate) fn with_one_more(&self, number: u64) -> Option<Self> {
         let mut more = self.clone();
         let least = match &mut more {
@@ -279,8 +288,8 @@ impl Scenario {
     /// Reads the text of a file; `file` is its name in messages.
     ///
     /// # Errors
-    /// The mistakes in the text; a syntax error is reported alone. [`super::Folder::open`] checks whether
-    /// conf files and bridges exist.
+    /// The mistakes in the text; a syntax error is reported alone. [`super::Folder::open`] checks
+    /// whether config files and bridges exist.
     pub fn parse(file: &str, text: &str) -> Result<Self, ConfError> {
         read::scenario(file, text)
     }
@@ -292,8 +301,8 @@ impl Scenario {
         })
     }
 
-    /// Reads a step that a user enters in one line: `cut = "x"`. Several keys are separated by commas.
-    /// [`super::CheckedScenario::step`] checks whether bridges and cables exist.
+    /// Reads a step that a user enters in one line: `cut = "x"`. Several keys are separated by
+    /// commas. [`super::CheckedScenario::step`] checks whether bridges and cables exist.
     ///
     /// # Errors
     /// The mistakes in the text.
@@ -307,9 +316,9 @@ impl Scenario {
 
     /// The cables in steps that may belong to a bridge, with their lines.
     pub fn referenced_cables(&self) -> impl Iterator<Item = (&str, usize)> {
-        let own: BTreeSet<_> = self.own_cables().collect();
+        let own_cables: BTreeSet<_> = self.own_cables().collect();
         let cables = self.steps.iter().filter_map(|step| Some((step.action.cable()?, step.line)));
-        cables.filter(move |(cable, _)| !own.contains(*cable))
+        cables.filter(move |(cable, _)| !own_cables.contains(*cable))
     }
 
     /// The cables that belong to programs, boards and balancers.

@@ -1,4 +1,8 @@
-//! The steps that have no variant in [`StepAction`](super::StepAction), which is released and cannot grow.
+//! Further actions that a step of a scenario's script can have, such as `erase_disk = "board1"`.
+//!
+//! To users they are ordinary steps. They are "private" because [`StepAction`](super::StepAction)
+//! is a released public enum, which cannot get more variants. `compat` encodes each of them in an
+//! existing variant, and `StepAction::private_step` decodes it.
 
 use std::fmt;
 
@@ -7,16 +11,17 @@ use serde::{Deserialize, Serialize};
 use super::read::ScenarioReader;
 use crate::program::console::{self, Line};
 
-/// Its key in a file is its name in snake case. It can contain a password, so it has no `Debug` outside of tests.
+/// In a file, the key of a variant is its name in snake case. A console line can contain a
+/// password, so there is no `Debug` outside of tests.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(Debug))]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum PrivateStep {
-    /// Run a line of the console.
+    /// Run a command in Twinboard's console, such as `mosquitto_pub -t a -m b`.
     Console(String),
     /// Give a board an empty disk. Its broker must not run.
     EraseDisk(String),
-    /// Let a counter go on beyond its limit.
+    /// Let a counter, the program that publishes rising numbers, go on beyond its limit.
     KeepCounting(String),
 }
 
@@ -42,7 +47,7 @@ impl ScenarioReader<'_> {
                     self.add_mistake(at, why, None);
                 }
             }
-            PrivateStep::KeepCounting(program) => self.check_word(at, program, "publish"),
+            PrivateStep::KeepCounting(program) => self.check_program_can(at, program, "publish"),
             PrivateStep::EraseDisk(board) => self.check_board(at, board),
         }
     }

@@ -1,6 +1,6 @@
-//! What serde needs to read `scenario.toml` and to write steps. Most actions and conditions are read and
-//! written as their own types; this file has those that look different in TOML. A [`Spanned`] value has
-//! its position in the text, for error messages.
+//! What serde needs to read `scenario.toml` and to write steps. Most actions and conditions are
+//! read and written as their own types; this file has those that look different in TOML. A
+//! [`Spanned`] value has its position in the text, for error messages.
 
 use std::time::Duration;
 
@@ -19,6 +19,12 @@ use crate::program::keys::{parse_qos, parse_seconds};
 /// The keys and values of a program, a step or an expectation.
 pub(super) use crate::program::keys::Entries;
 
+/// Splits a spanned value into the byte offset at which it begins, and the value itself.
+pub(super) fn located<T>(spanned: Spanned<T>) -> (usize, T) {
+    (spanned.span().start, spanned.into_inner())
+}
+
+/// The file as serde reads it, before its names and steps are checked.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawScenario {
@@ -54,13 +60,15 @@ pub(super) struct RawBoard {
     pub(super) machine: Option<Spanned<String>>,
 }
 
+/// A step that was typed in one line, wrapped as `step = { … }` to make it valid TOML.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawInlineStep {
     pub(super) step: Entries,
 }
 
-/// The actions on cables, as a step has them.
+/// How steps write the actions on a cable, the network connection of a program or a bridge. Each
+/// becomes a [`StepAction::Cable`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(super) enum CableAction {
@@ -74,7 +82,7 @@ pub(super) enum CableAction {
     },
     Release {
         cable: String,
-        #[serde(default = "one")]
+        #[serde(default = "one_packet")]
         packets: u64,
         #[serde(skip_serializing_if = "Option::is_none")]
         direction: Option<Direction>,
@@ -90,7 +98,7 @@ pub(super) struct CableFault {
     fault: Fault,
 }
 
-fn one() -> u64 {
+fn one_packet() -> u64 {
     1
 }
 
@@ -143,6 +151,7 @@ impl From<CableAction> for StepAction {
     }
 }
 
+/// The value of a `message` step. Keys that have their default are not written.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ProgramMessage {
@@ -166,7 +175,7 @@ pub(super) fn write_message<S: Serializer>(
     let Message { topic, payload, qos, retain, properties, expires_at } = message;
     let topic = topic.as_str().to_owned();
     let expiry = properties.message_expiry_s();
-    if properties.iter().count() > expiry.iter().len() || expires_at.is_some() {
+    if properties.iter().count() > usize::from(expiry.is_some()) || expires_at.is_some() {
         return Err(S::Error::custom(format!(
             "the message to {topic} has MQTT 5 properties that a step cannot contain"
         )));
@@ -179,9 +188,9 @@ pub(super) fn write_message<S: Serializer>(
     ProgramMessage {
         program: program.to_owned(),
         topic,
-        payload: Some(payload).filter(|payload| !payload.is_empty()),
-        qos: (*qos != QoS::ExactlyOnce).then(|| qos.level().into()),
-        retain: retain.then_some(true),
+        payload: if payload.is_empty() { None } else { Some(payload) },
+        qos: if *qos == QoS::ExactlyOnce { None } else { Some(qos.level().into()) },
+        retain: if *retain { Some(true) } else { None },
         expiry,
     }
     .serialize(serializer)
@@ -229,6 +238,5 @@ pub(super) fn write_true<S: Serializer>(serializer: S) -> Result<S::Ok, S::Error
 
 pub(super) fn read_true<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(), D::Error> {
     let is_true = bool::deserialize(deserializer)?;
-    let mistake = || D::Error::custom("this key can only be true");
-    is_true.then_some(()).ok_or_else(mistake)
+    if is_true { Ok(()) } else { Err(D::Error::custom("this key can only be true")) }
 }

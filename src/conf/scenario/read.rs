@@ -1,5 +1,10 @@
-//! Reads `scenario.toml` and checks what serde cannot: that names are unique and known, that
-//! sensors belong to their programs, that a step has one action.
+//! Reads `scenario.toml`, which lists boards (simulated machines), their programs (MQTT clients), a
+//! script of steps, and expectations. It checks what serde cannot: that names are unique and known,
+//! that sensors belong to their programs, that a step has one action.
+//!
+//! [`ScenarioReader`] goes on after a mistake, so that the user sees all of them at once. A method
+//! that fails records its mistake, and returns `None` or a default. `at` is always the byte offset
+//! to which a mistake would point.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,13 +12,14 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use toml::{Spanned, Table, Value};
 
-use super::raw::{CableAction, Entries, RawBoard, RawInlineStep, RawScenario};
+use super::raw::{CableAction, Entries, RawBoard, RawInlineStep, RawScenario, located};
 use super::source::SourceFile;
 use super::step::StepAction;
 use super::{
     Balancer, Board, BreachKind, Condition, Counts, DEFAULT_WITHIN, Expectation, PrivateStep,
     STEP_ACTIONS, Scenario, Step,
 };
+use crate::broker::Address;
 use crate::conf::engine::Engine;
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::parse_address;
@@ -31,34 +37,37 @@ pub(crate) const MAX_SUGGESTIONS: usize = 100;
 /// The most names in a help.
 const MAX_LISTED: usize = 30;
 
+const MISSING_TITLE_HELP: &str =
+    "write a line `title = \"…\"` above the first `[[board]]`: it is the title of the window";
+
 pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
-    let mut check = ScenarioReader::new(file, text);
+    let mut reader = ScenarioReader::new(file, text);
     let raw: RawScenario = toml::from_str(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
-        let lacks_title = at == 0 && text.parse::<toml::Table>().is_ok_and(|keys| !keys.contains_key("title"));
-        let help = lacks_title.then(|| {
-            "write a line `title = \"…\"` above the first `[[board]]`: it is the title of the window".to_owned()
-        });
-        check.add_mistake(at, toml_error::cause(text, &error), help);
-        ConfError { mistakes: std::mem::take(&mut check.mistakes) }
+        let lacks_title =
+            at == 0 && text.parse::<toml::Table>().is_ok_and(|keys| !keys.contains_key("title"));
+        let help = if lacks_title { Some(MISSING_TITLE_HELP.to_owned()) } else { None };
+        reader.add_mistake(at, toml_error::cause(text, &error), help);
+        ConfError { mistakes: std::mem::take(&mut reader.mistakes) }
     })?;
     if let Some(board) = raw.board.iter().flatten().nth(MAX_BOARDS) {
         let what = format!("a scenario can have at most {MAX_BOARDS} boards");
-        check.add_mistake(board.name.span().start, what, None);
-        return Err(ConfError { mistakes: check.mistakes });
+        reader.add_mistake(board.name.span().start, what, None);
+        return Err(ConfError { mistakes: reader.mistakes });
     }
-    let boards = check.boards(raw.board);
-    let steps = raw.step.into_iter().filter_map(|step| check.step(step)).collect();
-    let (mut expectations, mut breaches) = (Vec::new(), Vec::new());
+    let boards = reader.boards(raw.board);
+    let steps = raw.step.into_iter().filter_map(|step| reader.step(step)).collect();
+    let mut expectations = Vec::new();
+    let mut breaches = Vec::new();
     for expected in raw.expect {
-        let (at, mut entries) = (expected.span().start, expected.into_inner());
+        let (at, mut entries) = located(expected);
         if entries.contains_key("breach") {
-            breaches.extend(check.breach(at, &mut entries));
+            breaches.extend(reader.breach(at, &mut entries));
         } else {
-            expectations.extend(check.expectation(at, entries));
+            expectations.extend(reader.expectation(at, entries));
         }
     }
-    check.finish()?;
+    reader.finish()?;
     Ok(Scenario {
         title: raw.title,
         description: raw.description,
@@ -85,32 +94,35 @@ pub(crate) fn cafiles(text: &str) -> BTreeMap<String, String> {
 
 /// Reads one step in a line of its own.
 pub(super) fn step(scenario: &Scenario, text: &str) -> Result<Step, ConfError> {
-    let mut check = ScenarioReader::beside(scenario, "this step", text);
+    let mut reader = ScenarioReader::with_names_of(scenario, "this step", text);
     let raw = toml::from_str(text).or_else(|_| {
         // Several keys in one line are an inline table.
         toml::from_str(&format!("step = {{ {text} }}")).map(|line: RawInlineStep| line.step)
     });
     let step = match raw {
-        Ok(raw) => check.step(Spanned::new(0..0, raw)),
+        Ok(raw) => reader.step(Spanned::new(0..0, raw)),
         Err(error) => {
-            check.add_mistake(0, error.message(), None);
+            reader.add_mistake(0, error.message(), None);
             None
         }
     };
-    step.filter(|_| check.mistakes.is_empty()).ok_or_else(|| {
-        // The user sees the only line, so the messages do not repeat it.
-        let plain = |mistake| Mistake { line: None, text: String::new(), ..mistake };
-        ConfError { mistakes: check.mistakes.into_iter().map(plain).collect() }
-    })
+    if reader.is_correct()
+        && let Some(step) = step
+    {
+        return Ok(step);
+    }
+    // The user sees the only line, so the messages do not repeat it.
+    let without_line = |mistake| Mistake { line: None, text: String::new(), ..mistake };
+    Err(ConfError { mistakes: reader.mistakes.into_iter().map(without_line).collect() })
 }
 
 /// Checks a scenario and collects the mistakes. Positions are byte offsets in the text.
 pub(super) struct ScenarioReader<'a> {
     source: SourceFile<'a>,
-    /// Where the part of the text begins in which positions are counted.
+    /// Added to every position. In a lesson, it is the start of the TOML block that is being read.
     pub(super) offset: usize,
     mistakes: Vec<Mistake>,
-    /// The programs by their names; none after a mistake in the keys of one.
+    /// The setup of each program by its name; none if the program's keys have a mistake.
     pub(super) programs: BTreeMap<String, Option<Setup>>,
     /// Whether each board has a broker.
     boards: BTreeMap<String, bool>,
@@ -134,7 +146,7 @@ impl<'a> ScenarioReader<'a> {
     }
 
     /// A reader for a text that uses the names of a scenario.
-    pub(super) fn beside(scenario: &Scenario, file: &'a str, text: &'a str) -> Self {
+    pub(super) fn with_names_of(scenario: &Scenario, file: &'a str, text: &'a str) -> Self {
         let mut reader = Self::new(file, text);
         for board in &scenario.boards {
             reader.add_board(board);
@@ -159,8 +171,10 @@ impl<'a> ScenarioReader<'a> {
         name: &str,
         known: impl Iterator<Item = &'b String> + Clone,
     ) -> Option<String> {
-        (self.mistakes.len() < MAX_SUGGESTIONS)
-            .then(|| suggestion(name, known.map(String::as_str)))?
+        if self.mistakes.len() >= MAX_SUGGESTIONS {
+            return None;
+        }
+        suggestion(name, known.map(String::as_str))
     }
 
     pub(super) fn is_correct(&self) -> bool {
@@ -179,64 +193,77 @@ impl ScenarioReader<'_> {
         self.source.line_number(self.offset + at)
     }
 
+    /// Records a mistake. `what` may be an error of the `toml` crate, which is then put into plain
+    /// words.
     pub(super) fn add_mistake(&mut self, at: usize, what: impl Into<String>, help: Option<String>) {
-        let (what, line) = (toml_error::plain(&what.into()), self.line_number(at));
-        // In a nested table, the reader knows only where the outer one begins.
+        let what = toml_error::plain(&what.into());
+        let line = self.line_number(at);
+        // In a nested table, `toml` reports only where the outer one begins.
         let key =
             toml_error::unknown_key(&what).and_then(|(key, _)| self.source.line_of_key(key, line));
         let line = key.unwrap_or(line);
-        let help = help.or_else(|| toml_error::known_key(&what));
+        let help = help.or_else(|| toml_error::suggest_key(&what));
         self.mistakes.push(self.source.mistake(line, what, help));
     }
 
-    /// A list without boards is one that the user has just begun.
+    /// Reads all boards. An empty list is allowed, for a system that the user has just begun.
     fn boards(&mut self, raw: Option<Vec<RawBoard>>) -> Vec<Board> {
         let Some(mut raw) = raw else {
             let what = "a scenario needs a board";
             self.add_mistake(0, what, Some("add a `[[board]]` with `name` and `conf`".to_owned()));
             return Vec::new();
         };
-        let names: Vec<_> = raw
+        let board_of_each_program: Vec<_> = raw
             .iter()
             .flat_map(|board| board.program.iter().map(|_| board.name.get_ref().clone()))
             .collect();
         let programs = raw.iter_mut().flat_map(|board| &mut board.program);
-        describe_shown_on(&names, &mut programs.map(Spanned::get_mut).collect::<Vec<_>>());
-        let mut boards: Vec<Board> = Vec::new();
-        let mut balancers = Vec::new();
-        for board in raw {
-            let (at, name) = (board.name.span().start, board.name.into_inner());
-            self.check_name(at, &name);
-            if self.boards.contains_key(&name) {
-                self.add_mistake(at, format!("there is already a board `{name}`"), None);
-            }
-            let engine = self.engine(board.engine, board.address);
-            let conf = board.conf.map(|conf| self.conf(conf));
-            let programs = self.programs(board.program);
-            let (title, line) = (board.title.unwrap_or_else(|| name.clone()), self.line_number(at));
-            let balancer = board.balancer.map(|balancer| {
-                balancers.push((balancer.span().start, balancer.get_ref().clone()));
-                balancer.into_inner()
-            });
-            let spare = board.spare;
-            let machine = board.machine.and_then(|machine| {
-                let read = parse_address(machine.get_ref());
-                read.map_err(|why| self.add_mistake(machine.span().start, why, None)).ok()
-            });
-            let board =
-                Board { name, title, conf, engine, programs, balancer, spare, machine, line };
-            if board.conf.is_none() && !board.needs_no_conf() {
-                let help = "add `conf = \"FILE.conf\"`, or `engine = \"remote\"` and its `address`; \
-                            a board without a broker has programs with an `address` each";
-                self.add_mistake(at, "this board has no config file", Some(help.to_owned()));
-            }
-            self.add_board(&board);
-            boards.push(board);
-        }
-        for (at, balancer) in balancers {
-            self.check_balancer(at, &balancer);
+        describe_shown_on(
+            &board_of_each_program,
+            &mut programs.map(Spanned::get_mut).collect::<Vec<_>>(),
+        );
+        let balancers: Vec<_> = raw.iter().filter_map(|board| board.balancer.clone()).collect();
+        let boards = raw.into_iter().map(|board| self.board(board)).collect();
+        for balancer in balancers {
+            self.check_balancer(balancer.span().start, balancer.get_ref());
         }
         boards
+    }
+
+    fn board(&mut self, raw: RawBoard) -> Board {
+        let (at, name) = located(raw.name);
+        self.check_name(at, &name);
+        if self.boards.contains_key(&name) {
+            self.add_mistake(at, format!("there is already a board `{name}`"), None);
+        }
+        let board = Board {
+            title: raw.title.unwrap_or_else(|| name.clone()),
+            name,
+            engine: self.engine(raw.engine, raw.address),
+            conf: raw.conf.map(|conf| self.conf(conf)),
+            programs: self.programs(raw.program),
+            balancer: raw.balancer.map(Spanned::into_inner),
+            spare: raw.spare,
+            machine: raw.machine.and_then(|machine| self.address(&machine)),
+            line: self.line_number(at),
+        };
+        if board.conf.is_none() && !board.needs_no_conf() {
+            let help = "add `conf = \"FILE.conf\"`, or `engine = \"remote\"` and its `address`; \
+                        a board without a broker has programs with an `address` each";
+            self.add_mistake(at, "this board has no config file", Some(help.to_owned()));
+        }
+        self.add_board(&board);
+        board
+    }
+
+    pub(super) fn address(&mut self, raw: &Spanned<String>) -> Option<Address> {
+        match parse_address(raw.get_ref()) {
+            Ok(address) => Some(address),
+            Err(why) => {
+                self.add_mistake(raw.span().start, why, None);
+                None
+            }
+        }
     }
 
     /// Checks a balancer when all boards and programs are known.
@@ -265,7 +292,7 @@ impl ScenarioReader<'_> {
     }
 
     fn conf(&mut self, raw: Spanned<String>) -> String {
-        let (at, conf) = (raw.span().start, raw.into_inner());
+        let (at, conf) = located(raw);
         if conf.is_empty() || conf.contains(['/', '\\']) {
             let help =
                 "put the file in the folder of scenario.toml and write its name without a path";
@@ -274,13 +301,14 @@ impl ScenarioReader<'_> {
         conf
     }
 
+    /// Reads which broker software a board runs. Only the engine `remote` has an `address`.
     pub(super) fn engine(
         &mut self,
         engine: Option<Spanned<String>>,
         address: Option<Spanned<String>>,
     ) -> Engine {
         let (at, word) = match engine {
-            Some(engine) => (engine.span().start, engine.into_inner()),
+            Some(engine) => located(engine),
             None => (0, "native".to_owned()),
         };
         let Some(address) = address else {
@@ -305,19 +333,13 @@ impl ScenarioReader<'_> {
             self.add_mistake(address_at, what, Some(help));
             return Engine::Native;
         }
-        match parse_address(&address.into_inner()) {
-            Ok(address) => Engine::Remote(address),
-            Err(what) => {
-                self.add_mistake(address_at, what, None);
-                Engine::Native
-            }
-        }
+        self.address(&address).map_or(Engine::Native, Engine::Remote)
     }
 
-    /// A folder gets the same name.
+    /// Checks that a name can also be the name of a folder.
     pub(super) fn check_name(&mut self, at: usize, name: &str) {
-        let fit = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
-        if name.is_empty() || !name.chars().all(fit) {
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+        if name.is_empty() || !name.chars().all(is_allowed) {
             let help = "use letters, digits, `_` and `-`; other characters can be in the `title`";
             self.add_mistake(at, format!("`{name}` is not a valid name"), Some(help.to_owned()));
         }
@@ -350,7 +372,7 @@ impl ScenarioReader<'_> {
     }
 
     pub(super) fn step(&mut self, raw: Spanned<Entries>) -> Option<Step> {
-        let (at, mut raw) = (raw.span().start, raw.into_inner());
+        let (at, mut raw) = located(raw);
         let say = self.take(&mut raw, "say").map(Spanned::into_inner);
         let at_time = self.take(&mut raw, "at").map(|time| self.seconds("at", &time));
         let engine =
@@ -380,9 +402,10 @@ impl ScenarioReader<'_> {
         Some(Step { say, at: at_time, engine, action, line: self.line_number(at) })
     }
 
+    /// Takes the key `within`, the timeout of a `wait_until`, out of a step.
     fn within(&mut self, raw: &mut Entries) -> Duration {
         let Some(within) = self.take(raw, "within") else { return DEFAULT_WITHIN };
-        let (at, seconds) = (within.span().start, within.into_inner());
+        let (at, seconds) = located(within);
         if !raw.contains_key("wait_until") {
             self.add_mistake(at, "`within` belongs to a step with `wait_until`", None);
         } else if !(1..=3600).contains(&seconds) {
@@ -401,13 +424,13 @@ impl ScenarioReader<'_> {
         value: Spanned<Value>,
         within: Duration,
     ) -> Option<StepAction> {
-        let (at, value) = (value.span().start, value.into_inner());
+        let (at, value) = located(value);
         if key == "wait_until" {
             let raw = self.parse(at, value)?;
             return Some(StepAction::WaitUntil { condition: self.condition(at, raw)?, within });
         }
-        if key == "fault" {
-            self.check_fault_keys(at, &value)?;
+        if key == "fault" && !self.check_fault_keys(at, &value) {
+            return None;
         }
         let is_private = PrivateStep::KEYS.contains(&key.as_str());
         let is_cable_action = CableAction::KEYS.contains(&key.as_str());
@@ -431,7 +454,8 @@ impl ScenarioReader<'_> {
             let what = "this has both `breach` and a condition";
             self.add_mistake(at, what, Some(help.to_owned()));
         }
-        let (at, name) = (kind.span().start, kind.get_ref());
+        let at = kind.span().start;
+        let name = kind.get_ref();
         let found = BreachKind::parse(name);
         if found.is_none() {
             let help = suggestion(name, BreachKind::ALL.into_iter().map(BreachKind::name));
@@ -454,8 +478,9 @@ impl ScenarioReader<'_> {
             return None;
         }
         if raw.len() != 1 {
-            let help = "write one of shows, online, offline, connected, disconnected, standby, agree, quiet, \
-                        published, counted, received, not_received, or in an `[[expect]]` breach";
+            let help = "write one of shows, online, offline, connected, disconnected, standby, \
+                        agree, quiet, published, counted, received, not_received, or in an \
+                        `[[expect]]` breach";
             self.add_mistake(at, "this must have exactly one condition", Some(help.to_owned()));
             return None;
         }
@@ -469,15 +494,16 @@ impl ScenarioReader<'_> {
             }
             Condition::Standby(board) => self.check_board(at, board),
             Condition::Published { program, .. } => {
-                self.check_word(at, program, "published");
+                self.check_program_can(at, program, "published");
             }
             Condition::Received { program, .. } | Condition::NotReceived { program, .. } => {
-                self.check_word(at, program, "received");
+                self.check_program_can(at, program, "received");
             }
             Condition::Counted { program, counts } => {
-                self.check_word(at, program, "counted");
+                self.check_program_can(at, program, "counted");
                 if *counts == Counts::default() {
-                    let help = "write at least one of received, missing, min_missing, doubled, out_of_order";
+                    let help = "write at least one of received, missing, min_missing, doubled, \
+                                out_of_order";
                     self.add_mistake(at, "`counted` has no count", Some(help.to_owned()));
                 }
             }
@@ -493,23 +519,27 @@ impl ScenarioReader<'_> {
         self.programs.get(program).and_then(Option::as_ref).is_some_and(|setup| setup.can(word))
     }
 
-    /// Checks that a program exists, and that its kind has an action or a condition.
-    pub(super) fn check_word(&mut self, at: usize, program: &str, word: &str) {
+    /// Checks that a program exists, and that its kind supports `word`: the key of an action or a
+    /// condition, such as `publish` or `counted`.
+    pub(super) fn check_program_can(&mut self, at: usize, program: &str, word: &str) {
         if self.check_program(at, program).is_none_or(|setup| setup.can(word)) {
             return;
         }
         let kind = KINDS.iter().find(|kind| kind.words.contains(&word));
         let what = format!("`{program}` is not {}", kind.map_or("that", |kind| kind.title));
-        let known = self
+        let able_programs = self
             .programs
             .iter()
-            .filter(|(_, setup)| setup.as_ref().is_some_and(|own| own.can(word)));
-        let help = (self.mistakes.len() < MAX_SUGGESTIONS)
-            .then(|| there_is(known.map(|(name, _)| name.as_str())))
-            .flatten();
+            .filter(|(_, setup)| setup.as_ref().is_some_and(|setup| setup.can(word)));
+        let help = if self.mistakes.len() < MAX_SUGGESTIONS {
+            list_known_names(able_programs.map(|(name, _)| name.as_str()))
+        } else {
+            None
+        };
         self.add_mistake(at, what, help);
     }
 
+    /// Checks that a sensor can be set to this value.
     pub(super) fn check_value(
         &mut self,
         at: usize,
@@ -524,9 +554,10 @@ impl ScenarioReader<'_> {
         }
     }
 
+    /// Checks that the program can change this sensor, and does not merely show it.
     pub(super) fn check_button(&mut self, at: usize, program: &str, sensor: &SensorName) {
         let Some(setup) = self.check_program(at, program) else { return };
-        if !setup.facts.buttons().any(|own| own == sensor) {
+        if !setup.facts.buttons().any(|button| button == sensor) {
             let help = sensors_text("its own sensors", &setup.facts.buttons().collect::<Vec<_>>());
             let what = format!("`{program}` cannot change {}", sensor.title());
             self.add_mistake(at, what, Some(help));
@@ -543,10 +574,11 @@ impl ScenarioReader<'_> {
         }
     }
 
-    /// The program of that name; none if its keys have a mistake.
+    /// Checks that a program exists, and returns its setup. There is none if its keys have a
+    /// mistake, or if it is a client of the console.
     pub(super) fn check_program(&mut self, at: usize, name: &str) -> Option<Setup> {
-        if let Some(known) = self.programs.get(name) {
-            return known.clone();
+        if let Some(setup) = self.programs.get(name) {
+            return setup.clone();
         }
         if crate::program::console::is_client(name) {
             return None;
@@ -564,7 +596,7 @@ impl ScenarioReader<'_> {
     }
 }
 
-/// "its own sensors: 1, 2, 3".
+/// A help such as "its own sensors: 1, 2, 3".
 fn sensors_text(which: &str, sensors: &[&SensorName]) -> String {
     match sensors {
         [] => format!("{which}: none"),
@@ -581,12 +613,15 @@ pub(crate) fn suggestion<'a>(
     known: impl Iterator<Item = &'a str> + Clone,
 ) -> Option<String> {
     let near = nearest(name, known.clone());
-    near.map(|near| format!("did you mean `{near}`?")).or_else(|| there_is(known))
+    near.map(|near| format!("did you mean `{near}`?")).or_else(|| list_known_names(known))
 }
 
 /// The help that lists the first known names.
-fn there_is<'a>(mut known: impl Iterator<Item = &'a str>) -> Option<String> {
+fn list_known_names<'a>(mut known: impl Iterator<Item = &'a str>) -> Option<String> {
     let first: Vec<_> = known.by_ref().take(MAX_LISTED).map(|name| format!("`{name}`")).collect();
     let more = if known.next().is_some() { " and more" } else { "" };
-    (!first.is_empty()).then(|| format!("the known names are {}{more}", first.join(", ")))
+    if first.is_empty() {
+        return None;
+    }
+    Some(format!("the known names are {}{more}", first.join(", ")))
 }

@@ -1,4 +1,7 @@
-//! Checks the actions of a step on cables.
+//! Checks the steps of a scenario that act on a *cable*, the network connection of a program or a
+//! bridge. Such a step sets or clears a fault:
+//! `fault = { cable = "display", delay = { ms = 20 } }`. Whether the cable exists is checked later,
+//! because bridges are defined in the config files.
 
 use toml::Value;
 
@@ -7,16 +10,17 @@ use crate::cable::fault::NAMES;
 use crate::cable::{CableCommand, FaultKind};
 
 impl ScenarioReader<'_> {
-    /// `None` after a mistake.
-    pub(super) fn check_fault_keys(&mut self, at: usize, fault: &Value) -> Option<()> {
+    /// Checks the keys of a `fault` before serde reads them, to give better messages. Returns
+    /// whether they are correct. `at` is the byte offset for a mistake.
+    pub(super) fn check_fault_keys(&mut self, at: usize, fault: &Value) -> bool {
         if !fault.get("cable").is_some_and(Value::is_str) {
             let help = "add `cable = \"…\"` with the name of a bridge, a program or a board";
             self.add_mistake(at, "this fault has no cable", Some(help.to_owned()));
-            return None;
+            return false;
         }
-        let known = |name: &str| ["cable", "direction"].contains(&name) || NAMES.contains(&name);
-        let unknown = fault.as_table()?.keys().find(|name| !known(name));
-        unknown.is_none_or(|name| self.check_fault_name(at, name)).then_some(())
+        let keys = fault.as_table().into_iter().flat_map(toml::Table::keys);
+        let mut fault_names = keys.filter(|key| !matches!(key.as_str(), "cable" | "direction"));
+        fault_names.all(|name| self.check_fault_name(at, name))
     }
 
     fn check_fault_name(&mut self, at: usize, name: &str) -> bool {

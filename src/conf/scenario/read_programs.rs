@@ -1,4 +1,6 @@
-//! Reads the programs of a board. Each kind reads its own keys: see [`crate::program::kind`].
+//! Reads the `[[board.program]]` tables of `scenario.toml`. A *program* is an MQTT client on a
+//! board, a simulated machine. This file reads the keys that all programs have, and finds conflicts
+//! between programs. Each kind of program reads its own keys: see [`crate::program::kind`].
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -7,9 +9,8 @@ use std::time::Duration;
 use toml::Spanned;
 
 use super::Program;
-use super::raw::Entries;
+use super::raw::{Entries, located};
 use super::read::{ScenarioReader, suggestion};
-use crate::conf::mosquitto::parse_address;
 use crate::conf::nearest::nearest;
 use crate::mqtt::ClientId;
 use crate::program::{self, KINDS, Link, Setup};
@@ -29,13 +30,14 @@ impl ScenarioReader<'_> {
         raw.into_iter().filter_map(|entries| self.program(entries, &mut client_ids)).collect()
     }
 
-    /// A program; none after a mistake. `client_ids` has the earlier programs of its board.
+    /// Reads one program. `client_ids` has the names of the earlier programs of its board, by their
+    /// client ids.
     fn program(
         &mut self,
         raw: Spanned<Entries>,
         client_ids: &mut BTreeMap<ClientId, String>,
     ) -> Option<Program> {
-        let (heading, mut raw) = (raw.span().start, raw.into_inner());
+        let (heading, mut raw) = located(raw);
         self.correct_keys(&mut raw, &COMMON_KEYS);
         for key in ["name", "kind"] {
             if !raw.contains_key(key) {
@@ -43,32 +45,31 @@ impl ScenarioReader<'_> {
             }
         }
         let name: Spanned<String> = self.take(&mut raw, "name")?;
-        let (at, name) = (name.span().start, name.into_inner());
+        let (at, name) = located(name);
         self.check_name(at, &name);
         if self.programs.contains_key(&name) {
             self.add_mistake(at, format!("there is already a program `{name}`"), None);
         }
-        // Steps can name it, also after a mistake in its keys.
+        // The name counts as known even if a key has a mistake, so that its steps cause no further
+        // ones.
         self.programs.insert(name.clone(), None);
-        let kind: Spanned<String> = self.take(&mut raw, "kind")?;
-        let Some(found) = program::kind(kind.get_ref()) else {
-            let help = suggestion(kind.get_ref(), KINDS.iter().map(|kind| kind.name));
-            let what = format!("there is no kind of program `{}`", kind.get_ref());
-            self.add_mistake(kind.span().start, what, help);
+        let kind_name: Spanned<String> = self.take(&mut raw, "kind")?;
+        let Some(kind) = program::kind(kind_name.get_ref()) else {
+            let help = suggestion(kind_name.get_ref(), KINDS.iter().map(|kind| kind.name));
+            let what = format!("there is no kind of program `{}`", kind_name.get_ref());
+            self.add_mistake(kind_name.span().start, what, help);
             return None;
         };
-        self.correct_keys(&mut raw, found.keys);
-        let [address, second_address] = ["address", "second_address"].map(|key| {
-            let address: Spanned<String> = self.take(&mut raw, key)?;
-            let parsed = parse_address(address.get_ref());
-            parsed.map_err(|why| self.add_mistake(address.span().start, why, None)).ok()
-        });
-        let [username, password] =
-            ["username", "password"].map(|key| self.take(&mut raw, key).map(Spanned::into_inner));
+        self.correct_keys(&mut raw, kind.keys);
+        let address = self.take(&mut raw, "address").and_then(|text| self.address(&text));
+        let second_address =
+            self.take(&mut raw, "second_address").and_then(|text| self.address(&text));
+        let username = self.take(&mut raw, "username").map(Spanned::into_inner);
+        let password = self.take(&mut raw, "password").map(Spanned::into_inner);
         let answer_within = self.answer_within(&mut raw);
         let spare = self.take(&mut raw, "spare").is_some_and(Spanned::into_inner);
         let link = Link { username, password, http: false, answer_within };
-        let (setup, mistakes) = Setup::read(found, &name, raw);
+        let (setup, mistakes) = Setup::read(kind, &name, raw);
         for mistake in mistakes {
             // A key that is missing has no place of its own.
             self.add_mistake(
@@ -80,10 +81,10 @@ impl ScenarioReader<'_> {
         let setup = setup?;
         let client_id = &setup.facts.session.client_id;
         if let Some(other) = client_ids.get(client_id) {
-            let help = "the broker would disconnect one of them again and again; put the second program on \
-                        another board, or give it another name";
+            let help = "the broker would disconnect one of them again and again; put the second \
+                        program on another board, or give it another name";
             let what = format!("this program would have the same client id as `{other}`");
-            self.add_mistake(kind.span().start, what, Some(help.to_owned()));
+            self.add_mistake(kind_name.span().start, what, Some(help.to_owned()));
         }
         client_ids.entry(client_id.clone()).or_insert_with(|| name.clone());
         self.check_connect(at, &setup, &link);
@@ -107,7 +108,8 @@ impl ScenarioReader<'_> {
         }
     }
 
-    /// The length of each field of a CONNECT has two bytes. [MQTT 3.1.1, section 3.1.3]
+    /// Checks that the fields of the program's CONNECT fit their two length bytes.
+    /// [MQTT 3.1.1, section 3.1.3]
     fn check_connect(&mut self, at: usize, setup: &Setup, link: &Link) {
         let session = &setup.facts.session;
         for (field, bytes) in [
@@ -135,7 +137,8 @@ impl ScenarioReader<'_> {
         Some(Duration::from_secs_f64(*limit.get_ref()))
     }
 
-    /// Two boards with the same topic would never agree, and each would correct what the other one publishes.
+    /// Checks that no two `sensors` programs publish the same topic. They would never agree,
+    /// because each would correct what the other one publishes.
     fn check_sensors(&mut self, at: usize, name: &str, setup: &Setup) {
         if setup.kind.name != "sensors" {
             return;

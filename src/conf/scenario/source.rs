@@ -1,4 +1,5 @@
-//! The text of a scenario or a lesson, with an index of its lines. It knows no keys.
+//! Turns byte offsets in a scenario or a lesson into line numbers and quoted lines, for error
+//! messages. The TOML parser gives only offsets.
 
 use crate::conf::error::Mistake;
 use crate::text::{SCREEN_LINE, shortened};
@@ -23,13 +24,13 @@ impl<'a> SourceFile<'a> {
         self.starts.partition_point(|start| *start <= at)
     }
 
-    /// The first line from this one on that gives a value to a key, or has the key in its heading.
+    /// The first line, from line `from` on, that assigns to `key` or has it in a table heading.
     pub(super) fn line_of_key(&self, key: &str, from: usize) -> Option<usize> {
         let start = *self.starts.get(from.checked_sub(1)?)?;
         let text = &self.text[start..];
         let (at, _) = text.match_indices(key).find(|(at, _)| {
-            let (before, after) =
-                (text[..*at].trim_end_matches([' ', '\t']), text[at + key.len()..].trim_start());
+            let before = text[..*at].trim_end_matches([' ', '\t']);
+            let after = text[at + key.len()..].trim_start();
             (before.is_empty() || before.ends_with(['\n', '{', ',', '.', '[']))
                 && after.starts_with(['=', '.', ']'])
         })?;

@@ -1,6 +1,9 @@
-//! The actions of steps: their keys, their forms in `scenario.toml`, their words in reports, and their checks.
+//! The actions that a step of a scenario's script can have, such as `kill = { broker = "board1" }`.
+//! This file has their forms in `scenario.toml`, their words in reports, and the checks that the
+//! names in them exist. It executes nothing: `system/command.rs` makes a command of each action.
 //!
-//! It knows no world: `system/command.rs` makes a command of each.
+//! A *board* is a simulated machine, a *program* is an MQTT client on a board, and a *cable* is the
+//! network connection of a program or a bridge.
 
 use std::fmt;
 use std::time::Duration;
@@ -57,7 +60,8 @@ actions! {
     "disk_ok" = r#""board1""#
         "ends `disk_full` and `disk_slow`"
     "erase_disk" = r#""board1""#
-        "gives a board an empty disk while its broker is stopped; the data folder keeps the last erased state in `erased`"
+        "gives a board an empty disk while its broker is stopped; the data folder keeps the last \
+         erased state in `erased`"
     "end_session" = r#"{ board = "board1", client = "phone" }"#
         "deletes the session of an offline client, with its queued messages"
     "cut" = r#""bridge_to_broker1""#
@@ -90,7 +94,7 @@ actions! {
         "waits until a condition holds; with `within = 20`, fails after 20 seconds"
 }
 
-/// Its key in a file is its name in snake case.
+/// What a step does. In a file, the key of a variant is its name in snake case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum StepAction {
@@ -138,9 +142,9 @@ pub enum StepAction {
     Wait(Duration),
     /// A counter publishes `count` more numbers at once.
     Publish { program: String, count: u64 },
-    /// Publish a message on the connection of a program, which must be connected and does not notice.
-    /// By default, the payload is empty, the QoS is 2 and `retain` is false. With `retain = true`, an
-    /// empty payload deletes the retained message. [MQTT-3.3.1-10]
+    /// Publish a message on the connection of a program, which must be connected and does not
+    /// notice. By default, the payload is empty, the QoS is 2 and `retain` is false. With
+    /// `retain = true`, an empty payload deletes the retained message. [MQTT-3.3.1-10]
     #[serde(serialize_with = "raw::write_message", deserialize_with = "raw::read_message")]
     Message { program: String, message: Message },
     /// Wait until the condition holds. The script fails if that takes longer than `within`.
@@ -150,7 +154,7 @@ pub enum StepAction {
 }
 
 impl StepAction {
-    /// The line of the console that it runs.
+    /// The command of a `console` step.
     pub(crate) fn console_line(&self) -> Option<String> {
         let PrivateStep::Console(line) = self.private_step()? else { return None };
         Some(line)
@@ -186,10 +190,10 @@ impl StepAction {
         }
     }
 
-    /// The cable on which it acts, if that is one of the scenario.
+    /// The cable on which the step acts, unless it belongs to a client that the console starts.
     pub(crate) fn cable(&self) -> Option<&str> {
         let Self::Cable { cable, .. } = self else { return None };
-        Some(cable.as_str()).filter(|cable| !console::is_client(cable))
+        if console::is_client(cable) { None } else { Some(cable) }
     }
 
     pub fn is_wait(&self) -> bool {
@@ -222,7 +226,8 @@ pub enum StepTarget {
     Balancer(String),
 }
 
-/// A [`StepTarget`] as a table. The errors of a table can show the right form, and those of an enum cannot.
+/// A [`StepTarget`] as a table. The errors of a table can show the right form, and those of an enum
+/// cannot.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table such as { program = \"NAME\" }")]
 struct WrittenTarget {
@@ -242,9 +247,8 @@ impl TryFrom<WrittenTarget> for StepTarget {
             (None, Some(name), None, None) => Ok(Self::Broker(name)),
             (None, None, Some(name), None) => Ok(Self::Bridge(name)),
             (None, None, None, Some(name)) => Ok(Self::Balancer(name)),
-            _ => Err(
-                "this must have exactly one of the keys `program`, `broker`, `bridge` and `balancer`",
-            ),
+            _ => Err("this must have exactly one of the keys `program`, `broker`, `bridge` and \
+                 `balancer`"),
         }
     }
 }
@@ -259,7 +263,8 @@ impl fmt::Display for StepAction {
             Self::Set { program, sensor, ok, to } => {
                 let value = match (to, ok) {
                     (Some(value), _) => plain_text(value),
-                    (None, ok) => if *ok == Some(false) { "KO" } else { "OK" }.to_owned(),
+                    (None, Some(false)) => "KO".to_owned(),
+                    (None, _) => "OK".to_owned(),
                 };
                 write!(f, "set {} on {program} to {value}", sensor.title())
             }
@@ -332,6 +337,8 @@ impl fmt::Display for StepTarget {
 }
 
 impl ScenarioReader<'_> {
+    /// Checks that what an action names exists and can do it. `at` is the byte offset for a
+    /// mistake.
     pub(super) fn check_action(&mut self, at: usize, action: &StepAction) {
         if let Some(step) = action.private_step() {
             return self.check_private_step(at, &step);
@@ -345,7 +352,8 @@ impl ScenarioReader<'_> {
                     let what = "this step does not say what the sensor is set to";
                     self.add_mistake(at, what, Some(help.to_owned()));
                 } else if let Some(value) = to {
-                    // Not `ok`: saved random schedules have `ok = false` for sensors without a KO value, too.
+                    // Only `to` is checked: saved random schedules have `ok = false` even for
+                    // sensors without a KO value.
                     self.check_value(at, program, sensor, value);
                 }
             }
@@ -369,34 +377,33 @@ impl ScenarioReader<'_> {
             StepAction::Cable { command, .. } => self.check_cable_command(at, command),
             StepAction::Publish { program, count } => {
                 if !self.program_can(program, "republish") {
-                    self.check_word(at, program, "publish");
+                    self.check_program_can(at, program, "publish");
                 }
                 if !PUBLISH_COUNT.contains(count) {
-                    let (first, last) = (PUBLISH_COUNT.start(), PUBLISH_COUNT.end());
+                    let first = PUBLISH_COUNT.start();
+                    let last = PUBLISH_COUNT.end();
                     let what = format!("`count` must be from {first} to {last}, not {count}");
                     self.add_mistake(at, what, None);
                 }
             }
-            StepAction::Message { program, message } => {
-                let setup = self.check_program(at, program);
-                if setup.as_ref().is_some_and(|setup| setup.command().is_some()) {
-                    let what = format!(
-                        "the lab cannot publish over the connection of `{program}`, which is your own program"
-                    );
-                    self.add_mistake(
-                        at,
-                        what,
-                        Some("write `console = \"mosquitto_pub …\"`".to_owned()),
-                    );
-                }
-                let level = setup.map(|setup| setup.facts.session.level);
-                if !message.properties.is_empty() && level.is_some_and(|it| it != ProtocolLevel::V5)
-                {
-                    let what = format!("`{program}` uses MQTT 3.1.1, which has no `expiry`");
-                    self.add_mistake(at, what, Some("give it the key `mqtt = 5`".to_owned()));
-                }
-            }
+            StepAction::Message { program, message } => self.check_message(at, program, message),
             StepAction::Wait(_) | StepAction::WaitUntil { .. } => {}
+        }
+    }
+
+    fn check_message(&mut self, at: usize, program: &str, message: &Message) {
+        let setup = self.check_program(at, program);
+        if setup.as_ref().is_some_and(|setup| setup.command().is_some()) {
+            let what = format!(
+                "the lab cannot publish over the connection of `{program}`, which is your own \
+                 program"
+            );
+            self.add_mistake(at, what, Some("write `console = \"mosquitto_pub …\"`".to_owned()));
+        }
+        let level = setup.map(|setup| setup.facts.session.level);
+        if !message.properties.is_empty() && level.is_some_and(|level| level != ProtocolLevel::V5) {
+            let what = format!("`{program}` uses MQTT 3.1.1, which has no `expiry`");
+            self.add_mistake(at, what, Some("give it the key `mqtt = 5`".to_owned()));
         }
     }
 

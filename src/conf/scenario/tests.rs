@@ -1,4 +1,6 @@
-//! Tests of reading `scenario.toml`, and of writing steps.
+//! Tests of `scenario.toml`: each kind of step is read, described and written back unchanged, and
+//! each mistake is reported with its line and a help. Most tests add steps to the two boards
+//! (simulated machines) of [`BOARDS`].
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -546,7 +548,8 @@ proptest! {
         };
         let topic = Topic::parse("a").expect("a topic");
         let message = Message::new(topic, payload.clone(), QoS::AtLeastOnce, true);
-        let (ms, seed) = (u64::from(ms), Random(seed));
+        let ms = u64::from(ms);
+        let seed = Random(seed);
         for action in [
             set(Delay { ms, jitter_ms: ms, seed }.into()),
             set(fault::Lose { chance, seed }.into()),

@@ -1,4 +1,5 @@
-//! Writes a step as TOML. `read` reads the same step from it, except for its line number.
+//! Writes a step of a scenario's script as TOML, so that it can be saved and run again. Reading the
+//! text gives the same step, except for its line number.
 //!
 //! ```toml
 //! at = 3.5
@@ -43,9 +44,10 @@ impl Step {
                 }
                 return Ok(lines.concat());
             }
-            action => {
-                action.private_step().map_or_else(|| Value::try_from(action), Value::try_from)?
-            }
+            action => match action.private_step() {
+                Some(step) => Value::try_from(step)?,
+                None => Value::try_from(action)?,
+            },
         };
         for (key, value) in action.as_table().into_iter().flatten() {
             add(key, value);
